@@ -16,8 +16,8 @@ from minikafka.protocol.api.incremental_alter_configs import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..transport.scripted_broker import ScriptedBroker
-from .cluster import Cluster, admin_at
+from ...transport.scripted_broker import ScriptedBroker
+from ..cluster import Cluster, admin_at
 
 INCREMENTAL_ALTER_CONFIGS = 44
 

@@ -30,11 +30,11 @@ from minikafka.protocol.consumer_protocol import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..broker.handlers.group_member import GROUP, RawMember
-from ..broker.in_process import ServedNode, serving
-from ..transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker, response_to
-from .cluster import Cluster, admin_at
-from .coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
+from ...broker.handlers.group_member import GROUP, RawMember
+from ...broker.in_process import ServedNode, serving
+from ...transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker, response_to
+from ..cluster import Cluster, admin_at
+from ..coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
 
 OFFSET_COMMIT, LEAVE_GROUP, DESCRIBE_GROUPS, LIST_GROUPS = 8, 13, 15, 16
 DELETE_GROUPS, OFFSET_DELETE = 42, 47

@@ -1,6 +1,6 @@
 """The worker's ledger: golden scripts for its rules, and events in any order.
 
-A line of work_ledger.txt is a step and, after `=>`, the records that run and the offset to commit.
+A line of ledger.txt is a step and, after `=>`, the records that run and the offset to commit.
 """
 
 import os
@@ -24,7 +24,7 @@ from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.record import ConsumerRecord
 from minikafka.client.work.ledger import MAX_UNCOMMITTED, Output, PartitionWork, WorkLedger
 
-from ..golden import scenes
+from ...golden import scenes
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
 
@@ -86,7 +86,7 @@ class Script:
         return f"{step:<28}=> {self.books()}"
 
 
-@scenes(Path(__file__).with_name("work_ledger.txt"))
+@scenes(Path(__file__).with_name("ledger.txt"))
 def test_the_ledger(scene):
     scene.check("\n".join(map(Script().play, scene.text.splitlines())))
 

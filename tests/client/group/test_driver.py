@@ -16,8 +16,8 @@ from minikafka.protocol.api.metadata import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..broker.in_process import until
-from ..transport.scripted_broker import (
+from ...broker.in_process import until
+from ...transport.scripted_broker import (
     FETCH,
     HANG_UP,
     LIST_OFFSETS,
@@ -25,9 +25,9 @@ from ..transport.scripted_broker import (
     SILENCE,
     ScriptedBroker,
 )
-from .cluster import Cluster
-from .coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
-from .scripted_group import (
+from ..cluster import Cluster
+from ..coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
+from ..scripted_group import (
     DEADLINE_MS,
     HEARTBEAT,
     JOIN_GROUP,

@@ -28,9 +28,9 @@ from minikafka.protocol.api.unregister_broker import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..transport.scripted_broker import HANG_UP, METADATA, ScriptedBroker, response_to
-from .cluster import admin_at
-from .coordination import serve_up_to
+from ...transport.scripted_broker import HANG_UP, METADATA, ScriptedBroker, response_to
+from ..cluster import admin_at
+from ..coordination import serve_up_to
 
 DELETE_RECORDS, ELECT_LEADERS, ALTER_REASSIGNMENTS, LIST_REASSIGNMENTS = 21, 43, 45, 46
 DESCRIBE_QUORUM, DESCRIBE_CLUSTER, UNREGISTER_BROKER = 55, 60, 64

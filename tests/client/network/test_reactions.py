@@ -22,8 +22,8 @@ from minikafka.protocol.api.create_topics import (
 from minikafka.protocol.api.delete_groups import DeleteGroupsResponse, DeleteGroupsResponseResult
 from minikafka.protocol.errors import ErrorCode
 
-from ..broker.in_process import until
-from ..transport.scripted_broker import (
+from ...broker.in_process import until
+from ...transport.scripted_broker import (
     FETCH,
     INIT_PRODUCER_ID,
     LIST_OFFSETS,
@@ -31,9 +31,9 @@ from ..transport.scripted_broker import (
     PRODUCE,
     ScriptedBroker,
 )
-from .cluster import Cluster, produce_with
-from .coordination import FIND_COORDINATOR
-from .scripted_group import (
+from ..cluster import Cluster, produce_with
+from ..coordination import FIND_COORDINATOR
+from ..scripted_group import (
     DEADLINE_MS,
     HEARTBEAT,
     JOIN_GROUP,

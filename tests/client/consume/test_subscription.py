@@ -34,8 +34,8 @@ from minikafka.protocol.records import (
     stamp_log_append_time,
 )
 
-from ..transport.scripted_broker import FETCH, SILENCE
-from .scripted_group import ScriptedGroup, member_at, take
+from ...transport.scripted_broker import FETCH, SILENCE
+from ..scripted_group import ScriptedGroup, member_at, take
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 

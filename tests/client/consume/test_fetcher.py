@@ -19,7 +19,7 @@ from minikafka.protocol.batch import CONTROL_BIT
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder, Record, build_batch
 
-from ..transport.scripted_broker import (
+from ...transport.scripted_broker import (
     FETCH,
     HANG_UP,
     LIST_OFFSETS,
@@ -28,7 +28,7 @@ from ..transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
-from .cluster import Cluster
+from ..cluster import Cluster
 
 
 def batch_at(offset: int, *values: bytes) -> bytes:

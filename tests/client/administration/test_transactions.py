@@ -21,9 +21,9 @@ from minikafka.protocol.api.write_txn_markers import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..transport.scripted_broker import ScriptedBroker
-from .cluster import Cluster, admin_at
-from .coordination import serve_up_to
+from ...transport.scripted_broker import ScriptedBroker
+from ..cluster import Cluster, admin_at
+from ..coordination import serve_up_to
 
 WRITE_MARKERS, DESCRIBE_PRODUCERS, LIST_TRANSACTIONS = 27, 61, 66
 T0 = TopicPartition("t", 0)

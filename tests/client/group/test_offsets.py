@@ -23,10 +23,16 @@ from minikafka.protocol.api.offset_fetch import (
 )
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ..broker.in_process import serving
-from ..transport.scripted_broker import HANG_UP, ScriptedBroker
-from .cluster import Cluster, admin_at
-from .coordination import DEADLINE_MS, FIND_COORDINATOR, coordinated_by, coordinator_at, serve_up_to
+from ...broker.in_process import serving
+from ...transport.scripted_broker import HANG_UP, ScriptedBroker
+from ..cluster import Cluster, admin_at
+from ..coordination import (
+    DEADLINE_MS,
+    FIND_COORDINATOR,
+    coordinated_by,
+    coordinator_at,
+    serve_up_to,
+)
 
 OFFSET_FETCH = 9
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)

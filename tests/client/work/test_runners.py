@@ -22,7 +22,7 @@ from minikafka.client.work.handler import CannotStartHandler, Handler, HandlerTi
 from minikafka.client.work.ledger import PartitionWork, Work
 from minikafka.client.work.runners import TURN_S, TaskRunner, ThreadRunner, slots_of
 
-from ..broker.in_process import until
+from ...broker.in_process import until
 
 
 @pytest.mark.parametrize(

@@ -16,9 +16,9 @@ from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from ..broker.in_process import until
-from ..transport.scripted_broker import SILENCE, ScriptedBroker
-from .scripted_group import (
+from ...broker.in_process import until
+from ...transport.scripted_broker import SILENCE, ScriptedBroker
+from ..scripted_group import (
     DEADLINE_MS,
     HEARTBEAT,
     JOIN_GROUP,

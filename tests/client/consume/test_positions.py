@@ -12,8 +12,8 @@ from minikafka.protocol.api.list_offsets import ListOffsetsRequest
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ..transport.scripted_broker import FETCH, LIST_OFFSETS, ScriptedBroker
-from .scripted_group import DEADLINE_MS, OFFSET_FETCH, member_at, take
+from ...transport.scripted_broker import FETCH, LIST_OFFSETS, ScriptedBroker
+from ..scripted_group import DEADLINE_MS, OFFSET_FETCH, member_at, take
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 

@@ -14,9 +14,9 @@ from minikafka.protocol.api.list_offsets import ListOffsetsRequest, ListOffsetsR
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ..transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker, response_to
-from .cluster import Cluster, admin_at
-from .coordination import network_at
+from ...transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker, response_to
+from ..cluster import Cluster, admin_at
+from ..coordination import network_at
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 

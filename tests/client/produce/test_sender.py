@@ -14,8 +14,8 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.protocol.records import iterate, read_header
 
-from ..broker.in_process import until
-from ..transport.scripted_broker import (
+from ...broker.in_process import until
+from ...transport.scripted_broker import (
     HANG_UP,
     INIT_PRODUCER_ID,
     METADATA,
@@ -24,7 +24,7 @@ from ..transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
-from .cluster import Cluster, batches_of, produce_with
+from ..cluster import Cluster, batches_of, produce_with
 
 DEADLINE_S = 10.0
 

@@ -32,8 +32,8 @@ from minikafka.protocol.api.init_producer_id import InitProducerIdResponse
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.errors import ErrorCode
 
-from ..broker.in_process import until
-from ..transport.scripted_broker import (
+from ...broker.in_process import until
+from ...transport.scripted_broker import (
     API_VERSIONS,
     HANG_UP,
     INIT_PRODUCER_ID,
@@ -42,7 +42,7 @@ from ..transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
-from .coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
+from ..coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
 
 ADD_PARTITIONS, ADD_OFFSETS, END, OFFSET_COMMIT = 24, 25, 26, 28
 T0 = TopicPartition("t", 0)

@@ -12,9 +12,9 @@ from minikafka.protocol.api.find_coordinator import TRANSACTION, FindCoordinator
 from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ..transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker
-from .cluster import Cluster
-from .coordination import (
+from ...transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker
+from ..cluster import Cluster
+from ..coordination import (
     DEADLINE_MS,
     FIND_COORDINATOR,
     coordinated_by,
@@ -22,7 +22,7 @@ from .coordination import (
     network_at,
     serve_up_to,
 )
-from .scripted_group import HEARTBEAT
+from ..scripted_group import HEARTBEAT
 
 TWO_GIB = b"\x7f\xff\xff\xff"
 HELLO = HeartbeatRequest(group_id="g", generation_id=1, member_id="m")

@@ -11,7 +11,7 @@ from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.produce.transaction import Transaction
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ..golden import scenes
+from ...golden import scenes
 
 COLUMN = 36
 

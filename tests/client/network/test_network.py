@@ -21,8 +21,8 @@ from minikafka.client.network.retry_log import FORGET_AFTER_MS, LOG_AFTER_MS, LO
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ..transport.scripted_broker import API_VERSIONS, METADATA, SILENCE, ScriptedBroker
-from .cluster import Cluster
+from ...transport.scripted_broker import API_VERSIONS, METADATA, SILENCE, ScriptedBroker
+from ..cluster import Cluster
 
 NOBODY = ("127.0.0.1", 1)
 
