@@ -3,7 +3,8 @@
 The modules are named after their API. Besides them:
 
 routes                which handler, decoder and encoder serve an API in which version
-context               the parts of the broker that handlers use, and the request in progress
+context               the parts of the broker that handlers use
+exchange              the request in progress, and its response
 produce_shortcut      a fast path for Produce requests that resemble the previous one
 produce_transaction   Produce requests that begin a transaction in a partition
 shared/               topic lookup, endpoints and config entries for several handlers

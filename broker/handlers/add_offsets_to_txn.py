@@ -9,7 +9,8 @@ from ...protocol.errors import ErrorCode
 from ..controller.topics import OFFSETS_TOPIC
 from ..coordinator.shard import partition_of
 from ..transaction.transaction import ProducerEpoch
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.transactions import for_client
 
 

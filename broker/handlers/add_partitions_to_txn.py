@@ -21,7 +21,8 @@ from ...protocol.errors import ErrorCode
 from ..controller.image import Image
 from ..controller.topics import INTERNAL_TOPICS
 from ..transaction.transaction import ProducerEpoch, TopicPartition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_MANY = 4

@@ -8,7 +8,8 @@ from ...protocol.api.alter_configs import (
 )
 from ...protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..controller.configs import Alteration, OptionChange
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.configs import alter_all
 
 

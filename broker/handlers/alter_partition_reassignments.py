@@ -16,7 +16,8 @@ from ..controller.command import CommandResult
 from ..controller.elections import TopicPartition
 from ..controller.image import Image
 from ..controller.reassignments import Refusal, alter_reassignments
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 Targets = dict[TopicPartition, tuple[int, ...] | None]
 Outcomes = dict[TopicPartition, Refusal | None]

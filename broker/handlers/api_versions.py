@@ -24,7 +24,8 @@ from ...protocol.api.api_versions import (
 from ...protocol.errors import ErrorCode
 from ...protocol.header import API_VERSIONS_KEY
 from ..controller.features import SUPPORTED_FEATURES, finalized_features
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .routes import advertised_versions, served_until
 
 _SOFTWARE = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?", re.ASCII)

@@ -6,8 +6,9 @@ from ...protocol.api.create_acls import (
     CreateAclsResponseResult,
 )
 from ...protocol.errors import ErrorCode
-from .context import Context, Exchange
+from .context import Context
 from .describe_acls import NO_AUTHORIZER
+from .exchange import Exchange
 
 
 def handle(exchange: Exchange, request: CreateAclsRequest, context: Context) -> CreateAclsResponse:

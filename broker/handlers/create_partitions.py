@@ -13,7 +13,8 @@ from ..controller.command import CommandResult
 from ..controller.image import Image
 from ..controller.topics import NewPartitions, create_partitions
 from ..options import shown
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 async def handle(

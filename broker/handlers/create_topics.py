@@ -19,7 +19,8 @@ from ..controller.image import Image, TopicImage
 from ..controller.topics import NewTopic, create_topic
 from ..options import shown, warn_of_no_effect
 from ..raft.messages import Record
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.configs import ConfigEntry, topic_entries
 
 log = logging.getLogger("minikafka.create_topics")

@@ -6,8 +6,9 @@ from ...protocol.api.delete_acls import (
     DeleteAclsResponseFilterResult,
 )
 from ...protocol.errors import ErrorCode
-from .context import Context, Exchange
+from .context import Context
 from .describe_acls import NO_AUTHORIZER
+from .exchange import Exchange
 
 
 def handle(exchange: Exchange, request: DeleteAclsRequest, context: Context) -> DeleteAclsResponse:

@@ -8,7 +8,8 @@ from ...protocol.api.delete_groups import (
     DeleteGroupsResponseResult,
 )
 from ...protocol.errors import ErrorCode
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 async def handle(

@@ -26,7 +26,8 @@ from ..controller.topics import INTERNAL_TOPICS
 from ..log.files import StorageError, StorageFailed
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.topics import look_up
 
 NO_LOW_WATERMARK = -1

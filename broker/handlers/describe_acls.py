@@ -2,7 +2,8 @@
 
 from ...protocol.api.describe_acls import DescribeAclsRequest, DescribeAclsResponse
 from ...protocol.errors import ErrorCode
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 NO_AUTHORIZER = "ACLs are not supported: the broker has no authorizer"
 

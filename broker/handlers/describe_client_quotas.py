@@ -13,7 +13,8 @@ from ...protocol.api.describe_client_quotas import (
 )
 from ...protocol.errors import ErrorCode
 from ..options import shown
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 _ENTITY_TYPES = frozenset({"user", "client-id", "ip"})
 

@@ -10,7 +10,8 @@ from ...protocol.api.describe_cluster import (
 from ...protocol.errors import ErrorCode
 from ..controller.image import Standing
 from ..raft.messages import NO_NODE
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared import topics
 from .shared.topics import controller_of, endpoint_of
 

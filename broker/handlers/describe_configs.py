@@ -28,7 +28,8 @@ from ..config import BrokerFacts, format_address
 from ..controller.configs import ALL_BROKERS
 from ..controller.topics import refuse_topic_name
 from ..options import shown
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.configs import ConfigEntry, all_brokers_entries, broker_entries, topic_entries
 
 

@@ -11,7 +11,8 @@ from ...protocol.api.describe_groups import (
 )
 from ...protocol.errors import ErrorCode
 from ..group.group import Group, Member, State
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared import topics
 
 FIRST_VERSION_WITH_NOT_FOUND = 6

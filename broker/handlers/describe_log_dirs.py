@@ -13,7 +13,8 @@ from ...protocol.errors import ErrorCode
 from ..log.files import StorageError
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 def handle(

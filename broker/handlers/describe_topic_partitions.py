@@ -14,7 +14,8 @@ from ...protocol.errors import ErrorCode
 from ..controller.image import Image, PartitionImage, TopicImage
 from ..controller.topics import INTERNAL_TOPICS, refuse_topic_name
 from ..raft.messages import NO_NODE
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared import topics
 from .shared.topics import leader_of
 

@@ -9,7 +9,8 @@ from ...protocol.api.describe_transactions import (
 from ...protocol.errors import ErrorCode
 from ..controller.topics import TRANSACTIONS_TOPIC
 from ..transaction.transaction import TransactionMetadata, indexes_by_topic
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 def handle(

@@ -9,7 +9,8 @@ from ...protocol.api.describe_user_scram_credentials import (
 )
 from ...protocol.errors import ErrorCode
 from ..options import shown
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 def handle(

@@ -20,7 +20,8 @@ from ..controller.controller import Controller
 from ..controller.elections import TopicPartition, elect_leaders
 from ..controller.image import Image
 from ..controller.partitions import Election
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 REPORT_CHECKS = 20
 REPORT_CHECK_INTERVAL_S = 0.1

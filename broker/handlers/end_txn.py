@@ -7,7 +7,8 @@ from ...protocol.api.end_txn import EndTxnRequest, EndTxnResponse
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import EPOCH_PER_TRANSACTION
 from ..transaction.transaction import ProducerEpoch
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_EPOCH = 5

@@ -54,7 +54,8 @@ from ..replica.fetch_sessions import (
 )
 from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.topics import LeaderHints, find_replica, find_topic, unreadable
 
 MAX_WAIT_MS = 3_600_000

@@ -22,7 +22,8 @@ from ...protocol.errors import ErrorCode
 from ..controller.features import refuse_transactions
 from ..controller.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ..coordinator.shard import partition_of
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.topics import alive_endpoint, create_internal_topic
 
 FIRST_VERSION_WITH_KEYS = 4

@@ -2,7 +2,8 @@
 
 from ...protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from ..group.group import Identity
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 def handle(exchange: Exchange, request: HeartbeatRequest, context: Context) -> HeartbeatResponse:

@@ -15,7 +15,8 @@ from ...protocol.api.init_producer_id import InitProducerIdRequest, InitProducer
 from ...protocol.errors import ErrorCode
 from ..controller.features import refuse_transactions
 from ..transaction.transaction import ProducerEpoch
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.transactions import for_client
 
 FIRST_EPOCH = 0

@@ -13,7 +13,8 @@ from ...protocol.api.join_group import (
 )
 from ...protocol.errors import ErrorCode
 from ..group.group import Join, Joined
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 FIRST_VERSION_WITH_ID_FIRST = 4
 FIRST_VERSION_WITH_NULL_PROTOCOL = 7

@@ -7,7 +7,8 @@ from ...protocol.api.leave_group import (
 )
 from ...protocol.errors import ErrorCode
 from ..group.group import Identity
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 FIRST_VERSION_WITH_MEMBERS = 3
 

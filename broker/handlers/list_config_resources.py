@@ -9,7 +9,8 @@ from ...protocol.api.list_config_resources import (
 )
 from ...protocol.errors import ErrorCode
 from ..controller.image import Image
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 FIRST_VERSION_WITH_TYPES = 1
 

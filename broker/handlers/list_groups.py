@@ -6,7 +6,8 @@ from ...protocol.api.list_groups import (
     ListGroupsResponseGroup,
 )
 from ...protocol.errors import ErrorCode
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 CLASSIC = "classic"
 

@@ -35,7 +35,8 @@ from ..log.files import StorageError
 from ..log.scan import CorruptLog
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.topics import look_up, unreadable
 
 log = logging.getLogger("minikafka.list_offsets")

@@ -10,7 +10,8 @@ from ..controller.command import CommandResult
 from ..controller.elections import TopicPartition
 from ..controller.image import PartitionImage
 from ..controller.reassignments import list_reassignments
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 async def handle(

@@ -13,7 +13,8 @@ from ...protocol.api.list_transactions import (
 )
 from ...protocol.errors import ErrorCode
 from ..transaction.transaction import State, TransactionMetadata
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.patterns import InvalidPattern, Pattern
 
 _STATES = frozenset({*(each.value for each in State), "Dead", "PrepareEpochFence"})

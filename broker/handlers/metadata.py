@@ -23,7 +23,8 @@ from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..controller.image import Image, PartitionImage, TopicImage
 from ..controller.topics import INTERNAL_TOPICS, refuse_topic_name
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared import topics
 from .shared.topics import alive_endpoints, auto_create, controller_of, find_topic, leader_of
 

@@ -12,7 +12,8 @@ from ...protocol.api.offset_commit import (
 )
 from ...protocol.errors import ErrorCode
 from ..group.group import Identity
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.commits import RequestedCommits
 
 

@@ -13,7 +13,8 @@ from ..controller.image import Image
 from ..group.coordinator import GroupCoordinator
 from ..group.group import State
 from ..group.offsets import TopicPartition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 async def handle(

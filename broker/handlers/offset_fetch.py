@@ -23,7 +23,8 @@ from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..controller.image import Image, TopicImage
 from ..group.offsets import NO_EPOCH, CommittedOffset, Offsets, TopicPartition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_GROUPS = 8

@@ -36,7 +36,8 @@ from ..controller.topics import INTERNAL_TOPICS
 from ..options import shown
 from ..replica.manager import Unserved
 from ..replica.partition import AppendResult, Partition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.topics import LeaderHints, find_replica, find_topic
 
 ALL_REPLICAS = -1

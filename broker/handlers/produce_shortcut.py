@@ -35,7 +35,8 @@ from ...protocol.primitives import (
 )
 from ..controller.topics import INTERNAL_TOPICS
 from ..replica.partition import AppendResult, Partition
-from .context import Context, Exchange, Route
+from .context import Context
+from .exchange import Exchange, Route
 from .produce import ALL_REPLICAS, LEADER_ONLY, ProduceWait
 from .shared.topics import find_topic
 

@@ -25,7 +25,8 @@ from ..replica.partition import AppendResult, Partition
 from ..replica.producers import Producer
 from ..transaction.markers import Results
 from ..transaction.transaction import ProducerEpoch, TopicPartition
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.topics import find_replica, find_topic
 from .shared.transactions import NO_VERSION, for_client
 

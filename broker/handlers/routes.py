@@ -43,7 +43,8 @@ from ...protocol.errors import ErrorCode
 from ...protocol.header import has_flexible_request_header, has_flexible_response_header
 from ...protocol.primitives import ProtocolError
 from ..controller.controller import ControllerUnavailable
-from .context import Context, Exchange, Handle, Route
+from .context import Context
+from .exchange import Exchange, Handle, Route
 
 PRODUCE_KEY = 0
 FETCH_KEY = 1

@@ -3,7 +3,8 @@
 from ...protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
 from ...protocol.errors import ErrorCode
 from ..group.group import Identity, Sync, Synced
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 FIRST_VERSION_WITH_PROTOCOL = 5
 

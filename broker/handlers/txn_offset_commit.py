@@ -29,7 +29,8 @@ from ..group.group import Identity
 from ..replica.partition import Partition
 from ..transaction.markers import Results
 from ..transaction.transaction import ProducerEpoch
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 from .shared.commits import RequestedCommits
 from .shared.transactions import NO_VERSION, for_client
 

@@ -17,7 +17,8 @@ from ...protocol.api.write_txn_markers import (
 from ...protocol.markers import Marker
 from ..transaction.markers import Results, TransactionEnd, append_markers
 from ..transaction.transaction import ProducerEpoch
-from .context import Context, Exchange
+from .context import Context
+from .exchange import Exchange
 
 
 def handle(exchange: Exchange, request: WriteTxnMarkersRequest, context: Context) -> None:

@@ -11,7 +11,7 @@ from typing import Final
 from ...protocol.api import api_name
 from ..addresses import PLAINTEXT
 from ..durations import Durations
-from ..handlers.context import Exchange, Route
+from ..handlers.exchange import Exchange, Route
 from ..handlers.routes import FETCH_KEY
 from ..network.connection import Connection
 from ..network.server import Server

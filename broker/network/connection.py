@@ -46,7 +46,7 @@ from ...protocol.primitives import ProtocolError
 from ...transport.framing import FrameReceiver
 from ...transport.outbox import Chunk, Outbox, SocketOutbox, TransportOutbox
 from ..addresses import PLAINTEXT
-from ..handlers.context import Exchange, Route
+from ..handlers.exchange import Exchange, Route
 from ..handlers.routes import FETCH_KEY, PRODUCE_KEY, find_route, served_until
 
 if TYPE_CHECKING:

@@ -14,7 +14,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, cast
 
-from ...broker.handlers.context import Context, Exchange, Route
+from ...broker.handlers.context import Context
+from ...broker.handlers.exchange import Exchange, Route
 from ...broker.handlers.produce import note_rejected
 from ...broker.handlers.routes import SERVED_VERSIONS, find_route_until
 from ...protocol.api import api_name

@@ -32,7 +32,8 @@ from ...options import shown
 from ...raft.messages import NO_NODE
 from ...replica.manager import ReplicaManager, Unserved
 from ...replica.partition import Partition
-from ..context import Context, Exchange
+from ..context import Context
+from ..exchange import Exchange
 
 CREATION_TIMEOUT_MS = 5_000
 UNKNOWN_EPOCH = -1

@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 
 from minikafka.broker.controller import controller
-from minikafka.broker.handlers.context import Route
+from minikafka.broker.handlers.exchange import Route
 from minikafka.broker.handlers.routes import SERVED_VERSIONS, find_route
 from minikafka.broker.network.connection import (
     HELD_TIMEOUT_S,
