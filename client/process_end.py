@@ -7,21 +7,30 @@
 Nothing can run after SIGKILL or the program's own os._exit.
 """
 
+import asyncio
 import contextlib
 import dis
 import inspect
+import logging
 import os
 import signal
 import sys
 import threading
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Coroutine
+from concurrent.futures import Future
 from types import FrameType
-from typing import Final
+from typing import Any, Final, TypeAlias
 
+from .lifetime import END_S
 from .threads import are_threads_green, start_thread
 
+LOOP_WAIT_S: Final = END_S + 1
+"""How long SIGTERM waits for an event loop."""
 _TERM: Final = (signal.SIGTERM,)
+
+Deliver: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
+
+log = logging.getLogger(__name__)
 
 
 def at_end_of_child(end: Callable[[], None]) -> None:
@@ -59,32 +68,45 @@ def _after_other_threads(end: Callable[[], None]) -> None:
 
 
 class SigtermHandler:
-    """Calls `end` before SIGTERM ends the process, unless the program handles that signal.
+    """Lets producers deliver before SIGTERM ends the process, unless the program handles it.
 
     Python runs a handler only between instructions, so a call into C delays the end of the process.
     Therefore this one is set only while it has users, and a forked child does not inherit it.
     """
 
-    def __init__(self, end: Callable[[], None]) -> None:
-        """Create one for each process; it has no effect before `add`."""
-        self._end = end
-        self._users: set[object] = set()
+    def __init__(self) -> None:
+        """Create one for each process; it has no effect before it has a user."""
+        self._blocking: dict[object, Callable[[], None]] = {}
+        self._in_loop: dict[object, tuple[asyncio.AbstractEventLoop, Deliver]] = {}
+        self._deliveries: dict[object, Future[None]] = {}
+        """The users of the main thread's loop for which a signal waits."""
         self._blocked_threads: set[int] = set()
         if hasattr(os, "register_at_fork"):
             os.register_at_fork(
                 before=self._block, after_in_parent=self._unblock, after_in_child=self._forget
             )
 
-    def add(self, user: object) -> None:
-        """Set the handler, if there is none and this is the main thread."""
-        self._users.add(user)
-        if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
-            _set_handler(self)
+    def add(self, user: object, end: Callable[[], None]) -> None:
+        """Call `end` after the signal; only the main thread can set the handler for that."""
+        self._blocking[user] = end
+        self._set()
+
+    def add_in_loop(self, user: object, deliver: Deliver) -> None:
+        """Run `deliver` in the caller's loop after the signal, if this is the main thread.
+
+        The process ends when all such users are discarded, or after LOOP_WAIT_S.
+        """
+        if threading.current_thread() is threading.main_thread():
+            self._in_loop[user] = asyncio.get_running_loop(), deliver
+            self._set()
 
     def discard(self, user: object) -> None:
         """Remove the handler after its last user, if this is the main thread."""
-        self._users.discard(user)
-        if self._is_set and not self._users:
+        self._blocking.pop(user, None)
+        self._in_loop.pop(user, None)
+        if self._deliveries.pop(user, None) and not self._deliveries:
+            self._terminate()
+        if self._is_set and not self._blocking and not self._in_loop:
             _set_handler(signal.SIG_DFL)
 
     def __call__(self, _number: int, _frame: FrameType | None) -> None:
@@ -92,10 +114,33 @@ class SigtermHandler:
         if not self._is_set:
             return  # The program's later handler has called the previous one.
         _set_handler(signal.SIG_DFL)  # The next signal ends the process at once.
-        if are_threads_green():  # This may be gevent's scheduler, which cannot wait.
-            start_thread(partial(_terminate_after, self._end), "minikafka end")
+        for user, (loop, deliver) in self._in_loop.items():
+            if loop.is_running():
+                self._deliveries[user] = asyncio.run_coroutine_threadsafe(deliver(), loop)
+        if self._deliveries:  # The loop needs this thread, but the program may keep it.
+            start_thread(self._terminate_without_loop, "minikafka end")
+        elif are_threads_green():  # This may be gevent's scheduler, which cannot wait.
+            start_thread(self._terminate, "minikafka end")
         else:
-            _terminate_after(self._end)
+            self._terminate()
+
+    def _terminate_without_loop(self) -> None:
+        threading.Event().wait(LOOP_WAIT_S)
+        if self._deliveries:
+            log.error("SIGTERM while the event loop is blocked: its producers may lose records")
+            self._terminate()
+
+    def _terminate(self) -> None:
+        try:
+            for end in set(self._blocking.values()):
+                end()
+        finally:
+            signal.raise_signal(signal.SIGTERM)
+            os._exit(128 + signal.SIGTERM)  # The first process of a container survives the signal.
+
+    def _set(self) -> None:
+        if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL and not self._deliveries:
+            _set_handler(self)
 
     @property
     def _is_set(self) -> bool:
@@ -112,7 +157,9 @@ class SigtermHandler:
             signal.pthread_sigmask(signal.SIG_UNBLOCK, _TERM)
 
     def _forget(self) -> None:
-        self._users.clear()
+        self._blocking.clear()
+        self._in_loop.clear()
+        self._deliveries.clear()
         self.discard(None)
         self._unblock()
 
@@ -122,12 +169,7 @@ def _set_handler(handler: SigtermHandler | signal.Handlers) -> None:
         signal.signal(signal.SIGTERM, handler)
 
 
-def _terminate_after(end: Callable[[], None]) -> None:
-    try:
-        end()
-    finally:
-        signal.raise_signal(signal.SIGTERM)
-        os._exit(128 + signal.SIGTERM)  # The first process of a container survives the signal.
+sigterm: Final = SigtermHandler()
 
 
 class MainProgram:

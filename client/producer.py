@@ -41,10 +41,11 @@ from .administration.delay_topic import DelayTopics
 from .config import NetworkSettings, options_of, parse_servers, suggest_keywords
 from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
 from .group.offsets import GroupMetadata, Offsets, committable
-from .lifetime import Lifetime
+from .lifetime import END_S, Lifetime
 from .network.metadata import TopicInfo
 from .network.network import Network
 from .network.tasks import require_loop
+from .process_end import sigterm
 from .produce.accumulator import (
     ADDED,
     BATCH_FULL,
@@ -194,6 +195,20 @@ class Producer:
         else:
             sender = await self._start_transactional(network, accumulator, self._transactional_id)
         self._running = _Running(network, accumulator, sender)
+        sigterm.add_in_loop(self, self._deliver_before_sigterm)
+
+    async def _deliver_before_sigterm(self) -> None:
+        """Refuse new records, and deliver the others.
+
+        This does not close: the program may now fail, and cancel all tasks in the middle of it.
+        """
+        if self._running is not None:
+            sender = self._running.sender
+            sender.refusal = sender.refusal or ClientNotRunning("SIGTERM is ending the process")
+            with contextlib.suppress(KafkaError):
+                await self.flush(END_S)
+            self._lifetime.abandon()
+        sigterm.discard(self)
 
     async def _start_transactional(
         self, network: Network, accumulator: Accumulator, transactional_id: str
@@ -238,6 +253,7 @@ class Producer:
         self._lifetime.closed()
         if running is not None:  # unless another task has closed it meanwhile
             running.sender.close()
+            sigterm.discard(self)
             await running.network.close()
 
     async def __aenter__(self) -> "Producer":

@@ -48,7 +48,7 @@ from .config import options_of
 from .consume.session import RebalanceListener, threaded_change
 from .errors import ClientNotRunning, KafkaError
 from .network.metadata import TopicPartition
-from .process_end import MainProgram, SigtermHandler
+from .process_end import MainProgram, sigterm
 from .produce.delivery import Delivery
 from .record import ConsumerRecord, RecordMetadata
 from .threads import in_thread
@@ -62,7 +62,6 @@ for name in list(logging.root.manager.loggerDict):
         log_outside_loop(logging.getLogger(name))
 
 FOR_EVER_MS: Final = 10**12
-_sigterm: Final = SigtermHandler(end_process)
 
 P = ParamSpec("P")
 Result = TypeVar("Result")
@@ -136,7 +135,7 @@ def starting(
         background.run(method(client.asyncio_client))
         client.background = background
         if isinstance(client, Producer):
-            _sigterm.add(client)
+            sigterm.add(client, end_process)
         return client
 
     return start
@@ -188,7 +187,7 @@ def closing(
         try:
             call(client, *args, **kwargs)
         finally:
-            _sigterm.discard(client)
+            sigterm.discard(client)
 
     return run
 

@@ -21,6 +21,7 @@ from typing import Any
 
 import minikafka
 from minikafka import ClientNotRunning, RebalanceListener, sync
+from minikafka.client import process_end
 
 COUNT = 10
 FAILS_AT = 3
@@ -254,9 +255,42 @@ def asyncio_waits() -> None:
     asyncio.run(process_and_wait())
 
 
-def asyncio_cancels_main() -> None:
-    """The handler of docs/client.md."""
+def asyncio_sleeps() -> None:
+    async def main() -> None:
+        await send_async(minikafka.Producer(**PRODUCER), COUNT // 2)
+        send(shared_producer(), COUNT // 2)
+        print("ready", flush=True)
+        await asyncio.Event().wait()
 
+    asyncio.run(main())
+
+
+def asyncio_sends_after_sigterm() -> None:
+    """The refused record ends `main`, and asyncio cancels the task that delivers the others."""
+
+    async def main() -> None:
+        producer = minikafka.Producer(**PRODUCER)
+        await send_async(producer)
+        signal.raise_signal(signal.SIGTERM)
+        for _ in range(3):  # The handler's task starts.
+            await asyncio.sleep(0)
+        await send_async(producer, 1)
+
+    asyncio.run(main())
+
+
+def asyncio_blocks_its_loop() -> None:
+    async def main() -> None:
+        await minikafka.Producer(**PRODUCER).start()
+        send(shared_producer())
+        print("ready", flush=True)
+        threading.Event().wait()
+
+    process_end.LOOP_WAIT_S = 0.1
+    asyncio.run(main())
+
+
+def asyncio_cancels_main() -> None:
     async def main() -> None:
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, asyncio.current_task().cancel)
         await process_and_wait()
