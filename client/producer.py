@@ -188,7 +188,7 @@ class Producer:
             return
         network = Network(self._network_settings, self._random)
         await network.start()
-        accumulator = Accumulator(self._settings)
+        accumulator = Accumulator(self._settings, network.loop)
         if self._transactional_id is None:
             sender = Sender(network, accumulator, self._acks)
             sender.start()
@@ -318,7 +318,7 @@ class Producer:
                     topic, partition, timestamp_ms, key, value, pairs, running.now_ms
                 )
             if batch is not None:
-                delivery = Delivery(batch.delivery, batch.builder.record_count - 1, running.loop)
+                delivery = Delivery(batch.delivery, batch.builder.record_count - 1)
             else:
                 record = (topic, partition, timestamp_ms, key, value, pairs)
                 result, delivery = await self._append_in_turn(running, record)

@@ -68,7 +68,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from itertools import accumulate
-from typing import Final
+from typing import Any, Final
 
 from ...protocol.batch import MAX_SEQUENCE, BatchHeader, read_header, write_header
 from ...protocol.errors import KafkaError
@@ -240,9 +240,13 @@ class _Queue:
 class Accumulator:
     """The queues of one producer; times are those of the event loop, in ms."""
 
-    def __init__(self, settings: AccumulatorSettings) -> None:
-        """Start empty; an idempotent producer needs a producer id before the first `take`."""
+    def __init__(self, settings: AccumulatorSettings, loop: Any = None) -> None:
+        """Start empty; an idempotent producer needs a producer id before the first `take`.
+
+        `loop` is only passed on to the deliveries.
+        """
         self.settings = settings
+        self._loop = loop
         self.buffered_bytes = 0
         self._queues: dict[tuple[str, int], _Queue] = {}
         self._producer_id = -1
@@ -518,6 +522,7 @@ class Accumulator:
             deadline_ms,
             is_transactional=settings.is_transactional,
         )
+        batch.delivery.loop = self._loop
         queue.batches.append(batch)
         return batch
 
@@ -592,6 +597,7 @@ class BatchDelivery:
         "error",
         "is_done",
         "is_reported",
+        "loop",
         "part_ends",
         "partition",
         "parts",
@@ -605,6 +611,8 @@ class BatchDelivery:
         """Start without an outcome."""
         self.topic = topic
         self.partition = partition
+        self.loop: Any = None
+        """The event loop of the producer, in which the records can be awaited."""
         self.timestamps = array("q")
         """The timestamp of each record."""
         self.is_done = False
@@ -662,6 +670,7 @@ class BatchDelivery:
         self.part_ends = tuple(accumulate(counts))
         begin = 0
         for part, end in zip(self.parts, self.part_ends, strict=True):
+            part.loop = self.loop
             part.timestamps = self.timestamps[begin:end]
             part.cancelled = frozenset(
                 each - begin for each in self.cancelled if begin <= each < end

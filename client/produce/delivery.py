@@ -1,7 +1,7 @@
 """The return value of `send`: an awaitable for the offset of a record.
 
     Delivery  ──index of the record──>  BatchDelivery  ──>  base offset, or the error
-    one per record, three fields        one per batch
+    one per record, two fields          one per batch
 
 A Delivery works like an asyncio future (`asyncio.isfuture` returns True): await it any number of
 times, pass it to gather, wait or wait_for, call done(), result() and exception(), add callbacks. A
@@ -24,19 +24,16 @@ from .accumulator import BatchDelivery
 class Delivery:
     """The pending result of one `send`; await it for the record's offset."""
 
-    __slots__ = ("_batch", "_index", "_loop")
+    __slots__ = ("_batch", "_index")
 
     # asyncio recognises futures by this attribute, and sets it to False when a task waits for one.
     _asyncio_future_blocking = property(lambda self: True, lambda self, value: None)
     _cancel_message = None  # `asyncio.gather` reads it after a cancellation.
 
-    def __init__(
-        self, batch: BatchDelivery, index: int, loop: asyncio.AbstractEventLoop | None = None
-    ) -> None:
-        """Refer to the record with this index in its batch; `loop` is that of the producer."""
+    def __init__(self, batch: BatchDelivery, index: int) -> None:
+        """Refer to the record with this index in its batch."""
         self._batch = batch
         self._index = index
-        self._loop = loop
 
     def __await__(self) -> Generator[Any, None, RecordMetadata]:
         """Wait until the record is written; raises its error."""
@@ -112,7 +109,7 @@ class Delivery:
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
         """Return the producer's loop: asyncio refuses to wait for this in any other."""
-        return self._loop or asyncio.get_running_loop()
+        return self._batch.loop or asyncio.get_running_loop()
 
     def _follow_split(self) -> None:
         """After a split of the batch, refer to the part that has this record.

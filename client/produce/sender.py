@@ -445,7 +445,7 @@ class Sender:
                 else:
                     if batch is None:
                         break
-                    delivery = Delivery(batch.delivery, batch.record_count - 1, self._network.loop)
+                    delivery = Delivery(batch.delivery, batch.record_count - 1)
                     appended.set_result((result, delivery))
             self.waiting.popleft()
 

@@ -74,7 +74,7 @@ async def test_records_of_a_split_batch_get_the_offsets_of_their_parts():
     batch.cancel(1)
     first, second = batch.split([2, 3])
     third, fourth = second.split([1, 2])
-    deliveries = [Delivery(batch, index, asyncio.get_running_loop()) for index in range(5)]
+    deliveries = [Delivery(batch, index) for index in range(5)]
     assert (batch.open_count, deliveries[1].cancelled()) == (5, True)
     first.succeed(50, -1)
     third.fail(KafkaError("refused"))
@@ -89,7 +89,7 @@ async def test_records_of_a_split_batch_get_the_offsets_of_their_parts():
 def deliveries(count: int = 3) -> tuple[BatchDelivery, list[Delivery]]:
     """Return a pending batch, and the deliveries of its records."""
     batch = batch_of(count)
-    return batch, [Delivery(batch, index, asyncio.get_running_loop()) for index in range(count)]
+    return batch, [Delivery(batch, index) for index in range(count)]
 
 
 def succeed_soon(batch: BatchDelivery) -> None:
