@@ -24,8 +24,8 @@ from minikafka.broker.log.log import Log
 from minikafka.broker.log.segment import Segment
 from minikafka.broker.network.connection import Connection
 from minikafka.broker.network.server import Server
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.manager import ReplicaManager
-from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.purgatory import Purgatory
 from minikafka.transport.framing import FrameReceiver
 from minikafka.transport.outbox import SocketOutbox
@@ -40,7 +40,7 @@ PRODUCE_STEPS: tuple[Function, ...] = (
     FrameReceiver.received,
     Connection._handle_request,
     produce.handle,
-    Partition.append,
+    appending.append,
     Log.stage,
     Server.end_event,
     ReplicaManager.settle,

@@ -47,8 +47,6 @@ MAX_COLUMNS = 100
 FORBIDDEN_NAMES = {"common", "helper", "helpers", "misc", "util", "utils"}
 LEFT_FOR_LATER = re.compile(r"\b(TOD[O]|FIXM[E]|XX[X]|NotImplementedErro[r])\b")  # not itself
 OUTSIDE_WORLD = {"asyncio", "os", "pathlib", "random", "socket", "threading", "time", "uvloop"}
-OWNS_A_LOG = "minikafka.broker.replica.partition"
-"""The one PURE module that holds something with files: it calls its log and waits for nothing."""
 
 MIRRORED = ("protocol", "transport", "broker/log", "broker/replica", "client", "history")
 CODE_REFERENCE = re.compile(r"`([\w./-]+\.py)(?:::([\w.]+))?`")
@@ -58,6 +56,11 @@ LINK = re.compile(r"(?<![!\w])\[[^\]]*\]\(([^)\s]+)\)")
 """A link in a line of Markdown, but not a picture, and not a call in code: `APIS[key](request)`."""
 
 TESTED_ELSEWHERE = {
+    "broker/replica/appending": "tests/broker/replica/test_partition.py",
+    "broker/replica/batch_checks": "tests/broker/replica/test_partition.py",
+    "broker/replica/deleting": "tests/broker/replica/test_housekeeping.py",
+    "broker/replica/following": "tests/broker/replica/test_replication.py",
+    "broker/replica/leading": "tests/broker/replica/test_replication.py",
     "client/background_loop": "tests/client/test_sync.py",
     "client/errors": "tests/client/test_public_face.py",
     "client/process_end": "tests/client/test_hosts.py",
@@ -226,9 +229,6 @@ def test_pure_modules_do_not_reach_the_outside_world():
         exclude_type_checking_imports=True,
         cache_dir=None,
     )
-    for module in graph.find_modules_directly_imported_by(OWNS_A_LOG):
-        if module.startswith("minikafka.broker.log."):
-            graph.remove_import(importer=OWNS_A_LOG, imported=module)
     none_of(
         f"{name(path)}:1: PURE, and reaches the outside world: {' -> '.join(chain)}"
         for path in sources()

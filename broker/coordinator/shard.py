@@ -26,6 +26,7 @@ from ...protocol.markers import read_marker
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import BatchBuilder, iterate, iterate_batches, read_header
 from ..process import WallClock
+from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from .table import NO_PRODUCER_ID, Table
@@ -127,7 +128,7 @@ class Shard(ABC):
             builder.append(now_ms, key, value)
         batch = builder.build() if producer is None else builder.build(0, *producer, 0)
         self._replicas.will_append(self.partition)
-        appended = self.partition.append_internal(memoryview(batch), now_ms)
+        appended = appending.append_internal(self.partition, memoryview(batch), now_ms)
 
         def known(error: ErrorCode) -> None:
             self.is_outdated |= error is ErrorCode.NOT_COORDINATOR

@@ -21,7 +21,7 @@ add to the response.
 **Followers** fetch like consumers, but up to the end of the log. The offset that a follower asks
 for means that it has flushed all earlier records. The leader notes this before it reads anything.
 If the follower is in another leader epoch, or its log diverges, the response only reports that.
-With records it gets `Partition.purged_offset_for` in `snapshot_id`, a field that Kafka uses only
+With records it gets `leading.purged_offset_for` in `snapshot_id`, a field that Kafka uses only
 for its metadata log: up to there, this log is a snapshot, which cannot continue an older copy.
 """
 
@@ -45,6 +45,7 @@ from ..log.files import StorageError
 from ..log.log import OffsetOutOfRange
 from ..log.scan import CorruptLog
 from ..log.segment import FileSlice
+from ..replica import leading
 from ..replica.fetch_sessions import (
     FINAL_EPOCH,
     INITIAL_EPOCH,
@@ -277,7 +278,7 @@ class PartitionReader:
         offset = wanted.asked.fetch_offset
         max_bytes = min(wanted.asked.partition_max_bytes, self._left_bytes)
         try:
-            diverging = partition.diverging_end(wanted.asked.last_fetched_epoch, offset)
+            diverging = leading.diverging_end(partition, wanted.asked.last_fetched_epoch, offset)
             if diverging is not None:
                 self._report_diverging(wanted, partition, *diverging)
                 return
@@ -315,7 +316,9 @@ class PartitionReader:
         )
         if self._follower is not None and records is not None:
             is_empty = wanted.asked.last_fetched_epoch == NO_EPOCH
-            purged = partition.purged_offset_for(self._follower.replica_id, is_empty=is_empty)
+            purged = leading.purged_offset_for(
+                partition, self._follower.replica_id, is_empty=is_empty
+            )
             response.snapshot_id = SnapshotId(end_offset=purged)
         self.responses.append((wanted, response))
 

@@ -20,10 +20,11 @@ from ...protocol.batch import HEADER_BYTES, read_header
 from ..group.offsets import Offsets, TopicPartition
 from ..group.shard import GroupState
 from ..log.files import StorageError
+from ..log.index import NO_TIMESTAMP
 from ..log.log import OffsetOutOfRange
 from ..log.scan import CorruptLog
 from ..replica.manager import ReplicaManager
-from ..replica.partition import NO_TIMESTAMP, Partition
+from ..replica.partition import Partition
 from . import families
 from .exposition import Page, format_labels
 from .other_leaders import OtherLeaders

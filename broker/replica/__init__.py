@@ -1,6 +1,11 @@
 """Replicas of partitions: appending, replication, in-sync replicas, and work on old segments.
 
-partition        one replica: appends, truncates a follower's log, moves the high watermark
+partition        one replica: its role, leader epoch, high watermark and last stable offset
+appending        the leader checks batches and appends them
+batch_checks     the checks that depend on the topic: size, timestamps, keys
+leading          the leader's side of a follower's fetch
+following        the follower's side: appends fetched batches, and truncates its log
+deleting         deletes the oldest records, for retention and DeleteRecords
 store            opens replicas from disk, and saves their checkpoints
 manager          all replicas of a node: writes, flushes, and the requests that wait for them
 purgatory        the waiting requests, such as Produce with acks=all

@@ -23,6 +23,7 @@ from ..log.log import Log
 from ..log.recovery import free_path
 from ..log.scan import SCAN_WINDOW_BYTES
 from ..log.segment import Segment
+from . import following
 from .partition import Partition
 
 CUT_ENDING = ".cut"
@@ -46,7 +47,7 @@ def truncate_to(files: Files, partition: Partition, offset: int) -> list[str]:
             files.unlink(path)
         raise
     with _renamed(files, log, log.segments[len(staying) :], CUT_ENDING) as renamed:
-        partition.truncate_to(offset)
+        following.truncate_to(partition, offset)
     return copies + renamed
 
 
@@ -56,7 +57,7 @@ def restart_at(
     """Empty a follower's log and continue at `offset`; paths and errors as in `truncate_to`."""
     partition.storage.before_truncation(partition, 0)
     with _renamed(files, partition.log, partition.log.segments, ending) as renamed:
-        partition.restart_at(offset)
+        following.restart_at(partition, offset)
     return renamed
 
 

@@ -34,7 +34,6 @@ from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from .counters import PartitionCounters
-from .partition import Partition
 
 if TYPE_CHECKING:
     from random import Random
@@ -45,6 +44,7 @@ if TYPE_CHECKING:
         FetchResponsePartition,
         ForgottenTopic,
     )
+    from .partition import Partition
     from .purgatory import Watcher
 
 NO_SESSION = 0
@@ -92,7 +92,7 @@ class SessionPartition:
         """Whether consumers of committed records may have to wait for the end of a transaction."""
         return self.partition is not None and bool(self.partition.producers.unstable)
 
-    def watch(self, partition: Partition) -> None:
+    def watch(self, partition: "Partition") -> None:
         """Ask `partition` to call `moved` at the next change of its readable records."""
         if self._watched is not partition:
             self.unwatch()
@@ -112,7 +112,7 @@ class SessionPartition:
         self.session.unweighed.append(self)
         return self.session
 
-    def _watchers(self, partition: Partition) -> "dict[Watcher, None]":
+    def _watchers(self, partition: "Partition") -> "dict[Watcher, None]":
         return partition.end_watchers if self.session.is_followers else partition.watchers
 
 

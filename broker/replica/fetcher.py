@@ -50,9 +50,10 @@ from ..config import BrokerConfig
 from ..log.files import Files, StorageError, StorageFailed
 from ..log.scan import CorruptLog
 from ..process import WallClock
-from . import aside
+from . import aside, following
+from .following import StaleCopy, UnsoundBatch
 from .manager import ReplicaManager
-from .partition import NO_LEADER, Partition, StaleCopy, UnsoundBatch
+from .partition import NO_LEADER, Partition
 
 if TYPE_CHECKING:
     from ..controller.image import BrokerImage
@@ -404,28 +405,28 @@ def apply_response(
     Returns False if the next fetch should wait a little. `now_ms` is wall time. Raises
     UnsoundBatch, CorruptLog and StorageError.
     """
-    diverging = answer.diverging_epoch
+    diverging, start_offset = answer.diverging_epoch, answer.log_start_offset
     if answer.error_code == _OUT_OF_RANGE:
-        return _return_to_range(partition, answer.log_start_offset, files)
+        return _return_to_range(partition, start_offset, files)
     if answer.error_code != _NO_ERROR:
         return False
     if diverging.epoch != NO_DIVERGENCE:
-        offset = partition.diverging_offset(diverging.epoch, diverging.end_offset)
+        offset = following.diverging_offset(partition, diverging.epoch, diverging.end_offset)
         is_compacted = offset < partition.cleaned_offset
         _truncate(partition, offset, files)
         if is_compacted and partition.log.log_end_offset > partition.log.log_start_offset:
             _copy_again(partition, "records that it lacks have replaced older ones here", files)
         return True
-    if partition.skips_other_history(answer.log_start_offset):
-        partition.restart_at(answer.log_start_offset)
+    if following.skips_other_history(partition, start_offset):
+        following.restart_at(partition, start_offset)
         return True
-    if partition.may_have_other_history and answer.log_start_offset >= partition.log.log_end_offset:
-        _restart(partition, answer.log_start_offset, files)  # All our records are about to go.
+    if following.may_have_other_history(partition) and start_offset >= partition.log.log_end_offset:
+        _restart(partition, start_offset, files)  # All our records are about to go.
     records = memoryview(answer.records or b"")
     purged_offset = answer.snapshot_id.end_offset
     try:
-        return partition.append_as_follower(
-            records, answer.high_watermark, answer.log_start_offset, now_ms, purged_offset
+        return following.append_as_follower(
+            partition, records, answer.high_watermark, start_offset, now_ms, purged_offset
         )
     except StaleCopy as error:
         _copy_again(partition, f"its {error}", files)
@@ -440,11 +441,12 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
         _restart(partition, leader_start_offset, files)
     elif partition.epochs.latest > partition.leader_epoch:
         # The cluster has lost metadata, and may have used the present epoch before as well.
-        epoch = partition.leader_epoch - 1
-        offset = partition.diverging_offset(epoch, own.log_end_offset) if epoch >= 0 else 0
+        epoch, end_offset = partition.leader_epoch - 1, own.log_end_offset
+        offset = following.diverging_offset(partition, epoch, end_offset) if epoch >= 0 else 0
         _truncate(partition, offset, files)
     elif is_empty and 0 <= leader_start_offset < own.log_end_offset:
-        partition.restart_at(leader_start_offset)  # The leader's log ends before ours begins.
+        # The leader's log ends before ours begins.
+        following.restart_at(partition, leader_start_offset)
     else:
         return False
     return True
@@ -453,11 +455,11 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
 def _truncate(partition: Partition, offset: int, files: Files) -> None:
     """Remove the records from `offset` on, which the leader does not have."""
     start_offset, end_offset = partition.log.log_start_offset, partition.log.log_end_offset
-    if partition.may_be_acknowledged(offset):
+    if following.may_be_acknowledged(partition, offset):
         paths = aside.truncate_to(files, partition, offset)
         _warn_of_loss(partition, max(start_offset, partition.log.log_end_offset), end_offset, paths)
         return
-    partition.truncate_to(offset)
+    following.truncate_to(partition, offset)
     if partition.log.log_end_offset < end_offset:
         log.info(
             "%s: this follower removed its records from offset %d to %d, because the leader, "
@@ -472,11 +474,11 @@ def _truncate(partition: Partition, offset: int, files: Files) -> None:
 def _restart(partition: Partition, offset: int, files: Files) -> None:
     """Remove all records, and continue at `offset`, where the leader's log starts."""
     start_offset, end_offset = partition.log.log_start_offset, partition.log.log_end_offset
-    if partition.may_have_other_history:
+    if following.may_have_other_history(partition):
         paths = aside.restart_at(files, partition, offset)
         _warn_of_loss(partition, start_offset, end_offset, paths)
         return
-    partition.restart_at(offset)
+    following.restart_at(partition, offset)
     log.info(
         "%s: the log restarts at offset %d, because the leader, broker %d, has deleted the "
         "records from offset %d to %d",

@@ -26,6 +26,12 @@ from ..config import BrokerConfig
 from ..log.files import Files, StorageError, StorageFailed
 from ..log.scan import CorruptLog
 from ..process import WallClock
+from .deleting import (
+    count_deletable_segments,
+    delete_oldest_segment,
+    delete_records,
+    has_first_segment_from_future,
+)
 from .manager import ReplicaManager
 from .partition import Partition
 from .store import PartitionStore
@@ -85,7 +91,7 @@ class Housekeeping:
 
         Raises StorageError if the new starts cannot be saved; then they hold until the next start.
         """
-        answers = [partition.delete_records(offset) for partition, offset in wanted]
+        answers = [delete_records(partition, offset) for partition, offset in wanted]
         self._store.save_log_starts(partition for partition, _ in wanted)
         for partition, _ in wanted:
             self._replicas.moved(partition)
@@ -130,14 +136,16 @@ class Housekeeping:
             await asyncio.sleep(interval_ms / 1000)
 
     async def _delete_old_segments(self, partition: Partition) -> None:
-        while not partition.is_removed and partition.count_deletable_segments(self._clock.now_ms()):
+        while not partition.is_removed and count_deletable_segments(
+            partition, self._clock.now_ms()
+        ):
             first = partition.log.segments[0]
             if len(partition.log.segments) == 1:
                 partition.log.roll()
             await self._replicas.flush(partition)
             if partition.is_removed or partition.log.segments[0] is not first:
                 continue  # Compaction has replaced the segment.
-            partition.delete_oldest_segment()
+            delete_oldest_segment(partition)
             log.info(
                 "%s: retention deleted the records from offset %d to %d (%d bytes)",
                 partition,
@@ -149,8 +157,8 @@ class Housekeeping:
 
     def _warn_of_future(self, partition: Partition) -> bool:
         """Log a warning and return True if wrong timestamps keep retention from deleting."""
-        if partition.is_removed or not partition.has_first_segment_from_future(
-            self._clock.now_ms()
+        if partition.is_removed or not has_first_segment_from_future(
+            partition, self._clock.now_ms()
         ):
             return False
         log.warning(

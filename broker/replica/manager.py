@@ -28,9 +28,10 @@ from ..log.files import Files, StorageFailed
 from ..log.log import FlushPoint
 from ..process import stopwatch_s
 from ..refusal_log import RefusalLog
+from . import appending, leading
 from .counters import PartitionCounters, add_up
 from .in_sync import IsrProposal
-from .partition import ALL_ACKS, AppendResult, Partition
+from .partition import AppendResult, Partition
 from .purgatory import Purgatory, Wait, finish
 
 MAX_UNFLUSHED_BYTES = 64 << 20
@@ -113,12 +114,12 @@ class ReplicaManager:
         )
 
     def append(
-        self, partition: Partition, batch: memoryview, now_ms: int, acks: int = ALL_ACKS
+        self, partition: Partition, batch: memoryview, now_ms: int, acks: int = appending.ALL_ACKS
     ) -> AppendResult:
         """Check and stage a batch, which `settle` writes; `now_ms` is wall clock time."""
         if self._lease_timer is not None:  # Saves a node without a cluster the look at the clock.
             self.check_lease()
-        result = partition.append(batch, now_ms, acks)
+        result = appending.append(partition, batch, now_ms, acks)
         self._staged[partition] = None
         if result.error_code:
             self.note_rejected(partition, batch)
@@ -356,7 +357,7 @@ class ReplicaManager:
     ) -> ErrorCode:
         """Record that a follower has the records below `fetch_offset`, or return an error."""
         now_ms, before = self.now_ms(), partition.isr_proposal
-        error = partition.follower_fetched(replica_id, broker_epoch, fetch_offset, now_ms)
+        error = leading.follower_fetched(partition, replica_id, broker_epoch, fetch_offset, now_ms)
         if not error:
             self._report_proposal(partition, before)
             self._advance(partition)
@@ -371,7 +372,7 @@ class ReplicaManager:
         for partition in list(self.partitions.values()):
             if partition.in_sync is not None:
                 before = partition.isr_proposal
-                partition.shrink_isr(self.now_ms())
+                leading.shrink_isr(partition, self.now_ms())
                 if partition.isr_proposal is not before:
                     self._log_slow_followers(partition)
                 self._report_proposal(partition, before)
@@ -396,7 +397,7 @@ class ReplicaManager:
 
     def isr_answered(self, partition: Partition, proposal: IsrProposal, error: ErrorCode) -> bool:
         """Apply the controller's response to a proposed ISR; True if it must be sent again."""
-        must_repeat = partition.isr_answered(proposal, error)
+        must_repeat = leading.isr_answered(partition, proposal, error)
         self._advance(partition)  # It does not wait for a follower whose proposal was refused.
         return must_repeat
 

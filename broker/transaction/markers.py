@@ -30,6 +30,7 @@ from ...protocol.api.write_txn_markers import (
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ..process import WallClock
+from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from .brokers import Brokers
@@ -70,7 +71,9 @@ def append_markers(
         partition = replicas.look_up(*name)
         if isinstance(partition, Partition):
             replicas.will_append(partition)
-            appended = partition.append_marker(end.producer, end.marker, now_ms, end.version)
+            appended = appending.append_marker(
+                partition, end.producer, end.marker, now_ms, end.version
+            )
             wait.appended[name] = partition, appended
         else:
             wait.results[name] = partition.error_code

@@ -7,6 +7,7 @@ import pytest
 
 from minikafka.broker.log.checkpoints import LEADER_EPOCHS, decode_snapshot, encode_snapshot
 from minikafka.broker.log.last_run import LAST_RUN
+from minikafka.broker.replica import deleting
 from minikafka.protocol.errors import ErrorCode
 
 from .in_process import as_after_kill, batch_of, listing, serving
@@ -77,7 +78,7 @@ async def test_a_producer_whose_records_are_deleted_is_still_known(tmp_path):
     async with serving(tmp_path) as node:
         await node.create("orders")
         await node.produce("orders", batch_of(b"once", producer=(9, 0, 0)))
-        assert node.node._replicas.find("orders", 0).delete_records(1) is ErrorCode.NONE
+        assert deleting.delete_records(node.node._replicas.find("orders", 0), 1) is ErrorCode.NONE
     run_other_release(tmp_path)
     async with serving(tmp_path) as node:
         again = await node.produce("orders", batch_of(b"once", producer=(9, 0, 0)))

@@ -61,7 +61,7 @@ def stage(partition: Partition, batch: bytearray) -> None:
     header = read_header(batch)
     partition.log.stage(memoryview(batch), header)
     if header.is_control:
-        partition._end_transaction(header, read_marker(batch, header), TIME_MS)
+        partition.end_transaction(header, read_marker(batch, header), TIME_MS)
     else:
         partition.producers.append(header, header.base_offset, TIME_MS)
 

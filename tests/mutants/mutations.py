@@ -415,15 +415,15 @@ MUTATIONS = (
         "acks=all is answered at the append, without the followers",
         "broker/replica/partition.py",
         "        if self.high_watermark < result.next_offset:\n            return None\n"
-        "        return self._refuse_few",
-        "        return self._refuse_few",
+        "        return self.refuse_few",
+        "        return self.refuse_few",
         REPLICATION,
         f"{FETCHER}::test_acks_all_waits_for_the_follower",
     ),
     _mutation(
         "a duplicate is answered without the followers",
-        "broker/replica/partition.py",
-        "        result.next_offset = original.last_offset + 1\n",
+        "broker/replica/appending.py",
+        "    result.next_offset = original.last_offset + 1\n",
         "",
         f"{REPLICATION}::test_a_retry_waits_for_the_followers_like_the_first_attempt",
     ),
@@ -516,16 +516,16 @@ MUTATIONS = (
     ),
     _mutation(
         "truncation that cuts nothing leaves the epochs",
-        "broker/replica/partition.py",
-        "        epochs.truncate_to_end(log.written_offset)\n        self.storage.after_truncation",
-        "        self.storage.after_truncation",
+        "broker/replica/following.py",
+        "    epochs.truncate_to_end(log.written_offset)\n    partition.storage.after_truncation",
+        "    partition.storage.after_truncation",
         REPLICATION,
     ),
     _mutation(
         "truncation below a checkpoint on disk",
-        "broker/replica/partition.py",
-        "        self.storage.before_truncation(self, offset)\n        if",
-        "        if",
+        "broker/replica/following.py",
+        "    partition.storage.before_truncation(partition, offset)\n    if",
+        "    if",
         REPLICATION,
     ),
     _mutation(
@@ -538,8 +538,8 @@ MUTATIONS = (
     ),
     _mutation(
         "a follower trusts its high watermark after an unclean election",
-        "broker/replica/partition.py",
-        "return self.may_have_other_history or is_everything or",
+        "broker/replica/following.py",
+        "return may_have_other_history(partition) or is_everything or",
         "return is_everything or",
         "tests/broker/replica/test_aside.py"
         "::test_after_an_unclean_election_removed_records_are_kept",

@@ -16,6 +16,7 @@ from random import Random
 
 from minikafka.broker.log.files import File
 from minikafka.broker.log.log import Log
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import WINDOW, SentBatch
 from minikafka.protocol.errors import ErrorCode
@@ -180,7 +181,7 @@ def _retry(partition: Partition, sent: Sequence[Batch], had_fault: bool) -> None
             assert verdict.base_offset == one.base_offset
         if not window:
             continue
-        appended = partition.append(memoryview(bytearray(window[-1].sent)), NOW_MS)
+        appended = appending.append(partition, memoryview(bytearray(window[-1].sent)), NOW_MS)
         assert (appended.error_code, appended.base_offset) == (0, window[-1].base_offset)
         header = read_header(window[-1].sent)
         following = (header.producer_id, header.producer_epoch, header.last_sequence + 1)
@@ -192,7 +193,7 @@ def _check_new_appends(partition: Partition, files: SimulatedFiles) -> None:
     """Check that the log appends a batch, flushes it, and advances the high watermark."""
     log = partition.log
     batch = batch_of(b"after the crash")
-    appended = partition.append(memoryview(batch), NOW_MS)
+    appended = appending.append(partition, memoryview(batch), NOW_MS)
     partition.write()
     assert appended.error_code is ErrorCode.NONE, appended.error_message
     point = log.begin_flush()

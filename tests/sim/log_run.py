@@ -20,6 +20,7 @@ from minikafka.broker.log import checkpoints, last_run, unflushed
 from minikafka.broker.log.files import StorageError, StorageFailed
 from minikafka.broker.log.offset_checkpoints import LogName, OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.replica import appending, deleting
 from minikafka.broker.replica.partition import AppendResult, Partition
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
@@ -255,7 +256,7 @@ class LogRun:
             *values, timestamps=times, producer=(producer.id, producer.epoch, producer.sequence)
         )
         sent = bytes(batch)
-        appended = self.partition.append(memoryview(batch), NOW_MS)
+        appended = appending.append(self.partition, memoryview(batch), NOW_MS)
         assert appended.error_code is ErrorCode.NONE, appended.error_message
         base, following = appended.base_offset, appended.next_offset
         assert base >= self.history.end_offset
@@ -279,7 +280,7 @@ class LogRun:
                 )
             stage(self.partition, batch)
             staged.append(AppendResult())
-            self.partition._staged.append(staged[-1])
+            self.partition.staged.append(staged[-1])
             self.history.appended(Batch(offset, offset + 1, bytes(batch), bytes(batch)))
         self._write(staged)
 
@@ -369,7 +370,7 @@ class LogRun:
         sent = next((one for one in batches if one.base_offset == original.base_offset), None)
         if sent is None:
             return
-        appended = self.partition.append(memoryview(bytearray(sent.sent)), NOW_MS)
+        appended = appending.append(self.partition, memoryview(bytearray(sent.sent)), NOW_MS)
         assert (appended.error_code, appended.base_offset) in (
             (ErrorCode.NONE, sent.base_offset),
             (ErrorCode.INVALID_PRODUCER_EPOCH, -1),
@@ -403,7 +404,7 @@ class LogRun:
             self._flush()
             self.history.start_offset = segments[1].base_offset
             try:
-                partition.delete_oldest_segment()
+                deleting.delete_oldest_segment(partition)
             except StorageFailed:
                 raise
             except StorageError:

@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.replica import following
 from minikafka.broker.replica.partition import Partition
 
 from ..broker.transactions import TIME_MS, transactional_batch
@@ -27,7 +28,7 @@ def fetch(partition: Partition, epochs: tuple[int, ...]) -> None:
     """Append the batches of a leader's log that the follower lacks, one at a time."""
     for offset in range(partition.log.log_end_offset, len(epochs)):
         batch = transactional_batch(offset, 7, offset, leader_epoch=epochs[offset])
-        assert partition.append_as_follower(memoryview(batch), 0, 0, TIME_MS)
+        assert following.append_as_follower(partition, memoryview(batch), 0, 0, TIME_MS)
 
 
 @pytest.mark.parametrize("flush", ["fsync", "os"])
@@ -43,7 +44,7 @@ def test_the_log_and_its_epochs_are_the_old_or_the_new_ones(flush):
 
     images: list[SimulatedDisk] = []
     disk.on_operation = lambda: images.extend(crash(disk, way, random) for way in WAYS)
-    follower.truncate_to(follower.diverging_offset(0, COMMON))
+    following.truncate_to(follower, following.diverging_offset(follower, 0, COMMON))
     fetch(follower, NEW)
     started.checkpoint()
     files.flush_now([each.path("log") for each in follower.log.segments[2:]])

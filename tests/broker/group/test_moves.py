@@ -11,6 +11,7 @@ from minikafka.broker.coordinator.shard import WRITE_TIMEOUT_MS, partition_of
 from minikafka.broker.group.coordinator import GroupCoordinator
 from minikafka.broker.group.group import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
+from minikafka.broker.replica import following, leading
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers
 from minikafka.broker.transaction.transaction import ProducerEpoch
@@ -69,7 +70,7 @@ def replicate(node: ServedNode) -> None:
     partition, replicas = offsets_partition(node), node.node._replicas
     epoch = node.node._controller.image.brokers[OTHER].epoch
     end_offset = partition.log.log_end_offset
-    assert not partition.follower_fetched(OTHER, epoch, end_offset, replicas.now_ms())
+    assert not leading.follower_fetched(partition, OTHER, epoch, end_offset, replicas.now_ms())
     replicas._advance(partition)
 
 
@@ -194,7 +195,7 @@ async def test_a_commit_that_the_next_leader_lacks_is_lost(
     answers = commit(node, 7)
     await until(lambda: offsets_partition(node).log.flushed_offset == 2)
     lose(node)
-    offsets_partition(node).truncate_to(1)
+    following.truncate_to(offsets_partition(node), 1)
     take_over(node, [1])
     await until(lambda: offset_of(node) == 6)
     assert answers == [NOT_COORDINATOR]
@@ -335,7 +336,7 @@ async def test_a_transaction_ends_although_its_group_gets_another_coordinator(
     lose(node)
     assert results == [{partition.log_name: ErrorCode.NOT_LEADER_OR_FOLLOWER}]
     if is_marker_lost:
-        partition.truncate_to(1)
+        following.truncate_to(partition, 1)
     take_over(node, [1])
     await until(lambda: offset_of(node) != LOADING)
     assert offset_of(node) == (None if is_marker_lost else 7)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from minikafka.broker.replica import leading
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
     DeleteRecordsRequestPartition,
@@ -166,7 +167,7 @@ async def test_a_producer_gets_its_response_after_replication(
     partition = node.partition("orders")
     epoch = node.node._controller.image.brokers[OTHER].epoch
     end = partition.log.log_end_offset
-    assert not partition.follower_fetched(OTHER, epoch, end, node.node._replicas.now_ms())
+    assert not leading.follower_fetched(partition, OTHER, epoch, end, node.node._replicas.now_ms())
     node.node._replicas._advance(partition)
     answer = await client.receive(ProduceRequest, 10)
     (told,) = answer.responses[0].partition_responses

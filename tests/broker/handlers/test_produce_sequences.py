@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.broker.replica import deleting, following
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.batch import MAX_SEQUENCE
 from minikafka.protocol.compression import CompressionType
@@ -57,7 +58,7 @@ async def with_deleted_records(node: ServedNode) -> None:
     """Create a topic that cannot know all its producers; the next offset is 1."""
     await node.create("orders")
     await node.produce("orders", batch_of())
-    assert node.partition("orders").delete_records(1) is ErrorCode.NONE
+    assert deleting.delete_records(node.partition("orders"), 1) is ErrorCode.NONE
 
 
 async def test_a_new_producer_starts_at_sequence_0(node: ServedNode) -> None:
@@ -99,7 +100,7 @@ async def test_an_expired_producer_continues_after_a_truncation(node: ServedNode
     partition = node.partition("orders")
     partition.producers.expire(FOREVER_MS)
     await node.produce("orders", batch_of())
-    partition.truncate_to(1)
+    following.truncate_to(partition, 1)
     assert await sent(node, 1) == (ErrorCode.NONE, 1)
 
 

@@ -6,6 +6,7 @@ import pytest_asyncio
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.broker.config import format_address
 from minikafka.broker.metrics import consumer_lag, other_leaders
+from minikafka.broker.replica import deleting
 from minikafka.protocol.records import iterate, read_header
 from minikafka.protocol.rewrite import rewrite
 
@@ -76,7 +77,7 @@ async def test_a_group_behind_deleted_records_continues_at_the_log_start(tmp_pat
         await commit(node, "kitchen", "orders", 0)
         assert (await samples_of(node.node)).value(SECONDS, **labels) == 40
         partition = node.node._replicas.partitions["orders", 0]
-        partition.delete_records(1)
+        deleting.delete_records(partition, 1)
         assert (await samples_of(node.node)).value(SECONDS, **labels) == 30
 
 

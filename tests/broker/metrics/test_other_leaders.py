@@ -5,6 +5,7 @@ import asyncio
 from minikafka.broker.controller.image import BrokerImage, Image, PartitionImage, TopicImage
 from minikafka.broker.metrics import other_leaders
 from minikafka.broker.metrics.other_leaders import OtherLeaders
+from minikafka.broker.replica import deleting
 
 from ..in_process import batch_of, serving, until
 
@@ -43,7 +44,7 @@ async def test_the_record_at_the_offset_may_be_deleted(tmp_path):
         await node.create("orders")
         for value in (b"apples", b"pears"):
             await node.produce("orders", batch_of(value))
-        node.partition("orders").delete_records(1)
+        deleting.delete_records(node.partition("orders"), 1)
         leaders = OtherLeaders(image_with_leader(2, node.address[1]), {})
         assert (await leaders.batch_at(ORDERS, 0)).header.base_offset == 1
         leaders.close()

@@ -29,6 +29,7 @@ from minikafka.broker.controller.partitions import Election
 from minikafka.broker.handlers.fetch import PartitionReader
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.raft.messages import Record
+from minikafka.broker.replica import appending, leading
 from minikafka.broker.replica.fetch_sessions import FetchSession
 from minikafka.broker.replica.fetcher import RequestedPartition, apply_response
 from minikafka.broker.replica.in_sync import IsrProposal
@@ -278,7 +279,7 @@ class World:
     def append(self, leader_id: int, *values: bytes, acks: int = -1) -> AppendResult:
         """Append and write, without a flush."""
         broker, partition = self.brokers[leader_id], self.partition(leader_id)
-        appended = partition.append(memoryview(batch_of(*values)), WALL_MS, acks)
+        appended = appending.append(partition, memoryview(batch_of(*values)), WALL_MS, acks)
         partition.write()
         if acks == -1 and not appended.error_code:
             broker.waiting += [(appended, value) for value in values[-1:]]
@@ -384,7 +385,7 @@ class World:
     def hear_isr(self, leader_id: int, proposal: IsrProposal, answer: ErrorCode) -> bool:
         """Pass the controller's response to the leader; return True if it will retry."""
         partition = self.partition(leader_id)
-        is_asked_again = partition.isr_answered(proposal, answer)
+        is_asked_again = leading.isr_answered(partition, proposal, answer)
         partition.advance_high_watermark(self.clock.now_ms)
         self.collect(leader_id)
         return is_asked_again

@@ -7,6 +7,7 @@ import pytest
 
 from minikafka.broker.config import TopicConfig
 from minikafka.broker.controller.image import Standing
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.compactor import Compactor
 from minikafka.protocol.api.fetch import SnapshotId
 from minikafka.protocol.markers import Marker
@@ -44,7 +45,7 @@ class Compacted(World):
         self.stand(3, Standing.FENCED)
         self.clock.now_ms += MAX_LAG_MS + 1
         self.settled()
-        leader.append_marker((7, 1), Marker(False, 0), WALL_MS)
+        appending.append_marker(leader, (7, 1), Marker(False, 0), WALL_MS)
         self.write(b"deleted", None)
         self.write(b"filler", b"value")
 
@@ -52,7 +53,7 @@ class Compacted(World):
         """Write a record to the in-sync replicas."""
         leader = self.now.leader
         batch = memoryview(batch_of(value, key=key, **options))
-        assert not self.partition(leader).append(batch, WALL_MS, 1).error_code
+        assert not appending.append(self.partition(leader), batch, WALL_MS, 1).error_code
         self.partition(leader).write()
         self.brokers[leader].flush()
         self.fetch(*(each for each in self.now.isr if each != leader), rounds=4)

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.log.files import Files, StorageError
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import Partition
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker, read_marker
@@ -32,7 +33,7 @@ def begin(partition: Partition, sequence: int = 0) -> None:
 
 def end(partition: Partition, marker: Marker, epoch: int = 0, version: int = 0) -> ErrorCode:
     """Append a marker."""
-    result = partition.append_marker((PRODUCER_ID, epoch), marker, TIME_MS, version)
+    result = appending.append_marker(partition, (PRODUCER_ID, epoch), marker, TIME_MS, version)
     write(partition)
     return result.error_code
 
@@ -48,7 +49,7 @@ def partition(tmp_path: Path) -> Partition:
 @pytest.mark.parametrize("marker", [ABORT, COMMIT])
 def test_a_marker_ends_the_transaction(partition: Partition, marker: Marker) -> None:
     assert partition.last_stable_offset == 0
-    result = partition.append_marker((PRODUCER_ID, 0), marker, TIME_MS)
+    result = appending.append_marker(partition, (PRODUCER_ID, 0), marker, TIME_MS)
     assert (result.error_code, result.base_offset, result.next_offset) == (ErrorCode.NONE, 1, 2)
     assert partition.acks_outcome(result) is None
     write(partition)
@@ -101,7 +102,7 @@ def test_the_transaction_stays_open_if_its_marker_cannot_be_written(tmp_path: Pa
     partition = open_partition(files, tmp_path)
     begin(partition)
     files.append_error = FULL
-    result = partition.append_marker((PRODUCER_ID, 0), ABORT, TIME_MS)
+    result = appending.append_marker(partition, (PRODUCER_ID, 0), ABORT, TIME_MS)
     partition.write()
     assert isinstance(partition.write_error, StorageError)
     assert result.error_code is ErrorCode.KAFKA_STORAGE_ERROR

@@ -7,6 +7,7 @@ import pytest
 
 from minikafka.broker.config import TopicConfig
 from minikafka.broker.log.files import DiskFull, StorageError
+from minikafka.broker.replica import deleting, following
 from minikafka.protocol.errors import ErrorCode
 
 from ...sim.crash import Way
@@ -106,7 +107,7 @@ def test_records_below_the_log_start_of_another_history_are_kept(start_offset: i
     elect_third(world)
     for _ in range(9):
         world.produce(3, b"new")
-    assert world.partition(3).delete_records(start_offset) is ErrorCode.NONE
+    assert deleting.delete_records(world.partition(3), start_offset) is ErrorCode.NONE
     world.fetch(2, rounds=4)
     assert world.values(2) == world.values(3)
     assert sorted(kept_values(world)) == VALUES
@@ -116,7 +117,7 @@ def test_a_log_that_has_matched_the_leaders_is_deleted_with_it() -> None:
     world = written(6)
     elect_third(world)
     world.fetch(2, rounds=2)
-    assert world.partition(3).delete_records(6) is ErrorCode.NONE
+    assert deleting.delete_records(world.partition(3), 6) is ErrorCode.NONE
     world.fetch(2)
     assert not world.values(2)
     assert not world.kept_aside(2)
@@ -142,7 +143,7 @@ def test_records_of_an_epoch_that_the_cluster_has_forgotten_are_kept(
 @pytest.mark.parametrize("start_offset", [1, 100])
 def test_an_empty_log_restarts_where_another_history_starts(start_offset: int) -> None:
     world = written(0)
-    world.partition(2).restart_at(start_offset)
+    following.restart_at(world.partition(2), start_offset)
     elect_third(world)
     world.produce(3, b"x")
     world.produce(3, b"y")
@@ -155,7 +156,7 @@ def test_a_second_loss_at_the_same_offset_does_not_overwrite_the_first() -> None
     elect_third(world)
     world.produce(3, b"second")
     world.fetch(2, rounds=3)
-    world.partition(3).truncate_to(5)
+    following.truncate_to(world.partition(3), 5)
     elect_third(world, epoch=2)
     world.fetch(2)
     assert kept_values(world) == [b"f", b"second"]

@@ -9,6 +9,7 @@ import pytest
 from minikafka.broker.config import TopicConfig
 from minikafka.broker.log.compaction import KEY_ENTRY_BYTES
 from minikafka.broker.log.files import DiskFull, File, Files
+from minikafka.broker.replica import following
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.list_offsets import (
     ListOffsetsRequest,
@@ -243,7 +244,7 @@ async def test_a_truncation_ends_the_compaction(tmp_path: Path, nth: int) -> Non
             nonlocal flushes
             flushes += 1
             if flushes == nth:
-                partition.truncate_to(3)
+                following.truncate_to(partition, 3)
 
         files.after_flush = truncate
         await node.node._housekeeping.compact_dirty_logs()

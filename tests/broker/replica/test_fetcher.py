@@ -14,7 +14,7 @@ from minikafka.broker.config import BrokerConfig, TopicConfig, format_address
 from minikafka.broker.controller.image import BrokerImage, PartitionImage
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
-from minikafka.broker.replica import aside
+from minikafka.broker.replica import appending, aside
 from minikafka.broker.replica.fetcher import BURST_S, ReplicaFetcher, Throttle
 from minikafka.broker.replica.manager import ReplicaManager, Unserved
 from minikafka.broker.replica.partition import Partition
@@ -199,7 +199,7 @@ async def part(follower: FollowerNode) -> Partition:
     follower.replicas.add(partition)
     for epoch, batch in enumerate((batch_of(b"a"), batch_of(b"x", b"y"))):
         partition.lead(PartitionImage(0, (1, FOLLOWER), (FOLLOWER,), FOLLOWER, epoch, epoch), {}, 0)
-        assert not partition.append(memoryview(batch), WALL_MS, 1).error_code
+        assert not appending.append(partition, memoryview(batch), WALL_MS, 1).error_code
         partition.write()
     await follower.replicas.flush(partition)
     return partition

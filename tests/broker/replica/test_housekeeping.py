@@ -263,11 +263,15 @@ async def test_a_broken_disk_stops_the_node(tmp_path: Path) -> None:
         assert len(failures) == 1
 
 
-def test_an_internal_error_is_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_an_internal_error_is_logged(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def test(loop: SteppedLoop) -> None:
         async with serving(tmp_path) as node:
             await fill(node, [NOW_MS] * 3)
-            node.partition("orders").count_deletable_segments = None  # type: ignore[assignment]
+            monkeypatch.setattr(
+                "minikafka.broker.replica.housekeeping.count_deletable_segments", None
+            )
             loop.advance(31)
             await until(lambda: "log retention has stopped until the next start" in caplog.text)
 

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from minikafka.broker.replica import leading
 from minikafka.broker.replica.isr_changes import IsrChanges
 from minikafka.protocol.control import (
     AlteredPartition,
@@ -49,7 +50,7 @@ class Leader:
         world.produce(1, b"a", acks=1)
         world.fetch(2)
         self.partition = world.partition(1)
-        self.partition.shrink_isr(world.clock.now_ms)
+        leading.shrink_isr(self.partition, world.clock.now_ms)
         world.change_isr(1)
         self.controller = Controller()
         self.changes = IsrChanges(

@@ -8,6 +8,7 @@ import pytest
 from minikafka.broker.config import TopicConfig
 from minikafka.broker.log.files import Files, StorageError, StorageFailed
 from minikafka.broker.log.log import OffsetOutOfRange
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import AppendResult, Partition
 from minikafka.protocol.batch import write_header
 from minikafka.protocol.compression import CompressionType
@@ -32,7 +33,7 @@ NOW_MS = 1_700_000_000_000
 def append(partition: Partition, *values: bytes, **options: object) -> AppendResult:
     """Stage one batch."""
     batch = batch_of(*values, **options)  # type: ignore[arg-type] # keywords of batch_of
-    return partition.append(memoryview(batch), NOW_MS)
+    return appending.append(partition, memoryview(batch), NOW_MS)
 
 
 def flush(partition: Partition) -> None:
@@ -92,7 +93,7 @@ def test_the_batch_is_patched_with_offset_and_leader_epoch(partition: Partition)
     partition.leader_epoch = 7
     append(partition, b"a")
     batch = batch_of(b"b")
-    partition.append(memoryview(batch), NOW_MS)
+    appending.append(partition, memoryview(batch), NOW_MS)
     header = read_header(batch)
     assert (header.base_offset, header.partition_leader_epoch) == (1, 7)
 
@@ -174,7 +175,7 @@ def test_log_append_time_is_the_brokers_time(tmp_path: Path) -> None:
     config = TopicConfig(message_timestamp_type="LogAppendTime")
     partition = open_partition(Files(), tmp_path, config=config)
     batch = batch_of(b"a", timestamps=(5,))
-    assert partition.append(memoryview(batch), NOW_MS).log_append_time_ms == NOW_MS
+    assert appending.append(partition, memoryview(batch), NOW_MS).log_append_time_ms == NOW_MS
     assert read_header(batch).max_timestamp == NOW_MS
 
 
@@ -183,7 +184,7 @@ def test_a_refused_batch_changes_nothing(partition: Partition) -> None:
     refused = [
         append(partition, b"x", producer=(1, 0, 5)),
         append(partition, b"x", control=True),
-        partition.append(memoryview(b"nonsense"), NOW_MS),
+        appending.append(partition, memoryview(b"nonsense"), NOW_MS),
         append(partition, b"x" * 2_000_000, producer=(1, 0, 1)),
     ]
     assert all(each.error_code and each.base_offset == -1 for each in refused)
@@ -206,7 +207,7 @@ def test_batches_are_stored_with_the_topics_codec(
     append(partition, b"before", producer=(5, 1, 0))
     batch = batch_of(b"a" * 100, b"b", compression=sent, producer=(5, 1, 1), timestamps=(3, 7))
     records = list(iterate(batch))
-    appended = partition.append(memoryview(batch), NOW_MS)
+    appended = appending.append(partition, memoryview(batch), NOW_MS)
     assert (appended.error_code, appended.base_offset) == (ErrorCode.NONE, 1)
     partition.write()
     flush(partition)
@@ -240,7 +241,7 @@ def test_lz4_that_java_cannot_read_is_recompressed(tmp_path: Path) -> None:
     batch = linked_batch(records)
     config = TopicConfig(max_message_bytes=len(batch))
     partition = open_partition(Files(), tmp_path, config=config)
-    assert partition.append(memoryview(bytearray(batch)), NOW_MS).base_offset == 0
+    assert appending.append(partition, memoryview(bytearray(batch)), NOW_MS).base_offset == 0
     partition.write()
     kept = partition.log.segments[0].file.pread(1 << 20, 0)
     header = read_header(kept)
@@ -278,7 +279,10 @@ def test_a_batch_that_cannot_be_decompressed_is_refused_if_necessary(tmp_path: P
     batch[61:] = b"\xff" * (len(batch) - 61)
     write_header(batch, read_header(batch))
     partition = open_partition(Files(), tmp_path, config=TopicConfig(compression_type="lz4"))
-    assert partition.append(memoryview(batch), NOW_MS).error_code is ErrorCode.INVALID_RECORD
+    assert (
+        appending.append(partition, memoryview(batch), NOW_MS).error_code
+        is ErrorCode.INVALID_RECORD
+    )
     assert partition.log.log_end_offset == 0
 
 
@@ -286,19 +290,22 @@ def test_a_compacted_topic_accepts_twenty_megabytes_of_zeros(tmp_path: Path) -> 
     partition = open_partition(Files(), tmp_path, config=TopicConfig(cleanup_policy="compact"))
     records = [Record(0, 0, b"key", bytes(20_000_000))]
     batch = build_batch(records, CompressionType.zstd)
-    assert partition.append(memoryview(batch), NOW_MS).error_code is ErrorCode.NONE
+    assert appending.append(partition, memoryview(batch), NOW_MS).error_code is ErrorCode.NONE
 
 
 def test_decompression_has_a_limit_that_the_error_names(tmp_path: Path) -> None:
     batch = bytes(build_batch([Record(0, 0, b"key", bytes(40_000_000))], CompressionType.zstd))
     config = TopicConfig(cleanup_policy="compact")
     partition = open_partition(Files(), tmp_path, config=config)
-    refused = partition.append(memoryview(bytearray(batch)), NOW_MS)
+    refused = appending.append(partition, memoryview(bytearray(batch)), NOW_MS)
     assert refused.error_code is ErrorCode.INVALID_RECORD
     assert refused.error_message is not None
     assert "the limit of 25165824 bytes, which max.message.bytes can raise" in refused.error_message
     partition.configure(replace(config, max_message_bytes=50_000_000))
-    assert partition.append(memoryview(bytearray(batch)), NOW_MS).error_code is ErrorCode.NONE
+    assert (
+        appending.append(partition, memoryview(bytearray(batch)), NOW_MS).error_code
+        is ErrorCode.NONE
+    )
 
 
 def test_max_decompressed_message_bytes_applies_to_compressed_batches(

@@ -9,6 +9,7 @@ import pytest
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.image import Standing
 from minikafka.broker.log.files import StorageError
+from minikafka.broker.replica import appending, deleting, leading
 from minikafka.protocol.api.fetch import EpochEndOffset
 from minikafka.protocol.errors import ErrorCode
 
@@ -190,7 +191,7 @@ def test_an_isr_counts_after_all_earlier_decisions(world: World) -> None:
     replicate(world, b"a")
     world.clock.now_ms += MAX_LAG_MS + 1
     world.produce(1, b"b")
-    world.partition(1).shrink_isr(world.clock.now_ms)
+    leading.shrink_isr(world.partition(1), world.clock.now_ms)
     world.set_min_isr(2)
     proposal = world.propose(1)
     world.hear_isr(1, proposal, world.decide_isr(1, proposal))
@@ -313,10 +314,10 @@ def test_a_leader_that_stays_in_a_new_epoch_acknowledges_waiting_records(world: 
 
 def test_a_retry_waits_for_the_followers_like_the_first_attempt(world: World) -> None:
     partition, batch = world.partition(1), batch_of(b"a", producer=(7, 0, 0))
-    first = partition.append(memoryview(bytearray(batch)), WALL_MS, -1)
+    first = appending.append(partition, memoryview(bytearray(batch)), WALL_MS, -1)
     partition.write()
     world.brokers[1].flush()
-    retry = partition.append(memoryview(bytearray(batch)), WALL_MS, -1)
+    retry = appending.append(partition, memoryview(bytearray(batch)), WALL_MS, -1)
     assert (retry.error_code, retry.base_offset) == (0, first.base_offset)
     assert partition.acks_outcome(retry) is None
     world.fetch(2, 3, rounds=2)
@@ -393,7 +394,7 @@ def test_a_follower_below_the_leaders_log_start_restarts_there(world: World) -> 
     world.stand(3, Standing.FENCED)
     world.settled()
     replicate(world, b"c", b"d")
-    assert world.partition(1).delete_records(3) is ErrorCode.NONE
+    assert deleting.delete_records(world.partition(1), 3) is ErrorCode.NONE
     world.brokers[3].save_checkpoints()
     world.restart(3)
     world.stand(3, Standing.UNFENCED)
@@ -420,7 +421,7 @@ def test_a_log_start_within_a_batch_is_replicated(world: World) -> None:
     world.stand(3, Standing.UNFENCED)
     world.settled()
     world.fetch(2, rounds=2)
-    assert world.partition(1).delete_records(2) is ErrorCode.NONE
+    assert deleting.delete_records(world.partition(1), 2) is ErrorCode.NONE
     world.fetch(3, rounds=3)
     follower = world.partition(3)
     assert (follower.log.log_start_offset, follower.log.log_end_offset) == (2, 3)
@@ -432,7 +433,7 @@ def test_a_new_replica_copies_a_log_that_starts_within_a_batch_after_a_full_disk
 ) -> None:
     world.produce(1, b"a", b"b", b"c")
     world.fetch(2, 3, rounds=2)
-    assert world.partition(1).delete_records(1) is ErrorCode.NONE
+    assert deleting.delete_records(world.partition(1), 1) is ErrorCode.NONE
     world.crash(3)
     world.restart(3, wiped=True)
     world.stand(3, Standing.UNFENCED)
@@ -507,7 +508,7 @@ def test_truncated_records_do_not_return_after_a_crash(world: World) -> None:
 def test_producer_state_follows_the_leaders_log(world: World) -> None:
     def send(leader: int, sequence: int) -> ErrorCode:
         batch = batch_of(b"v%d" % sequence, producer=(9, 0, sequence))
-        appended = world.partition(leader).append(memoryview(batch), WALL_MS, 1)
+        appended = appending.append(world.partition(leader), memoryview(batch), WALL_MS, 1)
         world.partition(leader).write()
         world.brokers[leader].flush()
         return appended.error_code
@@ -580,7 +581,7 @@ def test_an_epoch_is_saved_before_its_records_are_confirmed(world: World) -> Non
 def test_truncation_waits_for_disk_space_for_the_checkpoints(world: World) -> None:
     replicate(world, b"a")
     batch = batch_of(b"lost", producer=(9, 0, 0))
-    world.partition(1).append(memoryview(batch), WALL_MS, 1)
+    appending.append(world.partition(1), memoryview(batch), WALL_MS, 1)
     world.partition(1).write()
     world.brokers[1].flush()
     world.brokers[1].save_checkpoints()
@@ -603,12 +604,12 @@ def test_a_stopped_follower_leaves_the_isr_and_rejoins(world: World) -> None:
     leader = world.partition(1)
     world.clock.now_ms += MAX_LAG_MS // 2
     world.fetch(2)
-    leader.shrink_isr(world.clock.now_ms)
+    leading.shrink_isr(leader, world.clock.now_ms)
     assert leader.isr_proposal is None
     world.produce(1, b"b")
     world.clock.now_ms += MAX_LAG_MS // 2 + 1
     world.fetch(2, rounds=2)
-    leader.shrink_isr(world.clock.now_ms)
+    leading.shrink_isr(leader, world.clock.now_ms)
     assert world.propose(1).isr == (1, 2)
     assert leader.high_watermark == 1, "it is proposed, not committed"
     world.change_isr(1)

@@ -15,6 +15,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from hypothesis.strategies import booleans, data, integers, sampled_from
 
 from minikafka.broker.controller.image import Standing
+from minikafka.broker.replica import leading
 from minikafka.broker.replica.in_sync import IsrProposal
 from minikafka.broker.replica.partition import Partition
 from minikafka.protocol.api.fetch import FetchResponsePartition
@@ -233,7 +234,7 @@ class Replication(RuleBasedStateMachine):
         """Let a leader check which followers have fallen behind."""
         if self.runs(broker_id):
             partition = self.world.partition(broker_id)
-            partition.shrink_isr(self.world.clock.now_ms)
+            leading.shrink_isr(partition, self.world.clock.now_ms)
             partition.advance_high_watermark(self.world.clock.now_ms)
             self.world.collect(broker_id)
 

@@ -15,6 +15,7 @@ from minikafka.broker.log.files import DiskFull, File, Files, StorageError
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.scan import CorruptLog
 from minikafka.broker.process import WallClock
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import KEPT_SNAPSHOTS, PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
@@ -53,7 +54,7 @@ def checkpoint(store: PartitionStore, partition: Partition) -> None:
 def send(partition: Partition, sequence: int, epoch: int = 0) -> tuple[ErrorCode, int]:
     """Append one record of producer 9, durably."""
     batch = batch_of(b"v", producer=(9, epoch, sequence))
-    appended = partition.append(memoryview(batch), NOW_MS)
+    appended = appending.append(partition, memoryview(batch), NOW_MS)
     partition.write()
     partition.log.flushed(partition.log.begin_flush())
     partition.advance_high_watermark()
@@ -136,7 +137,7 @@ def test_a_closed_partition_is_restored(tmp_path: Path) -> None:
 def test_a_snapshot_at_the_end_avoids_reading_the_log(tmp_path: Path) -> None:
     store = store_of(tmp_path)
     partition = lead(store.open(ORDERS, CONFIG))
-    partition.append(memoryview(batch_of()), NOW_MS)
+    appending.append(partition, memoryview(batch_of()), NOW_MS)
     partition.write()
     close(store, partition)
     assert snapshots_in(tmp_path) == [snapshot_name(1)]
@@ -165,7 +166,7 @@ def test_a_snapshot_is_flushed_with_the_roll_and_a_confirmed_one_is_kept(tmp_pat
         send(partition, sequence)
     confirmed = snapshots_in(tmp_path)[-1]
     for sequence in range(8, 20):
-        partition.append(memoryview(batch_of(b"v", producer=(9, 0, sequence))), NOW_MS)
+        appending.append(partition, memoryview(batch_of(b"v", producer=(9, 0, sequence))), NOW_MS)
         partition.write()
     names = snapshots_in(tmp_path)
     assert (len(names), names[0]) == (KEPT_SNAPSHOTS + 1, confirmed)
@@ -246,7 +247,7 @@ def test_the_checkpoint_contains_only_confirmed_offsets(tmp_path: Path) -> None:
     store = store_of(tmp_path)
     partition = lead(store.open(ORDERS, CONFIG))
     send(partition, 0)
-    partition.append(memoryview(batch_of(producer=(9, 0, 1))), NOW_MS)
+    appending.append(partition, memoryview(batch_of(producer=(9, 0, 1))), NOW_MS)
     partition.write()
     checkpoint(store, partition)
     for name in (checkpoints.RECOVERY_POINT, checkpoints.HIGH_WATERMARK):

@@ -1,5 +1,6 @@
 """An open transaction when the leader of its partition changes, crashes or restarts."""
 
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import AppendResult
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
@@ -22,7 +23,7 @@ def send(world: World, leader_id: int, sequence: int) -> AppendResult:
     """Send a record of the transaction."""
     partition = world.partition(leader_id)
     batch = batch_of(transactional=True, producer=(*PRODUCER, sequence))
-    result = partition.append(memoryview(batch), WALL_MS)
+    result = appending.append(partition, memoryview(batch), WALL_MS)
     partition.write()
     world.brokers[leader_id].flush()
     return result
@@ -31,7 +32,7 @@ def send(world: World, leader_id: int, sequence: int) -> AppendResult:
 def commit(world: World, leader_id: int) -> ErrorCode:
     """Write the marker."""
     partition = world.partition(leader_id)
-    result = partition.append_marker((PRODUCER[0], 1), COMMIT, WALL_MS, version=2)
+    result = appending.append_marker(partition, (PRODUCER[0], 1), COMMIT, WALL_MS, version=2)
     partition.write()
     world.brokers[leader_id].flush()
     return result.error_code

@@ -8,6 +8,7 @@ from minikafka.broker.config import TopicConfig
 from minikafka.broker.controller.image import PartitionImage
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.files import File
+from minikafka.broker.replica import deleting, following
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity
 from minikafka.protocol.records import iterate_batches, read_header
@@ -36,7 +37,7 @@ def offset_of(batch: bytes) -> int:
 
 def fetched(partition: Partition, records: bytes, high_watermark: int = 2**40) -> None:
     """Append the records of a Fetch response."""
-    assert partition.append_as_follower(memoryview(records), high_watermark, 0, TIME_MS)
+    assert following.append_as_follower(partition, memoryview(records), high_watermark, 0, TIME_MS)
 
 
 @pytest.mark.parametrize("batches_at_once", [1, 4, 100])
@@ -67,7 +68,7 @@ def test_truncation_opens_transactions_again(tmp_path: Path, end_offset: int):
     """The markers of some transactions are truncated, and then fetched again."""
     partition = follower(tmp_path)
     fetched(partition, b"".join(BATCHES), high_watermark=0)
-    partition.truncate_to(end_offset)
+    following.truncate_to(partition, end_offset)
     assert partition.log.log_end_offset <= end_offset
     check_transactions(partition)
     missing = [each for each in BATCHES if offset_of(each) >= partition.log.log_end_offset]
@@ -91,7 +92,7 @@ def test_deleted_records_do_not_hold_back_readers(tmp_path: Path, start_offset: 
     fetched(partition, b"".join(BATCHES))
     partition.log.advance_start(start_offset)
     while partition.log.segments[1:] and partition.log.segments[1].base_offset <= start_offset:
-        partition.delete_oldest_segment()
+        deleting.delete_oldest_segment(partition)
     expected = max(start_offset, EXPECTED["read_committed"]["end_offset"])
     assert partition.last_stable_offset == expected
     check_transactions(partition)

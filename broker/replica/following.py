@@ -1,0 +1,233 @@
+"""A follower keeps its log equal to that of its leader: it appends what it fetches, and truncates.
+
+    records fetched    `append_as_follower` checks and appends them. Their sequence numbers are not
+                       checked, because the leader has done it
+    the logs diverge   `truncate_to` the `diverging_offset`, which removes what the leader does not
+                       have (KIP-101, KIP-279, KIP-320)
+    out of range       the leader has deleted the records after our end: `restart_at` its log start
+    StaleCopy          the leader may have removed tombstones or markers after our end, which
+                       concern our records: `restart_at` 0, and copy the partition again
+
+`fetcher.apply_response` chooses among these. Records that `may_be_acknowledged` are first kept
+beside the log, see `aside.py`. The other side of a fetch is in `leading.py`.
+"""
+
+from collections.abc import Iterator
+
+from ...protocol.batch import (
+    CONTROL_BIT,
+    HEADER_BYTES,
+    MAGIC,
+    BatchHeader,
+    crc_matches,
+    read_header,
+)
+from ...protocol.markers import read_marker
+from ..log.segment import Batch
+from .epochs import UNDEFINED
+from .partition import Partition
+
+MAX_OFFSET = 2**63 - 1
+
+
+class UnsoundBatch(Exception):
+    """A fetched batch is damaged or does not follow our log; no record of the response is kept."""
+
+
+class StaleCopy(Exception):
+    """Fetched records lack some that may have been tombstones or markers; none is appended."""
+
+
+def append_as_follower(
+    partition: Partition,
+    records: memoryview,
+    leader_high_watermark: int,
+    leader_log_start: int,
+    now_ms: int,
+    leader_purged: int = UNDEFINED,
+) -> bool:
+    """Write fetched batches; False if there was no room on the disk for all of them.
+
+    `now_ms` is wall clock time. An incomplete batch at the end of the response is ignored. The
+    high watermark follows that of the leader, up to the end of our log. `leader_purged` is the
+    leader's `purged_offset_for` this follower; -1 if it is unknown. Raises UnsoundBatch,
+    StaleCopy, and StorageFailed if the disk is unreliable from now on.
+    """
+    partition.matched_epoch = partition.leader_epoch
+    batches = list(_sound_batches(partition, records))
+    if leader_purged == UNDEFINED:
+        leader_purged = 0 if _continues_copy(partition, now_ms) else MAX_OFFSET
+    _check_gaps(partition, batches, leader_purged)
+    is_written = _append_fetched(partition, batches, now_ms)
+    partition.counters.replicated_bytes_in += len(records)
+    log = partition.log
+    partition.high_watermark = max(
+        partition.high_watermark, min(leader_high_watermark, log.written_offset)
+    )
+    # After a failed write to a new log, the high watermark may be above the end of the log.
+    start_offset = min(leader_log_start, partition.high_watermark, log.written_offset)
+    if start_offset > log.log_start_offset:
+        log.advance_start(start_offset)
+        partition.epochs.truncate_to_start(start_offset)
+    return is_written
+
+
+def _sound_batches(partition: Partition, records: memoryview) -> Iterator[Batch]:
+    """Yield the complete batches of a fetch; UnsoundBatch if one is damaged or out of order.
+
+    An offset may be higher than expected, because compaction removes records.
+    """
+    log = partition.log
+    offset, epoch = log.log_end_offset, partition.epochs.latest
+    position = 0
+    while position + HEADER_BYTES <= len(records):
+        header = read_header(records, position)
+        batch = records[position : position + header.size_bytes]
+        if header.magic != MAGIC or header.size_bytes < HEADER_BYTES:
+            raise UnsoundBatch(
+                f"{partition}: the data for offset {offset} is damaged: invalid batch header"
+            )
+        if len(batch) < header.size_bytes:
+            return
+        if not crc_matches(batch, header):
+            raise UnsoundBatch(f"{partition}: the CRC at offset {header.base_offset} is wrong")
+        is_first = log.log_start_offset == log.log_end_offset == offset <= header.last_offset
+        if header.last_offset_delta < 0 or (header.base_offset < offset and not is_first):
+            raise UnsoundBatch(
+                f"{partition}: a batch has base offset {header.base_offset}, expected {offset}"
+            )
+        if not epoch <= header.partition_leader_epoch <= partition.leader_epoch:
+            raise UnsoundBatch(
+                f"{partition}: the batch at offset {header.base_offset} has leader epoch "
+                f"{header.partition_leader_epoch}, expected {epoch} to {partition.leader_epoch}"
+            )
+        yield batch, header
+        offset, epoch = header.next_offset, header.partition_leader_epoch
+        position += header.size_bytes
+
+
+def _continues_copy(partition: Partition, now_ms: int) -> bool:
+    """Whether all our records come from this leader, without a pause in which some expired.
+
+    A leader of version 0.2.0 does not say where it has removed tombstones or markers. This is
+    the only case in which its gaps are harmless.
+    """
+    epoch, fetched_ms = partition.unbroken_copy
+    max_pause_ms = max(partition.config.delete_retention_ms, partition.max_lag_ms)
+    is_unbroken = epoch == partition.leader_epoch and now_ms - fetched_ms <= max_pause_ms
+    if not is_unbroken and partition.epochs.latest != UNDEFINED:
+        return False
+    partition.unbroken_copy = partition.leader_epoch, now_ms
+    return True
+
+
+def _check_gaps(partition: Partition, batches: list[Batch], leader_purged: int) -> None:
+    """Raise StaleCopy if compaction has left a gap in the batches below `leader_purged`."""
+    offset = partition.log.log_end_offset
+    for _, header in batches:
+        if header.base_offset > offset or header.record_count <= header.last_offset_delta:
+            if offset < leader_purged:
+                raise StaleCopy(f"tombstones or markers from offset {offset} on may be gone")
+            partition.note_purged(header.next_offset)  # For a later time as leader.
+        offset = header.next_offset
+
+
+def _append_fetched(partition: Partition, batches: list[Batch], now_ms: int) -> bool:
+    log, epochs, producers = partition.log, partition.epochs, partition.producers
+    for _, header in batches:
+        epochs.assign(header.partition_leader_epoch, header.base_offset)
+    if batches and batches[0][1].base_offset < log.log_end_offset:
+        _restart_within(partition, batches[0][1])
+    for batch, header in batches:
+        log.stage(batch, header)
+        if header.attributes & CONTROL_BIT:
+            marker = read_marker(batch, header)
+            if marker is not None:
+                partition.end_transaction(header, marker, now_ms)
+        elif header.producer_id >= 0:
+            producers.append(header, header.base_offset, now_ms)
+    partition.write()
+    if batches and log.written_offset < batches[-1][1].next_offset:
+        epochs.truncate_to_end(log.written_offset + 1)
+        return False
+    return True
+
+
+def _restart_within(partition: Partition, header: BatchHeader) -> None:
+    """Let the file of an empty log begin with this batch, which contains the log start.
+
+    The leader's log does so too, after DeleteRecords has moved its start.
+    """
+    start_offset = partition.log.log_start_offset
+    partition.storage.before_truncation(partition, header.base_offset)
+    partition.log.restart_at(header.base_offset)
+    partition.log.log_start_offset = start_offset
+
+
+def diverging_offset(partition: Partition, epoch: int, end_offset: int) -> int:
+    """Return the offset of the first record of a follower that the leader does not have.
+
+    The leader's log diverges from ours after `epoch`, which ends there at `end_offset`.
+    """
+    written_offset = partition.log.written_offset
+    own_epoch, own_end = partition.epochs.end_offset_for(epoch, written_offset)
+    return min(end_offset, written_offset if own_epoch == UNDEFINED else own_end)
+
+
+def may_have_other_history(partition: Partition) -> bool:
+    """Whether the leader may lack acknowledged records that this follower has.
+
+    That is so if our log has not matched a leader's since an unclean election, or if the
+    cluster has lost the metadata of our last leader epoch.
+    """
+    if partition.log.written_offset == partition.log.log_start_offset:
+        return False
+    epoch = max(partition.epochs.latest, partition.matched_epoch)
+    return not partition.unclean_epoch <= epoch <= partition.leader_epoch
+
+
+def skips_other_history(partition: Partition, leader_start_offset: int) -> bool:
+    """Whether this follower is empty, and would skip records of an uncleanly elected leader.
+
+    Without a leader epoch in its fetch, the leader cannot tell that the offsets are unrelated.
+    """
+    is_unchecked = (
+        partition.epochs.latest == UNDEFINED and partition.matched_epoch < partition.unclean_epoch
+    )
+    return is_unchecked and leader_start_offset < partition.log.log_start_offset
+
+
+def may_be_acknowledged(partition: Partition, offset: int) -> bool:
+    """Whether records from `offset` on, which the leader lacks, may be acknowledged.
+
+    The high watermark can only prove that they are: it lags, and may be 0 after a crash. A
+    leader without any of our records is not trusted, however it was elected.
+    """
+    log = partition.log
+    if max(offset, log.log_start_offset) >= log.written_offset:
+        return False
+    is_everything = offset <= log.log_start_offset
+    return may_have_other_history(partition) or is_everything or offset < partition.high_watermark
+
+
+def truncate_to(partition: Partition, offset: int) -> None:
+    """Remove the records of a follower from `offset` on."""
+    log, epochs, has_forgotten = partition.log, partition.epochs, partition.producers.has_forgotten
+    # Also without records to remove: an epoch in which none were written ends (KAFKA-10706).
+    partition.storage.before_truncation(partition, offset)
+    if offset < log.written_offset:
+        log.truncate_to(offset)
+    partition.high_watermark = min(partition.high_watermark, log.written_offset)
+    epochs.truncate_to_end(log.written_offset)
+    partition.storage.after_truncation(partition)
+    partition.producers.has_forgotten |= has_forgotten  # A snapshot does not show that.
+
+
+def restart_at(partition: Partition, offset: int) -> None:
+    """Delete all records, and continue at `offset`, the start of the leader's log."""
+    partition.storage.before_truncation(partition, 0)
+    partition.log.restart_at(offset)
+    partition.high_watermark = offset
+    partition.purged_offset = partition.cleaned_offset = 0
+    partition.epochs.truncate_to_end(0)
+    partition.storage.after_truncation(partition)

@@ -1,0 +1,77 @@
+"""The leader's side of replication: what it tells followers, and what it learns from their fetches.
+
+    diverging_end       does the follower have records that this log lacks? Then it must truncate
+    follower_fetched    otherwise its fetch offset confirms all records below it
+    purged_offset_for   tells it where compaction may have removed tombstones or markers
+    shrink_isr          followers that stop fetching leave the in-sync replicas
+    isr_answered        the controller has the last word on each change of the in-sync replicas
+
+The rules for the in-sync replicas are in `in_sync.py`, and the follower's side in `following.py`.
+"""
+
+from ...protocol.errors import ErrorCode
+from ..log.log import OffsetOutOfRange
+from .epochs import UNDEFINED
+from .in_sync import IsrProposal
+from .partition import Partition
+
+
+def diverging_end(
+    partition: Partition, last_fetched_epoch: int, fetch_offset: int
+) -> tuple[int, int] | None:
+    """Return (epoch, end offset) where a reader's log diverges from ours; None if it does not.
+
+    `last_fetched_epoch` is the leader epoch of the reader's last record before `fetch_offset`,
+    -1 if it has none. Raises OffsetOutOfRange if the epoch is unknown.
+    """
+    if last_fetched_epoch == UNDEFINED:
+        return None
+    log = partition.log
+    epoch, end_offset = partition.epochs.end_offset_for(last_fetched_epoch, log.written_offset)
+    if epoch == UNDEFINED:
+        raise OffsetOutOfRange(fetch_offset, log.log_start_offset, log.log_end_offset)
+    is_diverging = epoch < last_fetched_epoch or end_offset < fetch_offset
+    return (epoch, end_offset) if is_diverging else None
+
+
+def follower_fetched(
+    partition: Partition, replica_id: int, broker_epoch: int, fetch_offset: int, now_ms: int
+) -> ErrorCode:
+    """Record that a follower has flushed all records below `fetch_offset`, or return an error.
+
+    `now_ms` is monotonic. Call this after `Partition.refuse_as_leader` and `diverging_end` have
+    found no problem. The high watermark and the ISR may change: see
+    `Partition.advance_high_watermark` and `Partition.isr_proposal`.
+    """
+    in_sync, end_offset = partition.in_sync, partition.log.written_offset
+    if in_sync is None or not partition.is_leader:
+        return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    error = in_sync.fetched(replica_id, broker_epoch, fetch_offset, end_offset, now_ms)
+    if not error:
+        in_sync.propose_expansion(replica_id, partition.high_watermark)
+    return error
+
+
+def purged_offset_for(partition: Partition, replica_id: int, *, is_empty: bool) -> int:
+    """Return the offset below which a follower may miss tombstones or markers that it needs.
+
+    It does not need those that were gone when its log was empty: it never gets the records that
+    they concern, as long as it copies this log and no other.
+    """
+    follower = partition.in_sync.followers.get(replica_id) if partition.in_sync else None
+    if follower is None:
+        return partition.purged_offset
+    if is_empty:
+        follower.purged_offset = 0
+    return partition.purged_offset if follower.purged_offset is None else follower.purged_offset
+
+
+def shrink_isr(partition: Partition, now_ms: int) -> None:
+    """Propose an ISR without the followers that have fallen behind (`Partition.isr_proposal`)."""
+    if partition.in_sync is not None and partition.is_leader:
+        partition.in_sync.propose_shrink(partition.log.written_offset, now_ms)
+
+
+def isr_answered(partition: Partition, proposal: IsrProposal, error: ErrorCode) -> bool:
+    """Apply the controller's response to a proposed ISR; True if it must be sent again."""
+    return partition.in_sync is not None and partition.in_sync.answered(proposal, error)
