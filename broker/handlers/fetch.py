@@ -132,7 +132,7 @@ class Fetch:
 
     def _read(self) -> "PartitionReader":
         reader = PartitionReader(self._request, self._context)
-        self._session.take_unweighed()
+        self._session.take_newly_moved()
         for partition in self._session.moved:
             reader.read(partition)
             if reader.is_full and not self._is_full:
@@ -157,7 +157,7 @@ class Fetch:
 
         Open transactions are an exception: a consumer of committed records waits for their end.
         """
-        moved = self._session.take_unweighed()
+        moved = self._session.take_newly_moved()
         if self._request.min_bytes <= 1 and not self._reader.is_held_back(moved):
             return True
         for partition in moved:

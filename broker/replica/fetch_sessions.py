@@ -109,7 +109,7 @@ class SessionPartition:
         """Note that the readable data changed; return the key under which a request may wait."""
         self._watched = None
         self.session.moved[self] = None
-        self.session.unweighed.append(self)
+        self.session.newly_moved.append(self)
         return self.session
 
     def _watchers(self, partition: "Partition") -> "dict[Watcher, None]":
@@ -128,7 +128,7 @@ class FetchSession:
         "is_waiting",
         "last_used_ms",
         "moved",
-        "unweighed",
+        "newly_moved",
         "uses_topic_ids",
     )
 
@@ -143,7 +143,7 @@ class FetchSession:
         """Whether a fetch request of this session is waiting for new records."""
         self.moved: dict[SessionPartition, None] = {}
         """The partitions that may have news, to be read for the next response in this order."""
-        self.unweighed: list[SessionPartition] = []
+        self.newly_moved: list[SessionPartition] = []
         """The partitions that have moved since the waiting request last counted available bytes."""
         self._partitions: dict[Key, SessionPartition] = {}
 
@@ -203,10 +203,10 @@ class FetchSession:
             counters.fetches += 1
             counters.bytes_out += size_bytes
 
-    def take_unweighed(self) -> list[SessionPartition]:
+    def take_newly_moved(self) -> list[SessionPartition]:
         """Return the partitions that may have new records since the last call."""
-        unweighed, self.unweighed = self.unweighed, []
-        return unweighed
+        newly_moved, self.newly_moved = self.newly_moved, []
+        return newly_moved
 
     def close(self) -> None:
         """Stop watching partitions, and free the memory without waiting for garbage collection."""
@@ -214,7 +214,7 @@ class FetchSession:
             partition.unwatch()
         self._partitions.clear()
         self.moved.clear()
-        self.unweighed.clear()
+        self.newly_moved.clear()
 
 
 class FetchSessions:
