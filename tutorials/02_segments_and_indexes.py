@@ -7,7 +7,7 @@ file. To find offset 4,000,000, a program has to read all entries before it. And
 be deleted, because a file cannot be shortened at its beginning.
 
 In this chapter, your broker gets log recovery and an index. You then see how a full broker divides
-a log into several files.
+a log into several files, and how it deletes old records.
 """
 
 # %%
@@ -271,14 +271,14 @@ for path in segments():
 The name of a segment is the offset of its first record. So the file names are an index, too: offset
 5,000 is in the last segment whose name is not greater than 5000.
 
-The broker writes only to the last segment, the *active* one. Closed segments never change, so
-recovery after a crash only has to read the active segment.
+The broker writes only to the last segment, the *active* one. Nothing is appended to a closed
+segment, so recovery after a crash can skip those that were completely on the disk.
 
 ## The full broker: a sparse index
 
 Your index has an element for each entry. For a billion entries, it would need more memory than most
 machines have. The full broker has a *sparse* index: an element for about every 4,096 bytes of the
-log. It searches the index, and then reads on in the file, at most 4,096 bytes or one entry.
+log. It searches the index, and then reads on in the file for about 4,096 bytes.
 
 Each closed segment has its index in a file. The class that reads it is
 `broker/log/index.py::OffsetIndex`, and you can use it:
@@ -348,6 +348,60 @@ remain without it. The rule is in `broker/log/retention.py::count_deletable`.
 Offsets do not change. Record 5,000 is still record 5,000, but the log now starts at a higher
 offset.
 
+## The full broker: compaction
+
+Retention does not suit a topic that holds a state, such as the stock of a shop: the only record
+about plums may be a year old, and still true. Here each record has a *key*, and replaces the
+earlier records with this key. [Compaction](../docs/glossary.md#log) removes the replaced records.
+
+A log can only be appended to, so how do you delete a key? You append a **tombstone**: a record with
+this key and the value `None`. The next cell writes six records, one of them a tombstone for the
+figs. Then it sets `cleanup.policy=compact`, and reads the log as it changes:
+"""
+
+# %%
+shop = Broker("-c", "log.cleaner.backoff.ms=100", "-c", "log.cleaner.min.cleanable.ratio=0.01")
+shop.create_topic("stock", configs={"segment.ms": "500", "delete.retention.ms": "2000"})
+for key, value in [(b"apples", b"5"), (b"figs", b"2"), (b"plums", b"7"), (b"apples", b"4")]:
+    shop.produce("stock", value, key)
+shop.produce("stock", None, b"figs")  # the tombstone
+time.sleep(0.6)  # After segment.ms, the next record starts a new segment.
+shop.produce("stock", b"6", b"plums")
+
+
+def show_stock(title, at_most):
+    """Wait until the log has at most this many records, and print them."""
+    while len(records := shop.records("stock")) > at_most:
+        time.sleep(0.1)
+    print(title)
+    for record in records:
+        print(f"  offset {record.offset}: {record.key.decode():6} = {record.value}")
+
+
+show_stock("as written:", at_most=6)
+with AdminClient(bootstrap_servers=shop.bootstrap_servers) as admin:
+    change = ConfigChange("cleanup.policy", "compact")
+    admin.incremental_alter_configs({ConfigResource.topic("stock"): [change]})
+show_stock("after compaction:", at_most=4)
+time.sleep(2)  # The tombstone expires.
+shop.produce("stock", b"9", b"pears")  # This closes another segment.
+show_stock("after the next compaction:", at_most=3)
+shop.close()
+
+# %% [markdown]
+"""
+- The first compaction removes the old records of apples and figs. The others keep their offsets,
+  so the log has gaps.
+- The plums are still there twice. Their newer record is in the active segment, which compaction
+  neither reads nor changes. So a consumer must let the last record of a key win.
+- The tombstone stays for `delete.retention.ms` (two seconds here, one day by default), and a later
+  compaction removes it. A consumer that has read `figs = 2` needs it to learn that the figs are
+  gone. If this consumer pauses for longer, it can miss the tombstone, and keep the figs forever.
+
+The broker writes the remaining records to a new segment, which then replaces the old ones:
+`broker/log/cleaner.py::Round`. In chapter 7, compaction keeps the topic with the positions of
+consumers small.
+
 ## The full broker: recovery
 
 Finally, we kill the broker with `kill -9`, and add a torn write to the active segment. Are all
@@ -385,6 +439,7 @@ the partition, and logs an error. The code is in `broker/log/recovery.py`, and
 - Recovery keeps the complete entries, and cuts off a torn write.
 - A log consists of segments, named after their first offset. Retention deletes whole segments, and
   offsets never change.
+- Compaction keeps the last record of each key. A tombstone deletes a key.
 
 ## Exercises
 
@@ -464,7 +519,7 @@ megabytes = 4 * 60 + 10 - 60
 check("2.3", megabytes)
 ```
 
-So `retention.bytes` is a lower limit, and so is `retention.ms`: records are kept for *at least*
-this time.
+So `retention.bytes` is a lower limit, and so is `retention.ms`: a segment expires only when its
+newest record has this age. If both are set, either one can delete a segment.
 </details>
 """
