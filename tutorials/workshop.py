@@ -136,7 +136,8 @@ class MyBroker(ReaderBroker):
 
 def check(exercise: str, answer: Any) -> None:
     """Print whether the solution of an exercise is right, such as "5.1"; if not, what is wrong."""
-    if answer is ... or (isinstance(answer, tuple) and ... in answer):
+    parts: Any = answer.values() if isinstance(answer, dict) else answer
+    if answer is ... or (isinstance(answer, tuple | dict) and ... in parts):
         print("Not yet: replace the dots with your answer.")
         return
     chapter, _, number = exercise.partition(".")

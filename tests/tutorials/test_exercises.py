@@ -29,6 +29,12 @@ def test_the_form_of_a_right_answer_is_free(
     assert capsys.readouterr().out == "Right.\n"
 
 
+@pytest.mark.parametrize("answer", [..., (1, ...), {"create a topic": True, "write": ...}])
+def test_an_untouched_exercise_asks_for_an_answer(answer: Any, capsys: pytest.CaptureFixture[str]):
+    check("10.2", answer)
+    assert capsys.readouterr().out == "Not yet: replace the dots with your answer.\n"
+
+
 @pytest.mark.parametrize("answer", [20, range(20, 27)])
 def test_a_wrong_answer_gets_a_hint(answer: Any, capsys: pytest.CaptureFixture[str]):
     check("6.2", answer)
