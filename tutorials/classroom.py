@@ -7,18 +7,22 @@
     broker.start()            start it again, with the same port and files
 
     cluster = BrokerCluster()       three brokers: cluster.brokers[1].kill()
+    live_picture(cluster, "orders") print the address of the web UI's picture of a partition
 
-The brokers stop and their directories are removed when the notebook's kernel exits.
+The brokers and the web UI stop, and the directories are removed, when the notebook's kernel exits.
 """
 
 import atexit
 import logging
+from functools import cache
 from pathlib import Path
 from typing import Final
 
 from ..testing.broker import HOST
 from ..testing.broker import Broker as BrokerProcess
 from ..testing.cluster import Cluster
+from ..ui.listener import CannotServe, Listener
+from ..ui.process import UiProcess
 from .workshop import disk_directory
 
 BLUE: Final = "#1f77b4"
@@ -59,3 +63,22 @@ class BrokerCluster(Cluster):
         super().__init__(*options, data_dir=disk_directory())
         atexit.register(self.close)
         self.start()
+
+
+def live_picture(brokers: Broker | BrokerCluster, topic: str, partition: int = 0) -> None:
+    """Start the web UI for these brokers, and print the address of a partition's live picture.
+
+    The page is read-only, so that only the cells change the cluster.
+    """
+    try:
+        print(f"Open {_web_ui(brokers.bootstrap_servers)}#/live/{topic}/{partition}")
+    except CannotServe as error:
+        print(f"No live picture: {error}")
+
+
+@cache
+def _web_ui(bootstrap_servers: str) -> str:
+    """Start a web UI, and return its URL without the token that allows changes."""
+    process = UiProcess(Listener(f"{HOST}:0", "--listen"))
+    atexit.register(process.__exit__)
+    return process.start(bootstrap_servers).partition("#")[0]
