@@ -23,6 +23,7 @@ json_server     the HTTP server behind it, and json_client its client
 faults          errors, delays, lost connections, a full disk, ... on request
 cluster_server  the same over HTTP for a whole cluster, for tests in any language
 state           reset, snapshots and the clock; clock_file keeps the time of a broker
+controlled_node what faults and state need from a broker
 
 The classes are loaded on first use, because pytest imports this package in every run.
 """

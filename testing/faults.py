@@ -11,14 +11,12 @@ The brokers of a cluster share `cluster.faults`: a fault then begins in all of t
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from time import sleep
-from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias, cast
+from typing import Any, Final, Literal, Self, TypeAlias, cast
 
 from ..client.work.real_time import monotonic_s
+from .controlled_node import ControlledNode
 
-if TYPE_CHECKING:
-    from .broker import Broker
-
-State: TypeAlias = "tuple[Broker, str, dict[str, Any]]"
+State: TypeAlias = tuple[ControlledNode, str, dict[str, Any]]
 """A broker, the URL of its test port, and the latest description of a fault."""
 INTERNAL_OPTIONS: Final = ("ports", "peers")
 """The options by which a node finds the others; this module sets them."""
@@ -154,7 +152,7 @@ class Faults:
     wrong argument raises ValueError.
     """
 
-    def __init__(self, brokers: "Mapping[int, Broker]") -> None:
+    def __init__(self, brokers: Mapping[int, ControlledNode]) -> None:
         self._brokers = brokers
 
     def error(
@@ -239,7 +237,7 @@ class Faults:
                 raise ValueError(f"{which} members")
         return fault
 
-    def _running(self, node: int | None) -> "list[Broker]":
+    def _running(self, node: int | None) -> list[ControlledNode]:
         """Return this broker or all running ones; raises ValueError if there is none."""
         brokers = self._brokers.values() if node is None else [self._brokers[node]]
         running = [broker for broker in brokers if broker.is_running]

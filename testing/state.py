@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from ..client.work.real_time import monotonic_s
 from .clock_file import read_ahead_s, write_ahead_s
+from .controlled_node import ControlledNode
 from .kafka import Kafka
 
 if TYPE_CHECKING:
-    from .broker import Broker
     from .json_client import JsonClient
 
 CONTROLLER_TIMEOUT_S: Final = 20.0
@@ -91,7 +91,7 @@ class ControlledKafka(Kafka):
 
     @property
     @abstractmethod
-    def _nodes(self) -> "Sequence[Broker]":
+    def _nodes(self) -> Sequence[ControlledNode]:
         """The brokers of the cluster."""
 
     @cached_property
