@@ -43,7 +43,7 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         self.max_turns = 1 << 62
         self.trace = Trace()
         self.processes: list[Process] = []
-        self.network = Network(self, random)
+        self.network = Network(self, self.trace, random)
         self.after_turn: Callable[[list[Process]], None] | None = None
         """Called after each iteration with the processes that ran in it."""
         self._random = random

@@ -14,80 +14,24 @@ import asyncio
 import errno
 from collections.abc import Callable
 from random import Random
-from typing import TYPE_CHECKING, Any
 
-from .process import NETWORK_CONTEXT, PROCESS, Process
-from .transport import Pipe, Protocol, Transport
+from .link import Link, Medium
+from .process import PROCESS, Process
+from .trace import Trace
+from .transport import Address, Protocol, Transport
 
-if TYPE_CHECKING:
-    from .loop import SimulatedLoop
-
-Address = tuple[str, int]
 LOCAL_HOST = "127.0.0.1"
 """The host of code that belongs to no process."""
 FIRST_FREE_PORT = 20_001
-RETRANSMIT_S = 0.5
-"""Maximum time until the waiting data of a restored link is sent again."""
 
 
-class Link:
-    """One direction of the network between two hosts."""
+class Network(Medium):
+    """All links, listeners and connections."""
 
-    def __init__(self, network: "Network", source: str, target: str) -> None:
-        self.name = f"{source}>{target}"
-        self.delay_s = network.delay_s
-        """Minimum delay of a segment; a random time of up to `jitter_s` is added."""
-        self.jitter_s = network.jitter_s
-        self.split = network.split
-        """The probability that a segment arrives in two parts."""
-        self.is_cut = False
-        self.held: dict[Pipe, None] = {}
-        """Pipes with data that waits for the link."""
-        self._network = network
-        self._target = target
-        self._waiting: list[asyncio.Future[None]] = []
-
-    @property
-    def is_open(self) -> bool:
-        """Whether the link transmits data."""
-        return not self.is_cut and self._target not in self._network.without_power
-
-    def draw_delay_s(self) -> float:
-        """Return the delay of the next segment."""
-        random = self._network.random
-        return self.delay_s + (self.jitter_s * random.random() ** 3 if self.jitter_s else 0.0)
-
-    async def passage(self) -> None:
-        """Wait until a packet has passed the link, with retransmissions."""
-        while True:
-            while not self.is_open:
-                self._waiting.append(asyncio.get_running_loop().create_future())
-                await self._waiting[-1]
-                await asyncio.sleep(self._network.random.random() * RETRANSMIT_S)
-            await asyncio.sleep(self.draw_delay_s())
-            if self.is_open:
-                return
-
-    def opened(self) -> None:
-        """Send the waiting data, if the link is open again."""
-        if self.is_open:
-            waiting, self._waiting = self._waiting, []
-            for each in waiting:
-                if not each.done():
-                    each.set_result(None)
-            held, self.held = self.held, {}
-            for pipe in held:
-                pipe.go_on(self._network.random.random() * RETRANSMIT_S)
-
-
-class Network:
-    """All links and listeners; `delay_s`, `jitter_s` and `split` apply to new links."""
-
-    def __init__(self, loop: "SimulatedLoop", random: Random | None) -> None:
-        self.loop = loop
-        self.random = random or Random(0)
-        self.delay_s = self.jitter_s = self.split = 0.0
-        self.without_power: set[str] = set()
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, trace: Trace, random: Random | None
+    ) -> None:
+        super().__init__(loop, trace, random)
         self.refusing: set[str] = set()
         """Hosts that refuse new connections."""
         self._links: dict[tuple[str, str], Link] = {}
@@ -133,8 +77,8 @@ class Network:
         if listener is None or not listener.is_serving or target in self.refusing:
             await back.passage()
             raise ConnectionRefusedError(errno.ECONNREFUSED, f"connect to {address} failed")
-        near = Transport(self, process, (source, self._free_port()), address)
-        far = Transport(self, listener.process, address, near.address)
+        near = Transport(self, process, (source, self._free_port()), address, self._forget)
+        far = Transport(self, listener.process, address, near.address, self._forget)
         near.connect(far, forth, back)
         self._transports[near] = self._transports[far] = None
         self.soon(listener.process, listener.accept, far)
@@ -151,17 +95,7 @@ class Network:
         self._next_port += 1
         return self._next_port
 
-    # For transports
-
-    def soon(
-        self, process: Process | None, function: Callable[..., object], *arguments: Any
-    ) -> None:
-        """Call a function as part of a process, or of the network if it is None."""
-        context = NETWORK_CONTEXT if process is None else process.context
-        self.loop.call_soon(function, *arguments, context=context)
-
-    def forget(self, transport: Transport) -> None:
-        """Remove a closed transport."""
+    def _forget(self, transport: Transport) -> None:
         self._transports.pop(transport, None)
 
     # Faults

@@ -13,13 +13,13 @@ in the context of its process, so a paused process reads late, and a dead one ne
 
 import asyncio
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
+from .link import Link, Medium
 from .process import NETWORK_CONTEXT, Process
 
-if TYPE_CHECKING:
-    from .network import Address, Link, Network
-
+Address = tuple[str, int]
 Protocol = asyncio.BufferedProtocol | asyncio.Protocol
 HIGH_WATER_BYTES = 192 << 10
 """Unread bytes at which a sender must pause: the buffers of the socket and of asyncio."""
@@ -40,10 +40,10 @@ class Socket:
 class Pipe:
     """One direction of a connection."""
 
-    def __init__(self, network: "Network", link: "Link", to: "Transport") -> None:
+    def __init__(self, medium: Medium, link: Link, to: "Transport") -> None:
         self.unread_bytes = 0
         """The number of bytes that were sent but not yet read by the peer."""
-        self._network = network
+        self._medium = medium
         self._link = link
         self._to = to
         self._queue: deque[tuple[float, bytes | None]] = deque()
@@ -54,7 +54,7 @@ class Pipe:
     def send(self, item: bytes | None) -> None:
         """Send bytes, END or RESET."""
         self.unread_bytes += len(item or b"")
-        now_s = self._network.loop.now_s
+        now_s = self._medium.loop.time()
         if item and self._sent_s == now_s and self._queue and self._queue[-1][1]:
             when_s, data = self._queue[-1]
             self._queue[-1] = when_s, (data or b"") + item
@@ -66,7 +66,7 @@ class Pipe:
 
     def cut_short(self) -> None:
         """Drop a random part of the data in flight, possibly from the middle of a frame."""
-        random = self._network.random
+        random = self._medium.random
         kept = random.randrange(len(self._queue) + 1)
         while len(self._queue) > kept:
             when_s, item = self._queue.pop()
@@ -77,7 +77,7 @@ class Pipe:
     def go_on(self, after_s: float) -> None:
         """Send the waiting data, because the link is open again."""
         if self._queue and self._timer is None:
-            when_s = self._network.loop.now_s + after_s
+            when_s = self._medium.loop.time() + after_s
             self._queue[0] = (max(self._queue[0][0], when_s), self._queue[0][1])
             self._arm()
 
@@ -85,9 +85,9 @@ class Pipe:
         if self._timer is not None or not self._queue:
             return
         if not self._link.is_open:
-            self._link.held[self] = None
+            self._link.held[self.go_on] = None
         else:
-            self._timer = self._network.loop.call_at(
+            self._timer = self._medium.loop.call_at(
                 self._queue[0][0], self._arrive, context=NETWORK_CONTEXT
             )
 
@@ -97,14 +97,14 @@ class Pipe:
             self._arm()
             return
         when_s, item = self._queue.popleft()
-        random = self._network.random
+        random = self._medium.random
         if item and len(item) > 1 and self._link.split and random.random() < self._link.split:
             at = min(random.choice((1, 2, 3, 5, random.randrange(len(item)))) or 1, len(item) - 1)
             self._queue.appendleft((when_s + self._link.draw_delay_s(), item[at:]))
             self._last_s = max(self._last_s, self._queue[0][0])
             item = item[:at]
-        loop = self._network.loop
-        loop.trace.arrival(loop.now_s, self._link.name, item or (b"\0" if item is None else b"\1"))
+        data = item or (b"\0" if item is None else b"\1")
+        self._medium.trace.arrival(self._medium.loop.time(), self._link.name, data)
         self._to.arrive(item)
         self._arm()
 
@@ -116,13 +116,19 @@ class Transport(asyncio.Transport):
     incoming: Pipe
 
     def __init__(
-        self, network: "Network", process: Process | None, address: "Address", peer: "Address"
+        self,
+        medium: Medium,
+        process: Process | None,
+        address: Address,
+        peer: Address,
+        on_lost: Callable[["Transport"], None],
     ) -> None:
         super().__init__({"sockname": address, "peername": peer})
         self.process = process
         self.address = address
         self.peer = peer
-        self._network = network
+        self._on_lost = on_lost
+        self._medium = medium
         self._other: Transport
         self._protocol: Protocol | None = None
         self._received: deque[bytes | None] = deque()
@@ -133,11 +139,11 @@ class Transport(asyncio.Transport):
         self._is_full = False  # the protocol was asked to pause
         self._waits_to_end = False  # closed, but full
 
-    def connect(self, other: "Transport", forth: "Link", back: "Link") -> None:
+    def connect(self, other: "Transport", forth: Link, back: Link) -> None:
         """Create the pipes between this transport and the other one."""
         self._other, other._other = other, self
-        self.outgoing = other.incoming = Pipe(self._network, forth, other)
-        self.incoming = other.outgoing = Pipe(self._network, back, self)
+        self.outgoing = other.incoming = Pipe(self._medium, forth, other)
+        self.incoming = other.outgoing = Pipe(self._medium, back, self)
 
     def open(self, protocol: Protocol) -> None:
         """Pass the connection to the program."""
@@ -162,7 +168,7 @@ class Transport(asyncio.Transport):
     def _wake(self) -> None:
         if self._received and not self._is_woken and self._protocol is not None:
             self._is_woken = True
-            self._network.soon(self.process, self._read)
+            self._medium.soon(self.process, self._read)
 
     def die(self, *, is_power_loss: bool) -> None:
         """End the connection because its process has ended.
@@ -172,11 +178,11 @@ class Transport(asyncio.Transport):
         if self._is_lost:
             return
         self._is_lost = self._is_closing = True
-        self._network.forget(self)
-        if is_power_loss or self._network.random.random() < 0.5:
+        self._on_lost(self)
+        if is_power_loss or self._medium.random.random() < 0.5:
             self.outgoing.cut_short()
         if not is_power_loss:
-            self.outgoing.send(self._network.random.choice((END, RESET)))
+            self.outgoing.send(self._medium.random.choice((END, RESET)))
 
     def break_off(self) -> None:
         """Reset the connection in both directions, possibly in the middle of a frame."""
@@ -190,7 +196,7 @@ class Transport(asyncio.Transport):
         self.outgoing.unread_bytes -= count
         if self._is_full and self.outgoing.unread_bytes <= LOW_WATER_BYTES and not self._is_lost:
             self._is_full = False
-            self._network.soon(self.process, self._drained)
+            self._medium.soon(self.process, self._drained)
 
     def _drained(self) -> None:
         if self._waits_to_end:
@@ -288,7 +294,7 @@ class Transport(asyncio.Transport):
         if self._is_full:
             self._waits_to_end = True
         else:
-            self._network.soon(self.process, self._lose, None)
+            self._medium.soon(self.process, self._lose, None)
 
     def abort(self) -> None:
         if self._is_lost or self._is_inert:
@@ -296,13 +302,13 @@ class Transport(asyncio.Transport):
         self._is_closing = True
         self.outgoing.cut_short()
         self.outgoing.send(RESET)
-        self._network.soon(self.process, self._lose, None)
+        self._medium.soon(self.process, self._lose, None)
 
     @property
     def _is_inert(self) -> bool:
         """Whether calls of the program have no effect, because its process is dead."""
         is_dead = self.process is not None and self.process.is_dead
-        return is_dead or self._network.loop.is_closed()
+        return is_dead or self._medium.loop.is_closed()
 
     def _lose(self, error: Exception | None) -> None:
         """Close the transport and inform the protocol."""
@@ -311,6 +317,6 @@ class Transport(asyncio.Transport):
             return
         self._is_lost = True
         self._received.clear()
-        self._network.forget(self)
+        self._on_lost(self)
         if self._protocol is not None:
             self._protocol.connection_lost(error)
