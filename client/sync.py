@@ -43,7 +43,7 @@ from typing import Any, Concatenate, Final, ParamSpec, Protocol, Self, TypeVar
 
 from . import admin, cluster, consumer, dead_letters, producer
 from .background_loop import BackgroundLoop, background_loop, end_process, log_outside_loop
-from .cluster import Broker, Event, Topics
+from .cluster import Broker, Topics
 from .config import options_of
 from .consume.session import RebalanceListener, threaded_change
 from .errors import ClientNotRunning, KafkaError
@@ -630,16 +630,7 @@ class Cluster:
     refresh = blocking(cluster.Cluster.refresh)
     offsets = blocking(cluster.Cluster.offsets)
     node_events = blocking(cluster.Cluster.node_events)
-
-    def events(self, from_offset: int = 0) -> Iterator[Event]:
-        """Yield the events in the cluster's metadata log, from an offset up to the present."""
-        events = self.asyncio_client.events(from_offset)
-
-        async def take() -> Event | None:
-            return await anext(events, None)
-
-        while (event := self.background.run(take())) is not None:
-            yield event
+    events = iterating(cluster.Cluster.events)
 
 
 class Topic:
