@@ -16,12 +16,30 @@ from minikafka import NewTopic
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
+from . import effort
 from .parallel import FilesInOrder, sort_by_duration
+from .quick import MARKER, QuickRun
 
 
-def pytest_configure() -> None:
-    """Undo what a shell does to its background jobs: child processes would ignore SIGINT too."""
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Declare --quick and --long."""
+    parser.addoption("--quick", action="store_true", help="leave out tests that start a process")
+    parser.addoption("--long", action="store_true", help="take a new seed, and set no time limit")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Set up a quick run, and let SIGINT work in a background job of a shell and its children."""
+    config.addinivalue_line("markers", f"{MARKER}: --quick does not try this test")
+    effort.is_long = config.getoption("long")
+    if config.getoption("quick"):
+        config.pluginmanager.register(QuickRun())
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Print how to repeat a long run."""
+    if effort.is_long:
+        terminalreporter.write_line(f"MINIKAFKA_SEED={effort.seed()}")
 
 
 def pytest_pycollect_makemodule(module_path: Path) -> None:

@@ -12,13 +12,14 @@ three twice, in both flush modes.
 
 import logging
 import os
-import random
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
+from random import Random
 
 import pytest
 
+from .. import effort
 from . import cluster_faults
 from .cluster_faults import Fault
 from .cluster_trial import ClusterTrial
@@ -57,7 +58,7 @@ def faults_of(name: str) -> Iterator[Fault]:
     if name != ANY:
         yield from list(FAULTS.values())[:3] if name == FIRST else [FAULTS[name]] * ROUNDS
         return
-    end_s = time.monotonic() + MINUTES * 60
+    random, end_s = Random(effort.seed()), time.monotonic() + MINUTES * 60
     while time.monotonic() < end_s:
         yield random.choice(list(FAULTS.values()))
 

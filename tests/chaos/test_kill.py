@@ -16,13 +16,14 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
+from .. import effort
 from ..compat.confluent_client import ConfluentClient
 from .load import Load
 from .producers import IMPATIENT, PARTITIONS
 
 KILLS = int(os.environ.get("MINIKAFKA_KILLS", "5"))
 VARIANT_KILLS = (KILLS + 1) // 2
-SEED = int(os.environ.get("MINIKAFKA_SEED", str(time.time_ns() % 1_000_000)))
+SEED = effort.seed()
 
 TOPIC = "killed"
 MAX_ACKNOWLEDGED_BETWEEN_KILLS = 3_000

@@ -20,11 +20,12 @@ import pytest
 
 from minikafka import AdminClient, NewTopic, Producer, TopicPartition
 
+from .. import effort
 from .worker_life import CONCURRENCIES, GROUP
 from .worker_scaling import Scaling
 
 KILLS = int(os.environ.get("MINIKAFKA_WORKER_KILLS", "2"))
-SEED = int(os.environ.get("MINIKAFKA_SEED", str(time.time_ns() % 1_000_000)))
+SEED = effort.seed()
 PARTITIONS, KEYS = 4, 25
 NUMBERS = 20 * (KILLS + 2)
 """Of each key."""

@@ -20,6 +20,7 @@ from minikafka import TopicPartition
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
+from .. import effort
 from .asyncio_clients import MinikafkaClient
 from .churn import Churn, Flow
 from .group_worker import COOPERATIVE, EAGER, KINDS
@@ -28,7 +29,7 @@ from .team import PARTITIONS, SESSION_MS, Team, team
 
 RECORDS = int(os.environ.get("MINIKAFKA_CHURN", "6000"))
 ROUNDS = int(os.environ.get("MINIKAFKA_ROUNDS", "1"))
-SEED = int(os.environ.get("MINIKAFKA_SEED", str(time.time_ns() % 1_000_000)))
+SEED = effort.seed()
 IS_LONG = RECORDS > 20_000
 SHORT_SESSION_MS = 3_000
 DEADLINE_S = 60.0 + RECORDS / 500

@@ -3,18 +3,18 @@
 MINIKAFKA_FUZZ is the number of executions a target, 1,500 unless set; `make fuzz` does more.
 """
 
-import os
 import sys
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from .. import effort
 from . import corpus, runner
 from .seeds import seeds
 from .targets import TARGETS
 
-EXECUTIONS = int(os.environ.get("MINIKAFKA_FUZZ", "1500"))
+EXECUTIONS = effort.rounds("MINIKAFKA_FUZZ", 1500)
 SEED = 2026
 
 every_target = pytest.mark.parametrize("name", TARGETS)

@@ -27,6 +27,7 @@ from minikafka.protocol.compression import CompressionType
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
+from .. import effort
 from ..broker.in_process import batch_of, produce_request
 from . import frames
 from .attacker import COMPACTED_TOPIC, DATA_TOPIC, GOOD_TOPIC, OPEN_TOPIC
@@ -37,7 +38,7 @@ from .peer import Tally
 
 SECONDS = float(os.environ.get("MINIKAFKA_HOSTILE_SECONDS", "3"))
 KINDS = [kind for kind in os.environ.get("MINIKAFKA_HOSTILE_KINDS", "").split(",") if kind]
-SEED = int(os.environ.get("MINIKAFKA_SEED", str(time.time_ns() % 1_000_000)))
+SEED = effort.seed()
 LONG_RUN_S = 60
 NOBODY = "nobody"
 ALL_AT_ONCE = "all at once"

@@ -5,7 +5,6 @@ the first seed. Seeds that once failed are always included. Each test prints a s
 has a seed, an operation and a choice, with which `replay` repeats it.
 """
 
-import os
 import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
@@ -18,14 +17,15 @@ import pytest
 from minikafka.broker.log.scan import CorruptLog
 from minikafka.protocol.records import iterate_batches
 
+from .. import effort
 from . import log_states
 from .crash import Way, crash
 from .files import SimulatedFiles
 from .log_run import Features, LogRun, start
 from .log_states import Sample, replay
 
-STATES = int(os.environ.get("MINIKAFKA_CRASH_STATES", "3000"))
-FIRST_SEED = int(os.environ.get("MINIKAFKA_SEED", "1000"))
+STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 3000)
+FIRST_SEED = effort.seed(1000)
 OS_SHARE = 0.15
 """The share of states with `flush` set to `os`."""
 STATES_ON_ALL_CORES = 100_000

@@ -1,6 +1,5 @@
 """Checks the possible crash states of a whole node, from its first start to a clean shutdown."""
 
-import os
 import time
 from itertools import chain, count
 from random import Random
@@ -9,6 +8,7 @@ import pytest
 
 from minikafka.broker.log.checkpoints import CLEAN_SHUTDOWN
 
+from .. import effort
 from .crash import Way, crash
 from .disk import SimulatedDisk
 from .files import SimulatedFiles
@@ -18,8 +18,8 @@ from .node_check import check_node
 from .node_run import DATA_DIR, NodePromise, start_node
 from .node_states import NodeSample, replay_node
 
-STATES = int(os.environ.get("MINIKAFKA_CRASH_STATES", "3000")) // 40
-FIRST_SEED = int(os.environ.get("MINIKAFKA_SEED", "0"))
+STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 3000) // 40
+FIRST_SEED = effort.seed(0)
 MAX_SHOWN = 10
 REGRESSIONS = (4,)
 """Seeds that once failed."""

@@ -1,12 +1,11 @@
 """Runs quorums of real controllers with network faults: no committed command may be lost."""
 
-import os
-
 from minikafka.broker.raft.raft import Raft
 
+from .. import effort
 from .quorum_world import QuorumWorld
 
-SEEDS = int(os.environ.get("MINIKAFKA_QUORUM_SEEDS", "5"))
+SEEDS = effort.rounds("MINIKAFKA_QUORUM_SEEDS", 5)
 
 
 def test_no_seed_finds_a_violation_and_the_same_seed_has_the_same_trace():

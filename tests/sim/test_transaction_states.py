@@ -1,14 +1,14 @@
 """Checks the crash states of a node with open transactions; see `transaction_states`."""
 
-import os
 from itertools import count
 
 import pytest
 
+from .. import effort
 from .transaction_states import TransactionSample
 
-STATES = int(os.environ.get("MINIKAFKA_CRASH_STATES", "3000")) // 40
-FIRST_SEED = int(os.environ.get("MINIKAFKA_SEED", "0"))
+STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 3000) // 40
+FIRST_SEED = effort.seed(0)
 MAX_SHOWN = 10
 
 

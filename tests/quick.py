@@ -1,0 +1,118 @@
+"""`pytest --quick` runs all tests that start no process, with fewer random examples.
+
+No list says which tests these are. A test that tries to start a process, itself or in a fixture,
+ends there with an exception and counts as "left out". If the exception does not end the test,
+because a thread or a handler has caught it, the test fails and asks for the marker
+`starts_process`.
+"""
+
+import multiprocessing.util
+import os
+import sys
+from collections.abc import Generator
+from typing import Any
+
+import pytest
+
+from . import effort
+
+MARKER = "starts_process"
+LEFT_OUT = "left out"
+REASON = "it starts a process"
+AUDIT_EVENTS = frozenset(
+    {"os.fork", "os.forkpty", "os.posix_spawn", "os.system", "subprocess.Popen"}
+)
+ADVICE = (
+    "this test tried to start a process ({command}), and went on after --quick had refused: "
+    f"mark it with @pytest.mark.{MARKER}, or test the same without a process"
+)
+
+
+class ProcessRefused(pytest.skip.Exception):
+    """Ends a test that starts a process. `except Exception` does not catch it."""
+
+
+class QuickRun:
+    """The plugin that refuses processes while a test runs; imports may start some."""
+
+    def __init__(self) -> None:
+        self._is_testing = False
+        self._refused: str | None = None
+        self._patches = pytest.MonkeyPatch()
+
+    def pytest_configure(self, config: pytest.Config) -> None:
+        effort.is_quick = True
+        # A test that is left out has no chance to close what it has opened.
+        config.addinivalue_line("filterwarnings", "ignore::ResourceWarning")
+        sys.addaudithook(self._audit)
+        # Before Python 3.14, multiprocessing raises no audit event.
+        self._patches.setattr(multiprocessing.util, "spawnv_passfds", self._refuse)
+
+    def pytest_unconfigure(self) -> None:
+        self._patches.undo()
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        owners = {
+            _owner_of_settings(item) for item in items if item.get_closest_marker("hypothesis")
+        }
+        for owner, name in owners:
+            settings = getattr(owner, name)
+            fewer = effort.reduced(settings.max_examples)
+            setattr(owner, name, type(settings)(settings, max_examples=fewer))
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtestloop(self) -> Generator[None, object, object]:
+        self._is_testing = True
+        try:
+            return (yield)
+        finally:
+            self._is_testing = False
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        if item.get_closest_marker(MARKER):
+            raise ProcessRefused(REASON)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        command, self._refused = self._refused, None
+        is_left_out = call.excinfo is not None and _is_refusal(call.excinfo.value)
+        if is_left_out:  # A plain skip: pytest would take its time to describe another error.
+            call.excinfo = pytest.CallInfo.from_call(lambda: pytest.skip(REASON), call.when).excinfo
+        report = yield
+        if command is not None and not is_left_out:
+            report.outcome, report.longrepr = "failed", ADVICE.format(command=command)
+        return report
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_report_teststatus(self, report: pytest.TestReport) -> tuple[str, str, str] | None:
+        if report.skipped and REASON in str(report.longrepr):
+            return LEFT_OUT, "-", LEFT_OUT.upper()
+        return None
+
+    def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event in AUDIT_EVENTS and self._is_testing:
+            self._refuse(*arguments[:1] or [event])
+
+    def _refuse(self, program: object, *arguments: object) -> None:
+        self._refused = os.fsdecode(program) if isinstance(program, bytes) else str(program)
+        raise ProcessRefused(REASON)
+
+
+def _is_refusal(error: BaseException | None) -> bool:
+    """Whether this is a refusal, contains one, or was raised in the clean-up after one."""
+    if isinstance(error, BaseExceptionGroup) and any(map(_is_refusal, error.exceptions)):
+        return True
+    return error is not None and (
+        isinstance(error, ProcessRefused) or _is_refusal(error.__context__)
+    )
+
+
+def _owner_of_settings(item: Any) -> tuple[object, str]:
+    """Return the object and the attribute in which Hypothesis keeps the settings of a test."""
+    if item.name == "runTest":  # a state machine
+        return item.cls, "settings"
+    return item.function, "_hypothesis_internal_use_settings"
