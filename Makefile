@@ -3,7 +3,7 @@
 # The first target that needs the virtual environment .venv creates it. When pyproject.toml has
 # changed, the next target updates it. These marker files show which packages are installed:
 #
-#   .venv/.runtime     minikafka and its dependencies (enough for `make demo`)
+#   .venv/.runtime     minikafka and its dependencies (enough for `make run` and `make demo`)
 #   .venv/.labs        also those of the labs
 #   .venv/.notebooks   also those of the tutorials
 #   .venv/.docs        also those of the documentation site
@@ -11,6 +11,8 @@
 #
 # PYTHON=python3.12 selects the interpreter, and JOBS=4 runs the tests in four processes. ARGS="..."
 # contains arguments for the program that the target runs.
+#
+# No target installs system packages. Targets name those that are missing, and `.ci/run` installs them.
 
 PYTHON ?= python3
 JOBS ?= 3
@@ -24,9 +26,9 @@ VENV := .venv
 BIN := $(VENV)/bin
 # A plain `pip install .` leaves build/ behind, which would shadow the sources in an editable one.
 INSTALL := rm -rf build && $(BIN)/pip install --quiet --disable-pip-version-check --editable
-
-APT_SECONDS := 60
-APT = DEBIAN_FRONTEND=noninteractive timeout $(APT_SECONDS) apt-get --yes --quiet
+NPM_INSTALL := npm install --silent --ignore-scripts
+PROGRAMS := .ci/programs
+LONG_RUN := $(BIN)/pytest --long -s
 
 # The jars of Apache Kafka, for tests/kafka. They are outside the checkout, so that several checkouts
 # share them; tests/kafka/apache_kafka.py has the same default.
@@ -43,18 +45,23 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format test demo kills chaos streams churn fuzz crash sequences sim mutants hostile clients labs \
+.PHONY: help check format run demo test test-quick kills chaos streams churn fuzz crash sequences sim mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest docs screenshots bench bench-transactions bench-queues clean \
-	check-format check-lint check-types check-imports check-tidy kcat strace chromium chromium-headless-shell \
-	libatomic1 redis-server kafka kafkajs testcontainers
+	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+run: $(VENV)/.runtime ## start a broker on 127.0.0.1:9092 (options of `minikafka serve`: ARGS="--flush os")
+	$(BIN)/minikafka serve $(ARGS)
+
 demo: $(VENV)/.runtime ## kill nodes while a million records are written, and count the lost ones
 	$(BIN)/minikafka demo $(ARGS)
 
-test: $(VENV)/.dev kcat strace chromium kafka kafkajs testcontainers ## run all tests (pytest options: ARGS="-k fetch -x")
+test-quick: $(VENV)/.dev ## run all tests that start no process, in less than two minutes
+	PYTHONHASHSEED=0 $(BIN)/pytest --quick --numprocesses $(JOBS) --dist loadfile $(ARGS)
+
+test: $(VENV)/.dev programs kafka kafkajs testcontainers ## run all tests (pytest options: ARGS="-k fetch -x")
 	$(BIN)/pytest --numprocesses $(JOBS) --dist loadfile $(ARGS)
 
 check: check-format check-lint check-types check-imports check-tidy ## check format, lint, types, imports and house rules
@@ -64,17 +71,18 @@ format: $(VENV)/.dev ## format the code, and apply the linter's corrections
 	$(BIN)/ruff format .
 
 kills: $(VENV)/.dev ## kill a node 100 times and a worker 20 times, and check for lost records
-	MINIKAFKA_KILLS=100 MINIKAFKA_WORKER_KILLS=20 $(BIN)/pytest -s tests/chaos $(ARGS)
+	@$(PROGRAMS) list strace
+	MINIKAFKA_KILLS=100 MINIKAFKA_WORKER_KILLS=20 $(LONG_RUN) tests/chaos $(ARGS)
 
 chaos: $(VENV)/.dev ## cause every kind of failure in a cluster, and check its records (CHAOS=10 times, or MINUTES=60)
 	MINIKAFKA_CHAOS=$(CHAOS) MINIKAFKA_CHAOS_MINUTES=$(MINUTES) \
-		$(BIN)/pytest -s tests/chaos/test_cluster.py $(ARGS)
+		$(LONG_RUN) tests/chaos/test_cluster.py $(ARGS)
 
 streams: $(VENV)/.dev kafka ## kill three brokers while Kafka Streams counts words, and check the counts
-	MINIKAFKA_STREAMS_KILLS=3 $(BIN)/pytest -s tests/chaos/test_streams.py $(ARGS)
+	MINIKAFKA_STREAMS_KILLS=3 $(LONG_RUN) tests/chaos/test_streams.py $(ARGS)
 
 churn: $(VENV)/.dev ## kill and pause members of consumer groups, and check their records (ROUNDS=3)
-	MINIKAFKA_CHURN=100000 MINIKAFKA_ROUNDS=$(ROUNDS) $(BIN)/pytest -s tests/compat/test_churn.py $(ARGS)
+	MINIKAFKA_CHURN=100000 MINIKAFKA_ROUNDS=$(ROUNDS) $(LONG_RUN) tests/compat/test_churn.py $(ARGS)
 
 fuzz: $(VENV)/.dev ## send a million malformed inputs to each parser (one parser: ARGS="--seconds 30 requests")
 	@$(BIN)/pip install --quiet --disable-pip-version-check '.[fuzz]' 2> /dev/null \
@@ -82,14 +90,14 @@ fuzz: $(VENV)/.dev ## send a million malformed inputs to each parser (one parser
 	$(BIN)/python -m tests.fuzz $(ARGS)
 
 crash: $(VENV)/.dev ## start from a million disk states after a power cut, and check for lost records
-	MINIKAFKA_CRASH_STATES=1000000 $(BIN)/pytest -s tests/sim/test_log_states.py \
+	MINIKAFKA_CRASH_STATES=1000000 $(LONG_RUN) tests/sim/test_log_states.py \
 		tests/sim/test_node_states.py tests/sim/test_transaction_states.py $(ARGS)
 
 sequences: $(VENV)/.dev ## try new examples in all Hypothesis tests, 1,000 in the largest ones (EXAMPLES=5000)
 	MINIKAFKA_RAFT_EXAMPLES=$(EXAMPLES) MINIKAFKA_DECIDE_EXAMPLES=$(EXAMPLES) \
 		MINIKAFKA_LOG_EXAMPLES=$(EXAMPLES) MINIKAFKA_GROUP_EXAMPLES=$(EXAMPLES) \
 		MINIKAFKA_TRANSACTION_EXAMPLES=$(EXAMPLES) MINIKAFKA_LEDGER_EXAMPLES=$(EXAMPLES) \
-		$(BIN)/pytest -m hypothesis $(ARGS)
+		$(BIN)/pytest --long -m hypothesis $(ARGS)
 
 sim: $(VENV)/.dev ## simulate clusters with random failures (SEEDS=400), or repeat one (SEED=17)
 	$(BIN)/python -m tests.sim $(SEED) --seeds $(SEEDS) $(ARGS)
@@ -98,9 +106,10 @@ mutants: $(VENV)/.dev ## check that the tests find deliberate mistakes (some of 
 	$(BIN)/python -m tests.mutants $(ARGS)
 
 hostile: $(VENV)/.dev ## check for 300 s that misbehaving clients do not disturb others
-	MINIKAFKA_HOSTILE_SECONDS=300 $(BIN)/pytest -s tests/hostile $(ARGS)
+	MINIKAFKA_HOSTILE_SECONDS=300 $(LONG_RUN) tests/hostile $(ARGS)
 
 clients: $(VENV)/.dev kafka kafkajs ## see how six clients react to twelve faults, and write the page
+	@$(PROGRAMS) list go
 	$(BIN)/python -m tests.behaviour $(ARGS)
 
 labs: $(VENV)/.labs ## run the experiments of the labs (shorter: ARGS="--scale 0.1")
@@ -115,7 +124,7 @@ notebooks-slow: $(VENV)/.notebooks ## run the tutorials with pauses of 8 s betwe
 	$(BIN)/python -m tests.tutorials.notebooks --pause 8 $(ARGS)
 	$(BIN)/python -m tests.tutorials.notebooks --twice $(ARGS)
 
-readme: ## test the instructions of the README in an empty directory
+readme: ## test the instructions of the README in a fresh clone
 	$(PYTHON) tests/readme.py
 
 lowest: $(VENV)/.dev ## try the lowest versions of the dependencies that pyproject.toml allows
@@ -128,7 +137,8 @@ lowest: $(VENV)/.dev ## try the lowest versions of the dependencies that pyproje
 docs: $(VENV)/.docs ## build the documentation site in build/site
 	$(BIN)/python -m tests.site $(ARGS)
 
-screenshots: $(VENV)/.dev chromium ## make the pictures of the web UI for the documentation
+screenshots: $(VENV)/.dev ## make the pictures of the web UI for the documentation
+	@$(PROGRAMS) require chromium
 	$(BIN)/python -m tests.ui.screenshots
 
 bench: $(VENV)/.dev ## compare the speed of minikafka with other brokers (ARGS are options of the benchmarks)
@@ -137,7 +147,8 @@ bench: $(VENV)/.dev ## compare the speed of minikafka with other brokers (ARGS a
 bench-transactions: $(VENV)/.dev kafka ## compare the speed of transactions with Apache Kafka (ARGS="--rounds 1")
 	$(BIN)/python -m benchmarks.transactions $(ARGS)
 
-bench-queues: $(VENV)/.dev redis-server ## compare the work queue with Celery and Dramatiq on Redis (ARGS="--rounds 1")
+bench-queues: $(VENV)/.dev ## compare the work queue with Celery and Dramatiq on Redis (ARGS="--rounds 1")
+	@$(PROGRAMS) require redis-server
 	$(INSTALL) '.[bench]'
 	$(BIN)/python -m benchmarks.queues $(ARGS)
 
@@ -160,57 +171,52 @@ check-imports: $(VENV)/.dev
 check-tidy: $(VENV)/.dev
 	$(BIN)/pytest tests/test_tidy.py
 
-# Programs that pip cannot install. apt-get needs root; without these programs, their tests are skipped.
-chromium: APT_SECONDS := 300
-chromium: chromium-headless-shell libatomic1# for Playwright
-kcat strace chromium-headless-shell libatomic1 redis-server:
-	@{ command -v $@ || dpkg --status $@; } > /dev/null 2>&1 \
-		|| { $(APT) install $@ || { $(APT) update && $(APT) install $@; }; } > /dev/null 2>&1 \
-		|| echo "$@ is not installed (Debian: apt-get install $@): tests that need it will be skipped"
+programs:
+	@$(PROGRAMS) list
 
-kafka: APT_SECONDS := 600
+# Libraries that pip cannot install. Without Maven or npm, their tests are skipped.
 kafka:
-	@{ command -v javac && command -v mvn \
-		|| $(APT) install default-jdk-headless maven \
-		|| { $(APT) update && $(APT) install default-jdk-headless maven; }; } > /dev/null 2>&1 \
-		|| echo "Java or Maven is not installed (Debian: apt-get install default-jdk-headless maven)"
 	@ls "$(KAFKA_LIB)"/kafka-streams-*.jar > /dev/null 2>&1 \
-		|| { mvn --quiet --batch-mode --file tests/kafka/pom.xml dependency:copy-dependencies \
-			-DoutputDirectory="$(KAFKA_LIB).part" && mkdir -p "$(KAFKA_LIB)" \
-			&& mv "$(KAFKA_LIB).part"/*.jar "$(KAFKA_LIB)" && rmdir "$(KAFKA_LIB).part"; } \
+		|| { $(PROGRAMS) require javac mvn && mvn --quiet --batch-mode --file tests/kafka/pom.xml \
+			dependency:copy-dependencies -DoutputDirectory="$(KAFKA_LIB).part" \
+			&& mkdir -p "$(KAFKA_LIB)" && mv "$(KAFKA_LIB).part"/*.jar "$(KAFKA_LIB)" && rmdir "$(KAFKA_LIB).part"; } \
 		|| echo "Apache Kafka cannot be fetched: its tests will be skipped"
 
 kafkajs:
 	@ls "$(NODE_CLIENTS)/node_modules/kafkajs" > /dev/null 2>&1 \
-		|| { mkdir -p "$(NODE_CLIENTS)" && npm install --prefix "$(NODE_CLIENTS)" $(KAFKAJS); } > /dev/null 2>&1 \
-		|| echo "kafkajs cannot be installed (it needs Node.js and npm): its tests will be skipped"
+		|| { $(PROGRAMS) require npm && $(NPM_INSTALL) --prefix "$(NODE_CLIENTS)" $(KAFKAJS); } \
+		|| echo "kafkajs cannot be fetched: its tests will be skipped"
 
 testcontainers:
 	@ls "$(NODE_TESTCONTAINERS)/node_modules/@testcontainers/kafka" > /dev/null 2>&1 \
-		|| npm install --ignore-scripts --prefix "$(NODE_TESTCONTAINERS)" $(TESTCONTAINERS) > /dev/null 2>&1 \
-		|| echo "testcontainers cannot be installed (it needs Node.js and npm): its test will be skipped"
+		|| { $(PROGRAMS) require npm && $(NPM_INSTALL) --prefix "$(NODE_TESTCONTAINERS)" $(TESTCONTAINERS); } \
+		|| echo "testcontainers cannot be fetched: its test will be skipped"
 
-$(VENV)/.runtime: pyproject.toml
+$(BIN)/pip:
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null || { \
+		echo "minikafka needs Python 3.11 or newer, but $(PYTHON) is $$($(PYTHON) --version 2> /dev/null || echo missing)."; \
+		echo "Install it, and name it if necessary: make $(MAKECMDGOALS) PYTHON=python3.12"; exit 1; } >&2
+	@$(PYTHON) -c 'import ensurepip, venv' 2> /dev/null || { \
+		echo "$(PYTHON) cannot create virtual environments."; \
+		echo "On Debian and Ubuntu: sudo apt-get install python3-venv"; exit 1; } >&2
 	$(PYTHON) -m venv $(VENV)
+
+$(VENV)/.runtime: pyproject.toml | $(BIN)/pip
 	$(INSTALL) .
 	@touch $@
 
-$(VENV)/.labs: pyproject.toml
-	$(PYTHON) -m venv $(VENV)
+$(VENV)/.labs: pyproject.toml | $(BIN)/pip
 	$(INSTALL) '.[labs]'
 	@touch $(VENV)/.runtime $@
 
-$(VENV)/.notebooks: pyproject.toml
-	$(PYTHON) -m venv $(VENV)
+$(VENV)/.notebooks: pyproject.toml | $(BIN)/pip
 	$(INSTALL) '.[notebooks]'
 	@touch $(VENV)/.runtime $@
 
-$(VENV)/.docs: pyproject.toml
-	$(PYTHON) -m venv $(VENV)
+$(VENV)/.docs: pyproject.toml | $(BIN)/pip
 	$(INSTALL) '.[docs]'
 	@touch $(VENV)/.runtime $@
 
-$(VENV)/.dev: pyproject.toml
-	$(PYTHON) -m venv $(VENV)
+$(VENV)/.dev: pyproject.toml | $(BIN)/pip
 	$(INSTALL) '.[dev]'
 	@touch $(VENV)/.runtime $@

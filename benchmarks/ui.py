@@ -10,7 +10,7 @@
 The cluster has three nodes and 1,000 topics. A producer writes 10,000 records of 100 bytes per
 second, in 100 requests. All processes share one machine.
 
-The browser is Chromium (`make chromium`). The p99 of fewer than 100 values is the largest one.
+The browser is Chromium. The p99 of fewer than 100 values is the largest one.
 """
 
 import argparse
@@ -72,7 +72,7 @@ def main() -> int:
     parser.add_argument("--quick", action="store_true", help="take fewer measurements")
     effort = QUICK if parser.parse_args().quick else Effort()
     if PROGRAM is None:
-        parser.error("Chromium is not installed: run `make chromium`")
+        parser.error("Chromium is not installed (Debian: apt-get install chromium-headless-shell)")
     process.exit_on_sigterm()
     with (
         Cluster(nodes=NODES) as cluster,

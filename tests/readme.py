@@ -1,4 +1,4 @@
-"""Follow the README as a newcomer does: every command in order, in an empty folder (`make readme`).
+"""Follow the README as a newcomer does: every command in order, in a fresh clone (`make readme`).
 
     ```sh        typed into the first terminal; a command that runs until Ctrl-C is left running
                  until the next one of them
@@ -6,14 +6,15 @@
     ```python    a program, run in the second terminal; if its first line is `# NAME.py`, it is
                  saved under this name, for a worker that runs until it has handled a record
 
-Only `make test` is left out, since it would run for minutes. The brokers use their default ports:
+Only `make test-quick` is left out, since CI runs it anyway. The brokers use their default ports:
 9092 to 9094 and 19092 to 19094 must be free.
 
-At the end, the installed package tests another project: the example for pytest in
+At the end, another project installs the clone with pip, and runs the example for pytest in
 docs/testing-with-minikafka.md.
 """
 
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -23,10 +24,10 @@ from pathlib import Path
 ROOT = Path(__file__).parent.parent
 BLOCK = re.compile(r"```(sh|console|python)\n(.*?)```", re.DOTALL)
 COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
-SERVERS = ("minikafka serve", "minikafka cluster")
+SERVERS = ("make run", "minikafka serve", "minikafka cluster")
 WORKER, HANDLED = "minikafka worker", "packed"
 FILE_NAME = re.compile(r"# (\w+\.py)\n")
-LEFT_OUT = ("make test",)
+LEFT_OUT = ("make test-quick",)
 DEADLINE_S = 300.0
 END = "end of command"
 
@@ -44,6 +45,7 @@ class Terminal:
             text=True,
             process_group=0,
         )
+        self._server = ""
 
     def run(self, command: str) -> str:
         """What the command prints; it must succeed."""
@@ -54,12 +56,14 @@ class Terminal:
 
     def start(self, server: str, ready: str = "ready") -> None:
         """Return when the server says that it is ready."""
+        self._server = server
         self._type(f"{server} &")
         self._read(ready)
 
     def stop(self) -> None:
-        """End the server cleanly, as Ctrl-C does."""
-        self.run("kill %1; wait %1")
+        """End the server cleanly, as Ctrl-C does; make waits for it, and ends with the signal."""
+        status = 128 + signal.SIGTERM if self._server.startswith("make") else 0
+        self.run(f"kill $!; wait $!; [ $? = {status} ]")
 
     def close(self) -> None:
         """End the shell."""
@@ -86,12 +90,13 @@ class Terminal:
 
 def follow(text: str, directory: Path) -> None:
     """Run every block of the README."""
-    first = Terminal(directory)
+    subprocess.run(["git", "clone", "--quiet", ROOT, directory / "minikafka"], check=True)
+    first = Terminal(directory / "minikafka")
     second: Terminal | None = None
     is_serving = False
     for kind, block in BLOCK.findall(text):
         if kind == "sh":
-            for line in block.replace("REPOSITORY", str(ROOT)).splitlines():
+            for line in block.splitlines():
                 print(f"$ {line}", flush=True)
                 command = line.partition("#")[0].strip()
                 if command.startswith(SERVERS):
@@ -129,16 +134,20 @@ def follow(text: str, directory: Path) -> None:
 
 
 def test_another_project(directory: Path) -> None:
-    """Run the first test of the page about tests, with the package that the README installs."""
+    """Run the first test of the page about tests, in a project that installs the clone."""
     page = (ROOT / "docs/testing-with-minikafka.md").read_text()
     kind, program = BLOCK.search(page, page.index("\n## pytest\n")).groups()
     assert kind == "python"
     project = directory / "project"
     project.mkdir()
     (project / "test_orders.py").write_text(program)
-    python = directory / "minikafka/.venv/bin/python"
+    python = project / ".venv/bin/python"
     install = [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pytest"]
-    for command in (install, [python, "-m", "pytest"]):
+    for command in (
+        [sys.executable, "-m", "venv", ".venv"],
+        [*install, directory / "minikafka"],
+        [python, "-m", "pytest"],
+    ):
         subprocess.run(command, cwd=project, check=True, timeout=DEADLINE_S)
 
 

@@ -23,5 +23,4 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
-      - run: sudo apt-get update && sudo apt-get install --yes kcat strace
       - run: bash .ci/run
