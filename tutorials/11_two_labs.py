@@ -6,7 +6,7 @@ This chapter answers two practical questions. Does a queue help a service that r
 requests than it can process? And how many threads does a consumer need?
 
 Each question has a short experiment here, and a full version: `minikafka lab load-levelling` (4
-minutes) and `minikafka lab workers` (40 minutes, or a few with `--scale 0.1`).
+minutes) and `minikafka lab workers` (an hour, or a few minutes with `--scale 0.04`).
 `minikafka lab cluster` shows the failover of the previous chapters.
 """
 
@@ -27,8 +27,10 @@ import os
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from pathlib import Path
 
 broker = Broker()
@@ -101,6 +103,18 @@ burst, and the consumers process the rest afterwards. No request is lost.
 The queue does not make the service faster: the requests wait in a log instead of in the clients.
 This helps if the work can be done later, such as sending an email. It does not help if the client
 needs the result, or if there are always more requests than the service can process.
+
+## Work queues and pub/sub
+
+The consumers above are one group, so each request goes to one of them. This pattern is a **work
+queue**. If several groups read the topic, each group gets every record: one sends the email, and
+another one updates the statistics. This is **publish/subscribe**, or *pub/sub*. In Kafka, only the
+group ids make the difference (chapter 7).
+
+Brokers such as RabbitMQ offer both patterns with another protocol, **AMQP** (Advanced Message
+Queuing Protocol). Such a broker copies a message into a queue for each subscriber, and deletes it
+when a consumer acknowledges it. Kafka keeps one log and an offset for each group, so a group can
+read old records again. minikafka does not speak AMQP.
 
 ## How many threads do you need?
 
@@ -182,23 +196,44 @@ threads do not help. Where this happens depends on your machine and on its other
 
 minikafka began with this question: 5,000 requests arrive per second, and each consists of five
 sub-tasks. Is it best to process them in a single thread, to start five threads for each request, or
-to use a pool of 5 to 10 threads? `minikafka lab workers` measures it. These are mean latencies,
-from the arrival of a request until it is finished, on two cores:
+to use a pool of 5 to 10 threads?
 
-| each request | single thread | five threads per request | pool of 5 to 10 threads |
-|---|---:|---:|---:|
-| waits for 1 ms | 26,048 ms | 49,666 ms | **993 ms** |
-| computes | 28,317 ms | 46,157 ms | 18,342 ms |
-| prints 1,000 lines | **34,198 ms** | 320,009 ms | 187,183 ms |
+`minikafka lab workers` measures it for requests that wait for 1 ms, compute, or print 1,000 lines.
+The table shows the mean time in ms from the arrival of a request until it is finished, for a burst
+of 2,000 requests on two idle cores. Each figure is the median of three runs, with their range in
+brackets. [Lab 2](../docs/labs/workers.md#results) has the method, and the commands to repeat it.
 
-**Requests that wait: use a pool.** The formula gives 5,000 × 0.001 = 5 threads, if a request takes
-exactly 1 ms. In the lab, one thread processed 742 requests per second, so each took 1.35 ms, and
-5,000 × 0.00135 = 6.7 threads. Ten threads processed 4,630 requests per second, and more threads
-hardly increased this number. Five new threads per request are slower than a single thread, because
-starting them takes longer than the time that they save.
+requests | single thread | five new threads | pool | two processes
+---|---:|---:|---:|---:
+wait | 987 (983-987) | 832 (772-931) | 11 (10-12) | 504 (499-544)
+compute | 763 (575-1,027) | 1,820 (1,719-1,893) | 989 (807-1,067) | 657 (577-674)
+print | 1,863 (1,518-1,902) | 20,079 (18,361-20,139) | 19,122 (19,083-20,887) | 1,061 (1,044-1,446)
 
-**Requests that compute or print: threads do not help.** The formula only counts waiting time. The
-next section shows why. [Lab 2](../docs/labs/workers.md) has all results.
+**Waiting: use a pool.** Only the pool keeps up. A pool of one thread processed 861 requests per
+second, so each took 1.16 ms, and the formula gives 5,000 × 0.00116 = 5.8 threads. Six threads
+processed 4,276 per second, eight 4,686, and more threads hardly increased this number. Five new
+threads per request gain little, because starting them takes most of the time that they save.
+
+**Computing: a pool is no faster than a single thread.** Their ranges overlap. Processes beat the
+pool in every run, and the next section shows why. The single thread varies too much to tell how
+much they gain over it.
+
+**Printing: threads are ten times slower.** The original experiment found the opposite: 3,041 ms for
+a single thread, 865 ms for five new threads and 801 ms for the pool. But it printed to a console,
+which is slow, so its threads were mostly *waiting*, and they could use all cores. The lab prints to
+the null device, where there is nothing to wait for. Python's threads only take turns at each line,
+and each turn costs time.
+
+With 100 requests per second, each one is finished before the next one arrives:
+
+requests | single thread | five new threads | pool | two processes
+---|---:|---:|---:|---:
+wait | 11 (10-11) | 11 | 11 (10-11) | 11 (10-11)
+compute | 11 | 12 | 11 | 11
+print | 12 | 571 (567-898) | 12 | 12
+
+**Under a light load, the method hardly matters**, as in the original (247, 252 and 254 ms). Only
+printing in five new threads is too slow even for this load.
 
 ## Threads or processes?
 
@@ -266,6 +301,49 @@ than one. Processes can use all processors. If other programs are running, all b
 
 With `Processes(4)` instead of a pool, a `Worker` processes the records in four processes.
 
+## Races and locks
+
+Threads share their variables, and the GIL does not keep a thread from being interrupted between two
+lines. Here, two threads each sell one of ten apples. The cell forces an order that is otherwise
+rare: thread B runs after A has read the stock, and before A writes it.
+"""
+
+
+# %%
+def sell_two_apples(lock):
+    stock, steps = {"apples": 10}, []
+
+    def sell(name, interruption):
+        with lock:
+            apples = stock["apples"]
+            steps.append(f"{name} reads {apples}")
+            interruption()
+            stock["apples"] = apples - 1
+            steps.append(f"{name} writes {apples - 1}")
+
+    def let_b_run():
+        b.start()
+        b.join(timeout=1)  # until B has finished, or is stuck
+
+    b = threading.Thread(target=sell, args=("B", lambda: None))
+    sell("A", let_b_run)
+    b.join()
+    return f"{', '.join(steps)}: {stock['apples']} apples are left"
+
+
+print("without a lock:", sell_two_apples(nullcontext()))
+print("with a lock:   ", sell_two_apples(threading.Lock()))
+
+# %% [markdown]
+"""
+Without a lock, A overwrites the result of B, and one sale is lost. This is a **race condition**:
+the result depends on the order in which the threads run. Only one thread at a time can hold a
+**lock**, so B waits at `with lock` until A has written.
+
+A function that runs in a pool needs a lock for all data that its calls share. Data that belongs to
+one record key needs none, because a `Worker` never runs two records of a partition with the same
+key at once (exercise 3).
+
 ## Dead letter topics: records that cannot be processed
 
 A record that always fails must not block the records after it. The worker tries it again, and then
@@ -305,11 +383,8 @@ reader.close()
 - A queue helps with short bursts, if the work can be done later. It does not increase the capacity.
 - threads = requests per second × seconds that each one waits. Use a pool of this size, with some
   reserve.
-- For computations in Python, use processes.
-
-You now know all parts of a broker, from a file to a cluster. [Which value to
-choose](choosing_values.md) lists the settings of all chapters with a recommendation, and [the
-architecture](../docs/architecture.md) shows where to find the parts in the source code.
+- For computations in Python, use processes. Under a light load, one thread is enough.
+- Threads that change the same data need a lock.
 
 ## Exercises
 

@@ -4,6 +4,7 @@ import asyncio
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import asdict
+from operator import attrgetter
 from pathlib import Path
 from typing import Final
 
@@ -11,9 +12,9 @@ import click
 
 from ...testing.broker import Broker
 from ...tutorials.labs import lessons, pictures
-from ...tutorials.labs.cell import Cell
+from ...tutorials.labs.cell import Cell, Series, series_of
 from ...tutorials.labs.work import Kind
-from ...tutorials.labs.workers import KINDS, Trial, matrix, measure_all, sweep
+from ...tutorials.labs.workers import KINDS, SWEEP_KINDS, Trial, matrix, measure_all, sweep
 from .. import table
 from ..failure import DONE, FAILED, INTERRUPTED
 from ..progress_reporter import ProgressReporter, progress_reporter
@@ -36,6 +37,8 @@ COLUMNS: Final = (
     "size",
     "finished",
     "mean_ms",
+    "least_ms",
+    "most_ms",
     "half_ms",
     "99_of_100_ms",
     "waited_ms",
@@ -46,6 +49,14 @@ COLUMNS: Final = (
 
 @click.command()
 @scale_option
+@click.option(
+    "--repeat",
+    metavar="N",
+    type=click.IntRange(min=1),
+    default=1,
+    show_default=True,
+    help="Measure everything this many times, and report medians and ranges.",
+)
 @click.option("--work", type=click.Choice(KINDS), help="Measure only this kind of work.")
 @click.option(
     "--matrix/--no-matrix",
@@ -63,6 +74,7 @@ COLUMNS: Final = (
 @pictures_option
 def workers(
     scale: float,
+    repeat: int,
     work: Kind | None,
     wants_matrix: bool,
     wants_sweep: bool,
@@ -71,26 +83,26 @@ def workers(
 ) -> int:
     """Compare workers with threads, a thread pool and processes.
 
-    Without --scale this takes 40 minutes. The first part measures four kinds of workers with three
-    kinds of work, at 5,000 records per second for 10 s and at 100 per second for 50 s. The second
-    part measures pools of 1 to 64 threads.
+    Without --scale this takes about an hour. The first part measures four kinds of workers with
+    three kinds of work, at 5,000 records per second for 10 s and at 100 per second for 50 s. The
+    second part measures pools of 1 to 64 threads.
 
     Ctrl-C keeps the results so far. The exit status is 1 if a record was not processed.
 
     \b
     Examples:
-      minikafka lab workers --scale 0.1
+      minikafka lab workers --scale 0.04 --repeat 3
       minikafka lab workers --work waiting --no-sweep
     """
     require_matplotlib(draws)
     statuses: list[int] = []
     if wants_matrix:
-        trials = matrix(scale, (work,) if work else KINDS)
+        trials = matrix(scale, (work,) if work else KINDS) * repeat
         statuses.append(
             _measure("workers", trials, lessons.workers, draws and pictures.draw_workers, results)
         )
     if wants_sweep and INTERRUPTED not in statuses:
-        trials = sweep(scale, (work,)) if work else sweep(scale)
+        trials = sweep(scale, (work,) if work else SWEEP_KINDS) * repeat
         statuses.append(
             _measure("workers-sweep", trials, lessons.sweep, draws and pictures.draw_sweep, results)
         )
@@ -100,8 +112,8 @@ def workers(
 def _measure(
     name: str,
     trials: Sequence[Trial],
-    lesson_of: Callable[[Sequence[Cell]], str],
-    draw: Callable[[Sequence[Cell], str, Path], list[Path]] | bool,
+    lesson_of: Callable[[Sequence[Series]], str],
+    draw: Callable[[Sequence[Series], str, Path], list[Path]] | bool,
     results: Path,
 ) -> int:
     """Measure all trials, print and write the results, and return the exit status."""
@@ -117,13 +129,14 @@ def _measure(
     if not cells:
         return INTERRUPTED
     click.echo()
-    table.show("table", COLUMNS, map(_row, cells))
-    lesson = lesson_of(cells)
+    series = series_of(cells)
+    table.show("table", COLUMNS, map(_row, series))
+    lesson = lesson_of(series)
     click.echo(f"\n{lesson}")
     written = [asdict(cell) for cell in cells]
     write_json(results / name, {"machine": machine, "lesson": lesson, "cells": written})
     if callable(draw):
-        print_written(draw(cells, lesson, results / name))
+        print_written(draw(series, lesson, results / name))
     if is_interrupted:
         return INTERRUPTED
     return DONE if all(cell.finished == cell.sent for cell in cells) else FAILED
@@ -145,20 +158,16 @@ async def _measure_trials(
         await asyncio.to_thread(node.stop)
 
 
-def _row(cell: Cell) -> tuple[object, ...]:
-    durations = (
-        cell.latency_ms,
-        cell.latency_p50_ms,
-        cell.latency_p99_ms,
-        cell.wait_ms,
-        cell.work_ms,
-    )
+def _row(series: Series) -> tuple[object, ...]:
+    """Return the medians of the runs, and the range of their mean latency."""
+    names = ("latency_p50_ms", "latency_p99_ms", "wait_ms", "work_ms")
+    durations = (*series.latency_ms, *(series.spread(attrgetter(name)).median for name in names))
     return (
-        cell.load,
-        cell.kind,
-        cell.way,
-        cell.size or None,
-        f"{cell.finished:,}",
+        series.load,
+        series.kind,
+        series.way,
+        series.size or None,
+        f"{min(run.finished for run in series.runs):,}",
         *(f"{each:,.1f}" for each in durations),
-        f"{cell.finished_per_s:,.0f}",
+        f"{series.finished_per_s.median:,.0f}",
     )

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 
 from minikafka.tutorials.labs import pictures
+from minikafka.tutorials.labs.cell import Load
+from minikafka.tutorials.labs.workers import Trial
 
 from .conftest import DEADLINE_S, Command
 
@@ -53,6 +55,20 @@ def test_ctrl_c_keeps_the_results_so_far(tmp_path: Path) -> None:
     (run,) = json.loads((tmp_path / "load-levelling.json").read_text())["runs"]
     assert run["is_interrupted"]
     assert 0 < run["account"]["answered"] <= run["account"]["sent"] < 3000
+
+
+def test_workers_repeats_each_measurement_and_prints_it_once(
+    minikafka: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    trial = Trial("pool", "waiting", Load("heavy", rate=1000, seconds=0.01))
+    monkeypatch.setattr("minikafka.cli.lab.workers.matrix", lambda *_: [trial])
+    options = ("--repeat", "2", "--no-sweep", "--no-pictures", "--results", str(tmp_path))
+    outcome = minikafka("lab", "workers", *options)
+    assert outcome.status == 0, outcome.err
+    cells = json.loads((tmp_path / "workers.json").read_text())["cells"]
+    least, most = sorted(cell["latency_ms"] for cell in cells)
+    (row,) = [line.split() for line in outcome.out.splitlines() if line.startswith("heavy")]
+    assert row[5:8] == [f"{each:,.1f}" for each in ((least + most) / 2, least, most)]
 
 
 def test_the_cluster_lab_draws_each_step_and_loses_no_record(

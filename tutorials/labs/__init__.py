@@ -17,7 +17,7 @@ workers           sends the same records to different kinds of workers
 worker_process    one worker; a process
 work              the kinds of work, and the kinds of workers
 journal           when each record was processed
-cell              the measurements of one worker, from its journal
+cell              the measurements of one worker, from its journal; median and range of repetitions
 
 Lab 3, a running cluster:
 

@@ -7,9 +7,10 @@ The latency of a record starts at the time when it was due to be sent. So it inc
 the sender is late, for example on a busy machine.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Final
+from statistics import median
+from typing import Final, NamedTuple
 
 from .accounts import percentile
 from .journal import Entry
@@ -49,6 +50,53 @@ class Cell:
     work_ms: float
     finished_per_s: float
     feeder_late_percent: float
+
+
+class Spread(NamedTuple):
+    """One value in several runs."""
+
+    median: float
+    least: float
+    most: float
+
+    def __str__(self) -> str:
+        """Return whole numbers, such as "763 (575-1,027)"; without a range if they are equal."""
+        middle, least, most = (f"{each:,.0f}" for each in self)
+        return middle if least == most else f"{middle} ({least}-{most})"
+
+
+@dataclass(frozen=True, slots=True)
+class Series:
+    """The repetitions of one measurement."""
+
+    way: str
+    kind: str
+    load: str
+    size: int
+    runs: Sequence[Cell]
+
+    def spread(self, value_of: Callable[[Cell], float]) -> Spread:
+        """Return the median and the range of one value of the runs."""
+        values = [value_of(run) for run in self.runs]
+        return Spread(median(values), min(values), max(values))
+
+    @property
+    def latency_ms(self) -> Spread:
+        """The mean latency of a run."""
+        return self.spread(lambda run: run.latency_ms)
+
+    @property
+    def finished_per_s(self) -> Spread:
+        """The throughput of a run."""
+        return self.spread(lambda run: run.finished_per_s)
+
+
+def series_of(cells: Sequence[Cell]) -> list[Series]:
+    """Group the repetitions of each measurement, in the order of their first runs."""
+    runs: dict[tuple[str, str, str, int], list[Cell]] = {}
+    for cell in cells:
+        runs.setdefault((cell.way, cell.kind, cell.load, cell.size), []).append(cell)
+    return [Series(*names, each) for names, each in runs.items()]
 
 
 def measure(

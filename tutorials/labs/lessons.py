@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from .accounts import Report
-from .cell import Cell
+from .cell import Series
 
 ENOUGH: Final = 0.9
 """A pool is large enough if it reaches this share of the best pool's throughput."""
@@ -35,36 +35,39 @@ def _queued(report: Report) -> str:
     )
 
 
-def workers(cells: Sequence[Cell]) -> str:
+def workers(results: Sequence[Series]) -> str:
     """Return the latency of each kind of worker, the fastest first, for each kind of work."""
-    heavy = [cell for cell in cells if cell.load == "heavy"]
+    heavy = [each for each in results if each.load == "heavy"]
     sentences = [
-        f"{kind.capitalize()}: {_quickest([cell for cell in heavy if cell.kind == kind])}."
-        for kind in dict.fromkeys(cell.kind for cell in heavy)
+        f"{kind.capitalize()}: {_quickest([each for each in heavy if each.kind == kind])}."
+        for kind in dict.fromkeys(each.kind for each in heavy)
     ]
-    light = [cell.latency_ms for cell in cells if cell.load == "light"]
+    light = [each.latency_ms.median for each in results if each.load == "light"]
     if light:
-        sentences.append(
-            f"Under the light load the quickest cell takes {min(light):,.0f} ms and the slowest "
-            f"{max(light):,.0f}."
-        )
-    return "Under the heavy load, on average. " + " ".join(sentences)
+        sentences.append(f"Under the light load: {min(light):,.0f} to {max(light):,.0f} ms.")
+    return " ".join(["Mean latency under the heavy load.", *sentences, *_repetitions(results)])
 
 
-def _quickest(cells: Sequence[Cell]) -> str:
-    ordered = sorted(cells, key=lambda cell: cell.latency_ms)
-    return ", ".join(f"{cell.way} {cell.latency_ms:,.0f} ms" for cell in ordered)
+def _quickest(results: Sequence[Series]) -> str:
+    ordered = sorted(results, key=lambda each: each.latency_ms.median)
+    return ", ".join(f"{each.way} {each.latency_ms} ms" for each in ordered)
 
 
-def sweep(cells: Sequence[Cell]) -> str:
+def sweep(results: Sequence[Series]) -> str:
     """Return the smallest pool size that is large enough, for each kind of work."""
     sentences: list[str] = []
-    for kind in dict.fromkeys(cell.kind for cell in cells):
-        pools = [cell for cell in cells if cell.kind == kind]
-        best = max(pool.finished_per_s for pool in pools)
-        enough = min(pool.size for pool in pools if pool.finished_per_s >= ENOUGH * best)
+    for kind in dict.fromkeys(each.kind for each in results):
+        rates = {each.size: each.finished_per_s.median for each in results if each.kind == kind}
+        best = max(rates.values())
+        enough = min(size for size, rate in rates.items() if rate >= ENOUGH * best)
         sentences.append(
-            f"{kind.capitalize()}: {enough} thread{'s' if enough > 1 else ''} finish nine tenths "
-            f"of what any pool did ({best:,.0f} a second)."
+            f"{kind.capitalize()}: a pool of {enough} reaches nine tenths of the highest "
+            f"throughput ({best:,.0f} per second)."
         )
-    return " ".join(sentences) + " More are waste, fewer are delay."
+    return " ".join([*sentences, *_repetitions(results)])
+
+
+def _repetitions(results: Sequence[Series]) -> list[str]:
+    """Return a sentence about the number of runs, if there were several."""
+    runs = max(len(each.runs) for each in results)
+    return [f"Medians of {runs} runs, with their ranges."] if runs > 1 else []

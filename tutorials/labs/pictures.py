@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from .accounts import Report
-from .cell import LATE_S, Cell
+from .cell import LATE_S, Series, Spread
 from .load_levelling import Plan
 
 Axes = Any
@@ -100,59 +100,69 @@ def _draw_latency(axes: Axes, report: Report, plan: Plan) -> None:
     axes.legend(loc="lower right", fontsize="small")
 
 
-def draw_workers(cells: Sequence[Cell], lesson: str, stem: Path) -> list[Path]:
+def draw_workers(results: Sequence[Series], lesson: str, stem: Path) -> list[Path]:
     """Draw a panel for each load and kind of work, with a bar for each kind of worker.
 
     Returns the files.
     """
-    loads = list(dict.fromkeys(cell.load for cell in cells))
-    kinds = list(dict.fromkeys(cell.kind for cell in cells))
+    loads = list(dict.fromkeys(each.load for each in results))
+    kinds = list(dict.fromkeys(each.kind for each in results))
     figure = new_figure(width=4.6 * len(kinds), height=3.4 * len(loads))
     axes = figure.subplots(len(loads), len(kinds), squeeze=False)
     for row, load in enumerate(loads):
         for column, kind in enumerate(kinds):
             panel = axes[row][column]
-            _draw_bars(panel, [cell for cell in cells if (cell.load, cell.kind) == (load, kind)])
+            _draw_bars(panel, [each for each in results if (each.load, each.kind) == (load, kind)])
             panel.set_title(f"{kind}, {load} load")
-    return save(figure, lesson, _late(cells), stem)
+    return save(figure, lesson, _late(results), stem)
 
 
-def _draw_bars(axes: Axes, cells: Sequence[Cell]) -> None:
-    ways = [cell.way.replace(" ", "\n", 1) for cell in cells]
-    colors = [WAY_COLORS.get(cell.way, OFFERED) for cell in cells]
-    bars = axes.bar(ways, [cell.latency_ms for cell in cells], color=colors)
-    axes.bar_label(bars, fmt="{:,.0f}", fontsize="small")
-    axes.plot(ways, [cell.latency_p99_ms for cell in cells], "_", color="black", markersize=18)
-    axes.set_ylabel("ms: mean, and 99 of 100 (mark)", fontsize="small")
+def _draw_bars(axes: Axes, results: Sequence[Series]) -> None:
+    ways = [each.way.replace(" ", "\n", 1) for each in results]
+    colors = [WAY_COLORS.get(each.way, OFFERED) for each in results]
+    medians, ranges = _with_ranges([each.latency_ms for each in results])
+    bars = axes.bar(ways, medians, yerr=ranges, capsize=4, color=colors)
+    axes.bar_label(bars, [f"{each:,.0f}" for each in medians], fontsize="small", padding=2)
+    axes.margins(y=0.12)
+    axes.set_ylabel("mean latency (ms)", fontsize="small")
     axes.tick_params(axis="x", labelsize="small")
 
 
-def draw_sweep(cells: Sequence[Cell], lesson: str, stem: Path) -> list[Path]:
+def draw_sweep(results: Sequence[Series], lesson: str, stem: Path) -> list[Path]:
     """Draw throughput and latency by pool size, with a line for each kind of work.
 
     Returns the files.
     """
     figure = new_figure(width=11.0, height=4.2)
     rates, latencies = figure.subplots(1, 2)
-    for kind in dict.fromkeys(cell.kind for cell in cells):
-        pools = [cell for cell in cells if cell.kind == kind]
-        sizes = [cell.size for cell in pools]
-        rates.plot(sizes, [cell.finished_per_s for cell in pools], "o-", label=kind)
-        latencies.plot(sizes, [cell.latency_ms for cell in pools], "o-", label=kind)
-    rates.set_ylabel("records finished a second")
+    for kind in dict.fromkeys(each.kind for each in results):
+        pools = [each for each in results if each.kind == kind]
+        sizes = [each.size for each in pools]
+        style = {"fmt": "o-", "markersize": 4, "capsize": 3, "label": kind}
+        rates.errorbar(sizes, *_with_ranges([each.finished_per_s for each in pools]), **style)
+        latencies.errorbar(sizes, *_with_ranges([each.latency_ms for each in pools]), **style)
+    rates.set_ylabel("records finished per second")
     rates.set_ylim(bottom=0)
-    latencies.set_ylabel("ms from due to finished, mean")
+    latencies.set_ylabel("mean latency (ms)")
     latencies.set_yscale("log")
     for axes in (rates, latencies):
         axes.set_xscale("log", base=2)
         axes.xaxis.set_major_formatter("{x:g}")
         axes.set_xlabel("threads in the pool")
         axes.legend()
-    return save(figure, lesson, _late(cells), stem)
+    return save(figure, lesson, _late(results), stem)
 
 
-def _late(cells: Sequence[Cell]) -> list[str]:
+def _with_ranges(spreads: Sequence[Spread]) -> tuple[list[float], list[list[float]]]:
+    """Return the medians, and the lengths of their error bars downwards and upwards."""
+    below = [each.median - each.least for each in spreads]
+    above = [each.most - each.median for each in spreads]
+    return [each.median for each in spreads], [below, above]
+
+
+def _late(results: Sequence[Series]) -> list[str]:
     """Return a warning if some records were sent late because the machine was busy, else none."""
+    cells = [run for each in results for run in each.runs]
     late = [cell for cell in cells if cell.feeder_late_percent > LATE_PERCENT]
     if not late:
         return []

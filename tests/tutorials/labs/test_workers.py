@@ -3,9 +3,11 @@
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from minikafka.testing.broker import Broker
 from minikafka.tutorials.labs import lessons
-from minikafka.tutorials.labs.cell import Load
+from minikafka.tutorials.labs.cell import Load, series_of
 from minikafka.tutorials.labs.pictures import draw_sweep, draw_workers
 from minikafka.tutorials.labs.workers import (
     KINDS,
@@ -17,6 +19,8 @@ from minikafka.tutorials.labs.workers import (
     sweep,
 )
 
+from .recorded import LABS, recorded
+
 LOAD = Load("heavy", rate=1000, seconds=0.05)
 
 
@@ -25,9 +29,10 @@ async def test_each_way_finishes_each_record(tmp_path: Path, broker: Broker):
     cells = [cell async for cell in measure_all(trials, broker.bootstrap_servers, tmp_path)]
     assert [cell.way for cell in cells] == list(WAYS)
     assert [(cell.sent, cell.finished, cell.handled_again) for cell in cells] == [(50, 50, 0)] * 4
-    assert all(way in lessons.workers(cells) for way in WAYS)
-    files = draw_workers(cells, lessons.workers(cells), tmp_path / "matrix")
-    pools = [replace(cell, kind="waiting", size=size) for size, cell in enumerate(cells, 1)]
+    results = series_of(cells)
+    assert all(way in lessons.workers(results) for way in WAYS)
+    files = draw_workers(results, lessons.workers(results), tmp_path / "matrix")
+    pools = [replace(each, kind="waiting", size=size) for size, each in enumerate(results, 1)]
     files += draw_sweep(pools, lessons.sweep(pools), tmp_path / "sweep")
     assert len(files) == 4
     assert all(file.stat().st_size > 0 for file in files)
@@ -41,3 +46,29 @@ def test_the_matrix_has_every_way_work_and_load_and_the_scale_makes_it_short():
 
 def test_the_sweep_has_a_pool_of_each_size():
     assert {trial.size for trial in sweep(1.0)} == set(SWEEP_SIZES)
+
+
+def test_repetitions_give_a_median_and_a_range():
+    cell = recorded("workers")[0].runs[0]
+    runs = [replace(cell, latency_ms=each) for each in (30, 1000.2, 10)]
+    repeated, single = series_of([runs[0], replace(cell, size=8, latency_ms=7), *runs[1:]])
+    assert repeated.latency_ms == (30, 10, 1000.2)
+    assert (str(repeated.latency_ms), str(single.latency_ms)) == ("30 (10-1,000)", "7")
+
+
+@pytest.mark.parametrize(
+    "page",
+    [
+        "workers.md",
+        "workers.ko.md",
+        "../../tutorials/11_two_labs.py",
+        "../../tutorials/ko/11_two_labs.md",
+    ],
+)
+def test_the_tables_have_the_recorded_latencies(page: str):
+    rows: dict[tuple[str, str], list[str]] = {}
+    for each in recorded("workers"):
+        rows.setdefault((each.load, each.kind), []).append(str(each.latency_ms))
+    assert len(rows) == 2 * len(KINDS)
+    text = (LABS / page).read_text(encoding="utf-8").replace("**", "")
+    assert [row for row in rows.values() if f"| {' | '.join(row)}" not in text] == []
