@@ -81,12 +81,16 @@ def _draw_replica(
         facecolor=color,
         alpha=1.0 if is_leader else 0.15 if is_behind else 0.4,
         hatch="///" if is_behind else "",
+        edgecolor="black" if is_behind else "none",
     )
     axes.add_patch(bar)
-    words = {"color": "white" if is_leader else "black", "fontsize": "x-small"}
-    axes.text(left + 0.06, top - 0.5, replica.partition, **words)
+    ink = "white" if is_leader else "black"
+    label: dict[str, Any] = {"color": ink, "fontsize": "x-small"}
+    if is_behind:  # Hatching would cross the letters.
+        label["bbox"] = {"facecolor": "white", "edgecolor": "none", "pad": 1.5}
+    axes.text(left + 0.06, top - 0.5, replica.partition, **label)
     for number in range(min(replica.segment_count, MAX_SQUARES)):
         place = (left + 0.42 + 0.04 * number, top - 0.5)
-        axes.add_patch(Rectangle(place, 0.025, 0.3, facecolor=words["color"]))
+        axes.add_patch(Rectangle(place, 0.025, 0.3, facecolor=ink))
     if replica.end is not None:
-        axes.text(left + BOX_WIDTH - 0.06, top - 0.5, f"{replica.end:,}", ha="right", **words)
+        axes.text(left + BOX_WIDTH - 0.06, top - 0.5, f"{replica.end:,}", ha="right", **label)
