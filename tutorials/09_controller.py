@@ -250,7 +250,8 @@ axes.grid(alpha=0.3)
 If the random part is small, the remaining voters sometimes start at the same moment, and have to
 try again after another second. If it is large, they wait longer than necessary. Messages take 5 ms
 in this simulation. On a slower network, the waiting times must differ more. minikafka's voters wait
-between one and two seconds. [The controller](../docs/controller.md) has a diagram of their states.
+between one and two seconds for a silent leader, and less if its connection closes.
+[The controller](../docs/controller.md) has a diagram of their states.
 
 ## The metadata log
 
@@ -275,7 +276,11 @@ show_sequence(
 
 # %% [markdown]
 """
-The next chapter does this with a running cluster.
+To watch this in a real cluster, run `minikafka cluster --ui` in a terminal, and open the address
+that it prints. The [live picture](../docs/ui.md#live-picture) shows the replicas of a partition,
+and has buttons that kill brokers. Kill the controller: another voter takes over, and the page
+*Events* lists the decisions with their reasons. Then kill a second broker, and compare what happens
+with exercise 3. The next chapter kills brokers while a producer writes.
 
 ## What to remember
 

@@ -12,7 +12,15 @@ try:
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, RED, BrokerCluster
+    from minikafka.tutorials.classroom import (
+        BLUE,
+        GREEN,
+        GREY,
+        ORANGE,
+        RED,
+        BrokerCluster,
+        live_picture,
+    )
     from minikafka.tutorials.labs.cluster_picture import cluster_figure
     from minikafka.tutorials.labs.cluster_view import look
     from minikafka.tutorials.pictures import show_system
@@ -46,8 +54,8 @@ What if the old leader is still running, but cannot reach the other brokers?
 - With `acks=all`, it waits for its followers. They now fetch from the new leader, and the old one
   cannot remove them from the list without the controller. So it does not acknowledge any record.
 - With `acks=1`, it acknowledges records until it notices that it has no connection to a controller,
-  which takes at most the session timeout. These records are lost when it returns and follows the
-  new leader.
+  which takes at most the session timeout: each answered heartbeat gives it a *lease*, the right to
+  lead for this long. These records are lost when it returns and follows the new leader.
 
 This cluster has a topic with three partitions, three replicas and `min.insync.replicas=2`:
 """
@@ -77,9 +85,14 @@ def leaders():
 
 
 print("controller:", controller(), " leaders of orders-0, -1, -2:", leaders())
+live_picture(brokers, "orders")
 
 # %% [markdown]
 """
+Open this address beside the notebook. The web UI's [live picture](../docs/ui.md#live-picture) shows
+the replicas of `orders-0` and its high watermark. While the next cell runs, watch the high
+watermark stop when a broker is killed, and move on when the controller has fenced this broker.
+
 ## Kill a leader, then the controller
 
 A producer writes to all three partitions, with idempotence and `acks=all`, and we store the time of
