@@ -3,7 +3,7 @@
 # 12. Transactions: all records or none
 
 Alice sends Bob 10 euros. For a program, these are two records: -10 for Alice and +10 for Bob. If it
-crashes between the two, the money is gone. In this chapter you kill a program at this moment, look
+crashes between the two, the money is gone. In this chapter you stop a program at this moment, look
 at what is left in the log, and see how a transaction repairs it.
 """
 
@@ -11,17 +11,19 @@ at what is left in the log, and see how a transaction repairs it.
 try:
     import confluent_kafka
 
-    from minikafka.tutorials.classroom import Broker
-    from minikafka.tutorials.pictures import show_sequence
+    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, RED, Broker
+    from minikafka.tutorials.pictures import show_offsets, show_sequence, show_system
     from minikafka.tutorials.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
+import atexit
+import socket
 import subprocess
 import sys
 import time
 
-from minikafka import NewTopic, ProducerFenced
+from minikafka import NewTopic
 from minikafka.sync import AdminClient, Producer
 
 ALICE, BOB = 0, 1  # each has a partition
@@ -30,6 +32,7 @@ broker = Broker()
 admin = AdminClient(bootstrap_servers=broker.bootstrap_servers)
 admin.start()
 admin.create_topics([NewTopic("accounts", 2, 1)])
+show_system("transactions")
 
 # %% [markdown]
 """
@@ -41,8 +44,7 @@ choose. It stays the same when the program restarts.
 
 # %%
 producer = Producer(bootstrap_servers=broker.bootstrap_servers, transactional_id="transfers")
-producer.start()
-with producer.transaction():
+with producer, producer.transaction():
     producer.send("accounts", b"-10", partition=ALICE)
     producer.send("accounts", b"+10", partition=BOB)
 
@@ -74,15 +76,16 @@ print(balances("read_committed"))
 
 # %% [markdown]
 """
-## Kill the producer in the middle
+## Pause the producer in the middle
 
-The next transfer runs in a process of its own, which writes the first record and then waits. We
-kill it there. It cannot clean up.
+The next transfer runs in a process of its own, which writes the first record and then pauses, as on
+a machine that hangs. The broker cannot know whether this producer has crashed or will continue.
 """
 
 # %%
 TRANSFER = """
-import sys, time
+import sys
+from minikafka import ProducerFenced
 from minikafka.sync import Producer
 
 with Producer(
@@ -90,19 +93,21 @@ with Producer(
     transactional_id="transfers",
     transaction_timeout_ms=900_000,  # time to read the next cells
 ) as producer:
-    with producer.transaction():
-        producer.send_and_wait("accounts", b"-10", partition=0)
-        print("Alice has paid", flush=True)
-        time.sleep(600)
-        producer.send("accounts", b"+10", partition=1)
+    try:
+        with producer.transaction():
+            producer.send_and_wait("accounts", b"-10", partition=0)
+            print("Alice has paid", flush=True)
+            input()  # the pause
+            producer.send_and_wait("accounts", b"+10", partition=1)
+        print("Bob has the money")
+    except ProducerFenced as error:
+        print("refused:", error)
 """
 
-process = subprocess.Popen(
-    [sys.executable, "-c", TRANSFER, broker.bootstrap_servers], stdout=subprocess.PIPE, text=True
-)
-print(process.stdout.readline().strip())
-process.kill()
-process.wait()
+command = [sys.executable, "-c", TRANSFER, broker.bootstrap_servers]
+paused = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+atexit.register(paused.kill)
+print(paused.stdout.readline().strip())
 
 print("read_uncommitted:", balances("read_uncommitted"))
 print("read_committed:  ", balances("read_committed"))
@@ -124,22 +129,22 @@ from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate, iterate_batches, read_header
 
 
-def show_log(partition):
-    """Print each batch of a partition, with its producer."""
-    file = next(each for each in broker.files(partition) if each.suffix == ".log")
+def read_log():
+    """Return the header and the content of each batch in Alice's partition."""
+    file = next(each for each in broker.files("accounts-0") if each.suffix == ".log")
+    batches = []
     for batch in iterate_batches(file.read_bytes()):
         header = read_header(batch)
-        marker = read_marker(batch, header) if header.is_control else None
-        content = (
-            f"marker: {marker.name}"
-            if marker
-            else ", ".join(record.value.decode() for record in iterate(batch, header))
-        )
-        producer = f"producer {header.producer_id}, epoch {header.producer_epoch}"
-        print(f"offset {header.base_offset}  {producer}  {content}")
+        if header.is_control:
+            batches.append((header, f"marker: {read_marker(batch, header).name}"))
+        else:
+            batches += [(header, record.value.decode()) for record in iterate(batch, header)]
+    return batches
 
 
-show_log("accounts-0")
+for header, content in read_log():
+    writer = f"producer {header.producer_id}, epoch {header.producer_epoch}"
+    print(f"offset {header.base_offset}  {writer}  {content}")
 
 # %% [markdown]
 """
@@ -147,8 +152,17 @@ The first transaction ends with a **marker**, a special record that says "commit
 written one to each partition of the transaction, and each has its own offset. Consumers skip it.
 The second transaction has no marker: it is still open.
 
-Both producers have the same id, because both have the transactional id `transfers`. The second one
-has a higher **epoch**.
+Both producers have the same producer id (chapter 5), because both have the transactional id
+`transfers`. The **producer epoch** tells them apart. The broker raises it by one whenever a
+transaction ends or a producer starts, and refuses requests with an older one:
+
+| epoch | began when | used for |
+|---|---|---|
+| 0 | the first producer started | its record |
+| 1 | it committed | the marker; its next transaction would have this epoch, too |
+| 2 | the second producer started | the record of the open transaction |
+
+## The last stable offset
 
 An open transaction holds up the readers. Write another record behind it, without a transaction:
 """
@@ -164,7 +178,46 @@ print("read_committed:  ", balances("read_committed"))
 """
 With `read_committed`, the salary is not there yet. Records must be read in order, and nobody knows
 whether the record before it will be committed. So the consumer gets only the records below the
-**last stable offset**, where the first open transaction begins.
+**last stable offset**, where the first open transaction begins. Each Fetch response (chapter 6)
+contains this offset:
+"""
+
+# %%
+from minikafka.protocol.api import fetch as api
+from minikafka.protocol.codec import decode, encode
+from minikafka.protocol.header import RequestStart, encode_request
+
+
+def fetch():
+    """Return the broker's response for Alice's partition, with read_committed."""
+    wanted = api.FetchRequestPartition(partition=ALICE, fetch_offset=0, partition_max_bytes=10_000)
+    topics = [api.FetchRequestTopic(topic="accounts", partitions=[wanted])]
+    request = api.FetchRequest(max_wait_ms=0, min_bytes=0, isolation_level=1, topics=topics)
+    frame = encode_request(encode(request, 4), RequestStart(1, 4, 0), "reader", False)
+    with socket.create_connection(broker.address) as connection, connection.makefile("rb") as file:
+        connection.sendall(b"".join(frame))
+        body = file.read(int.from_bytes(file.read(4)))
+    response, _ = decode(api.FetchResponse, memoryview(body), 4, position=4)
+    return response.responses[0].partitions[0]
+
+
+def draw_log():
+    colors = {"marker: commit": GREEN, "marker: abort": RED}
+    entries = []
+    for header, content in read_log():
+        color = colors.get(content, BLUE if header.is_transactional else GREY)
+        text = f"{content}\nproducer {header.producer_id}\nepoch {header.producer_epoch}"
+        entries.append((text, color))
+    found = fetch()
+    marks = {"high watermark": found.high_watermark, "last stable offset": found.last_stable_offset}
+    return show_offsets(entries, marks)
+
+
+draw_log()
+
+# %% [markdown]
+"""
+Blue records belong to a transaction. The grey salary does not, but it has to wait all the same.
 
 The broker aborts a transaction that stays open for longer than `transaction.timeout.ms` (by
 default, one minute). But usually the program restarts earlier.
@@ -186,13 +239,43 @@ print("before:", state())
 restarted = Producer(bootstrap_servers=broker.bootstrap_servers, transactional_id="transfers")
 restarted.start()
 print("after: ", state())
-show_log("accounts-0")
+print("read_committed:", balances("read_committed"))
+draw_log()
+
+# %% [markdown]
+"""
+The open transaction has ended with an "abort" marker, in the next epoch. The last stable offset has
+moved to the end of the log, and the consumer returns the salary.
+
+The aborted record is still in the log, and the broker sends it like any other. How does the
+consumer know that it has to skip offset 2? The marker comes later, perhaps a million records later.
+But the broker has already seen it, because it sends only records below the last stable offset. It
+keeps an index of aborted transactions, and its response lists those among the returned records:
+"""
+
+# %%
+print(fetch().aborted_transactions)
+
+# %% [markdown]
+"""
+From this first offset on, the consumer drops the records of this producer, until it reaches the
+abort marker. So it never has to hold records back.
+
+## The zombie is refused
+
+The paused producer still believes that its transaction is open. Such a producer is called a
+**zombie**. If it could continue, Bob would get 10 euros that Alice has never paid. Wake it up:
+"""
+
+# %%
+if paused.poll() is None:
+    print(paused.communicate("continue\n")[0].strip())
 print("read_committed:", balances("read_committed"))
 
 # %% [markdown]
 """
-The open transaction has an "abort" marker now. The consumer skips its record and returns the
-salary.
+Its requests have epoch 2, which is outdated. The broker has **fenced** it, so of all producers with
+one transactional id, only the newest can write.
 
 ## Who decides
 
@@ -220,27 +303,10 @@ show_sequence(
         (0, 1, "commit"),
         (1, 1, "PrepareCommit: decided"),
         (1, 2, "markers: commit"),
-        (1, 1, "CompleteCommit"),
         (1, 0, "committed"),
+        (1, 1, "CompleteCommit"),
     ],
 )
-
-# %% [markdown]
-"""
-## An old producer is refused
-
-What if the first producer was not dead, but only slow? It still believes that it can write. But the
-restarted producer has a higher epoch, and the broker refuses the old one:
-"""
-
-# %%
-try:
-    with producer.transaction():
-        producer.send("accounts", b"-10", partition=ALICE)
-except ProducerFenced as error:
-    print("refused:", error)
-
-print("read_committed:", balances("read_committed"))
 
 # %% [markdown]
 """
@@ -297,10 +363,14 @@ This holds for records only. If the function also sends an e-mail, the e-mail ma
   them or none.
 - A marker in each partition says whether the transaction was committed or aborted.
 - An open transaction holds up these consumers until it ends, at the latest after its timeout.
-- The transactional id connects a producer with its predecessor, which can no longer write.
-- If the committed offset is part of the transaction, each record is processed exactly once.
+- A new producer with the same transactional id gets a higher epoch, which fences the old one.
+- If the committed offset is part of the transaction, each record has exactly one result.
 
 [Transactions](../docs/transactions.md) has the details and the limits.
+
+You now know all parts of a broker, from a file to a cluster with transactions. [Which value to
+choose](choosing_values.md) lists the settings of all chapters with a recommendation, and [the
+architecture](../docs/architecture.md) shows where to find the parts in the source code.
 
 ## Exercises
 

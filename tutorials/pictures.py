@@ -2,9 +2,10 @@
 
 show_system("log")                the parts of a cluster, with one of them highlighted
 show_sequence(["client", "broker"], [(0, 1, "Fetch"), (1, 0, "records")])
+show_offsets([("apples", BLUE), ("figs", GREY)], {"high watermark": 1})
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from .classroom import BLUE, GREY, ORANGE
@@ -26,6 +27,7 @@ PARTS: Final = {
     "controller": "chapter 9",
     "failover": "chapter 10",
     "workers": "chapter 11",
+    "transactions": "chapter 12",
 }
 """The parts that can be highlighted."""
 
@@ -71,10 +73,31 @@ def show_sequence(participants: Sequence[str], messages: Sequence[tuple[int, int
     return _finished(axes)
 
 
+def show_offsets(entries: Sequence[tuple[str, str]], marks: Mapping[str, int]) -> Figure:
+    """Return a picture of a log: a text and a colour for each offset, from 0 on.
+
+    Each mark is a named line before an offset.
+    """
+    width = len(entries) + 1.6
+    axes = _new_axes(
+        1.3 * width, 1.3 + 0.25 * len(marks), (-0.1, width), (-0.4, len(marks) / 3 + 1)
+    )
+    for offset, (text, color) in enumerate(entries):
+        axes.bar(offset + 0.5, 0.9, width=0.92, color=color)
+        axes.text(offset + 0.5, 0.45, text, ha="center", va="center", color="white", fontsize=9)
+        axes.text(offset + 0.5, -0.25, f"offset {offset}", ha="center", color=GREY, fontsize=8)
+    for row, (name, offset) in enumerate(marks.items(), 1):
+        top = row / 3 + 0.9
+        axes.plot([offset, offset], [0, top], color="black", linewidth=1.2)
+        axes.text(offset + 0.05, top, name, va="top", fontsize=9)
+    return _finished(axes)
+
+
 def _draw_programs(axes: Axes, part: str) -> None:
     for number in range(3):
-        _draw_box(axes, (2, 31 - 6 * number, 11, 4), "producer", is_on=part == "producers")
-        _draw_arrow(axes, (13.5, 33 - 6 * number), (21.5, 27), _color(part == "producers"))
+        is_on = part == "producers" or (part, number) == ("transactions", 0)
+        _draw_box(axes, (2, 31 - 6 * number, 11, 4), "producer", is_on=is_on)
+        _draw_arrow(axes, (13.5, 33 - 6 * number), (21.5, 27), _color(is_on))
     _draw_box(axes, (78, 14.5, 15.5, 25), "", is_on=part == "group")
     axes.text(85.7, 37, "consumer group", ha="center", fontsize=8, color=_ink(part == "group"))
     for number in range(3):
@@ -96,7 +119,7 @@ def _draw_leader(axes: Axes, part: str) -> None:
         left = 25 + 14 * segment
         _draw_box(axes, (left, 20, 13, 5.5), "", is_on=part == "segments")
         for batch in range(3 if segment < 2 else 2):
-            is_on = part == "batch" and (segment, batch) == (2, 1)
+            is_on = segment == 2 and (part == "transactions" or (part, batch) == ("batch", 1))
             _draw_box(axes, (left + 1 + 3.9 * batch, 21, 3.3, 3.5), "", is_on=is_on, fill=PALE)
 
 

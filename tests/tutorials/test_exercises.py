@@ -35,6 +35,15 @@ def test_an_untouched_exercise_asks_for_an_answer(answer: Any, capsys: pytest.Ca
     assert capsys.readouterr().out == "Not yet: replace the dots with your answer.\n"
 
 
+def test_a_transaction_begins_with_its_first_record(capsys: pytest.CaptureFixture[str]):
+    def from_the_last_record(log: list[tuple[str, str]]) -> int:
+        last = {name: (offset, kind) for offset, (name, kind) in enumerate(log)}
+        return min((at for at, kind in last.values() if kind == "record"), default=len(log))
+
+    check("12.1", from_the_last_record)
+    assert capsys.readouterr().out.startswith("Not yet: ")
+
+
 @pytest.mark.parametrize("answer", [20, range(20, 27)])
 def test_a_wrong_answer_gets_a_hint(answer: Any, capsys: pytest.CaptureFixture[str]):
     check("6.2", answer)

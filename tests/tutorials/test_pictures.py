@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.tutorials.pictures import PARTS, show_sequence, show_system
+from minikafka.tutorials.pictures import PARTS, show_offsets, show_sequence, show_system
 
 
 def texts(figure):
@@ -31,3 +31,11 @@ def test_an_unknown_part_lists_the_known_ones():
 def test_a_sequence_has_each_participant_and_message():
     figure = show_sequence(["client", "broker"], [(0, 1, "Fetch"), (1, 1, "waits"), (1, 0, "!")])
     assert texts(figure) >= {"client", "broker", "Fetch", "waits", "!"}
+
+
+def test_a_mark_stands_before_its_offset():
+    figure = show_offsets([("apples", "blue"), ("figs", "grey")], {"high watermark": 1})
+    assert texts(figure) == {"apples", "figs", "offset 0", "offset 1", "high watermark"}
+    (axes,) = figure.axes
+    apples, figs = (box.get_bbox() for box in axes.patches)
+    assert apples.x1 < axes.lines[0].get_xdata()[0] < figs.x0

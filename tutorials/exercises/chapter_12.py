@@ -11,6 +11,7 @@ def exercise_1(last_stable_offset: Callable[..., Any]) -> None:
     for log, expected in (
         ([], 0),
         ([("a", "record"), ("a", "commit")], 2),
+        ([("a", "record"), ("a", "record")], 0),
         ([("a", "record"), ("b", "record"), ("a", "record"), ("a", "abort")], 1),
         ([("a", "record"), ("b", "record"), ("b", "commit"), ("b", "record")], 0),
         ([("a", "record"), ("a", "commit"), ("b", "record"), ("a", "record")], 2),
