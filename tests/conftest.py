@@ -2,6 +2,7 @@
 
 import functools
 import gc
+import inspect
 import logging
 import os
 import signal
@@ -19,6 +20,7 @@ from minikafka.testing.broker import Broker
 from . import effort
 from .parallel import FilesInOrder, sort_by_duration
 from .quick import MARKER, QuickRun
+from .waiting import with_deadline
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -122,6 +124,14 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", ResourceWarning)
             gc.collect()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_call(item: pytest.Item) -> None:
+    """Let no async test wait forever."""
+    is_async = isinstance(item, pytest.Function) and inspect.iscoroutinefunction(item.obj)
+    if is_async and not effort.is_long and not item.get_closest_marker("hypothesis"):
+        item.obj = with_deadline(item.obj)
 
 
 @pytest.fixture(autouse=True)

@@ -1,9 +1,19 @@
-"""Waiting for other processes, and for a cluster whose controller changes."""
+"""How tests wait: for a condition, never for a fixed time.
 
+    await until(lambda: log.end_offset == 3)    a condition in this event loop
+    block_until(lambda: not node.is_running)    without an event loop
+
+There is one deadline, for these functions and for each timeout that must not expire. It only ends a
+test that has already failed, so it is long enough for the slowest machine.
+"""
+
+import asyncio
+import functools
 import signal
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Awaitable, Callable, Generator
 from contextlib import contextmanager, suppress
+from typing import TypeVar
 
 from minikafka.protocol.errors import (
     BrokerIdNotRegistered,
@@ -14,15 +24,44 @@ from minikafka.protocol.errors import (
 from minikafka.sync import AdminClient
 
 DEADLINE_S = 120.0
-LOOK_EVERY_S = 0.1
+DEADLINE_MS = 120_000
+TEST_DEADLINE_S = 3 * DEADLINE_S
+LOOK_EVERY_S = 0.02
+IDLE_S = 0.0003
 MAX_ATTEMPTS = 5
 
+T = TypeVar("T")
 
-def until(condition: Callable[[], bool]) -> None:
-    """Wait until a condition holds; raise AssertionError after DEADLINE_S."""
+
+async def until(condition: Callable[[], object]) -> None:
+    """Run the event loop until a condition holds; check it in each turn of the loop."""
+    loop = asyncio.get_running_loop()
+    async with asyncio.timeout(DEADLINE_S):
+        while not condition():
+            if not getattr(loop, "_ready", True):  # The loop is idle: leave the core to others.
+                time.sleep(IDLE_S)
+            await asyncio.sleep(0)
+
+
+def with_deadline(test: Callable[..., Awaitable[T]]) -> Callable[..., Awaitable[T]]:
+    """Limit a whole async test, so that its own loops need no deadline.
+
+    The traceback of the TimeoutError shows where the test was waiting.
+    """
+
+    @functools.wraps(test)
+    async def limited(*arguments: object, **fixtures: object) -> T:
+        async with asyncio.timeout(TEST_DEADLINE_S):
+            return await test(*arguments, **fixtures)
+
+    return limited
+
+
+def block_until(condition: Callable[[], object], explain: Callable[[], object] = str) -> None:
+    """Block until a condition holds; after the deadline, fail with the result of `explain`."""
     end_s = time.monotonic() + DEADLINE_S
     while not condition():
-        assert time.monotonic() < end_s, f"the condition does not hold after {DEADLINE_S:.0f} s"
+        assert time.monotonic() < end_s, f"still false after {DEADLINE_S:.0f} s {explain()}"
         time.sleep(LOOK_EVERY_S)
 
 
@@ -33,7 +72,7 @@ def until_complete(admin: AdminClient, transactional_id: str) -> None:
         found = admin.describe_transactions([transactional_id])[transactional_id]
         return found.state in ("CompleteCommit", "CompleteAbort")
 
-    until(is_complete)
+    block_until(is_complete)
 
 
 def carry_out(change: Callable[[], object], attempts: int = MAX_ATTEMPTS) -> None:

@@ -13,9 +13,8 @@ from minikafka.broker.config import BrokerConfig
 from minikafka.broker.node import Node
 from minikafka.testing.ports import ReservedPorts
 
-from .in_process import RawClient, until
-
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_S, until
+from .in_process import RawClient
 
 
 class Cluster:

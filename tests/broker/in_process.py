@@ -59,7 +59,8 @@ from minikafka.protocol.primitives import Buffer
 from minikafka.protocol.records import BatchBuilder, Record, iterate, iterate_batches
 from minikafka.protocol.schema import schema_of
 
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_S, until  # noqa: F401
+
 LONG_WAIT_MS = 600_000
 """The wait of a fetch that an event has to end: longer than DEADLINE_S, so that none expires."""
 CLIENT_ID = "raw"
@@ -320,13 +321,6 @@ def _copy_unless_removed(source: str, target: str) -> None:
     """Copy a file, unless the node's background thread has removed it since it was listed."""
     with suppress(FileNotFoundError):
         shutil.copy2(source, target)
-
-
-async def until(condition: Callable[[], Any]) -> None:
-    """Let the loop run until `condition` holds."""
-    async with asyncio.timeout(DEADLINE_S):
-        while not condition():
-            await asyncio.sleep(0)
 
 
 def last_version(request_class: type) -> int:

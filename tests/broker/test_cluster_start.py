@@ -24,9 +24,10 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
+from ..waiting import DEADLINE_S, until
 from ..waiting import until as until_blocking
-from .clusters import DEADLINE_S, Cluster
-from .in_process import batch_of, fetch_request, records_of, serving, until
+from .clusters import Cluster
+from .in_process import batch_of, fetch_request, records_of, serving
 from .replica.unreliable_files import BROKEN, UnreliableFiles
 from .test_node import listing
 

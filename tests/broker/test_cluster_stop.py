@@ -7,7 +7,8 @@ import pytest
 from minikafka.broker import cluster_member
 from minikafka.protocol.api.create_topics import CreateTopicsRequest, CreateTopicsRequestTopic
 
-from .clusters import DEADLINE_S, Cluster
+from ..waiting import DEADLINE_S
+from .clusters import Cluster
 
 
 async def test_no_node_gives_up_handing_over_its_partitions(

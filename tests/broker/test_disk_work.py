@@ -9,7 +9,8 @@ from minikafka.broker.log.files import Files, SystemCalls
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.primitives import Buffer
 
-from .in_process import SetClock, as_after_kill, batch_of, serving, until
+from ..waiting import until
+from .in_process import SetClock, as_after_kill, batch_of, serving
 
 LOG = "00000000000000000000.log"
 

@@ -34,8 +34,9 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ..waiting import until
 from .handlers.other_brokers import change, changed, commit, register
-from .in_process import Rebooted, as_after_kill, batch_of, listing, serving, until
+from .in_process import Rebooted, as_after_kill, batch_of, listing, serving
 from .replica.unreliable_files import BROKEN, FULL, UnreliableFiles
 
 LOG = "00000000000000000000.log"

@@ -27,6 +27,7 @@ from minikafka.testing.replica_files import differing_partitions
 from ..history.workload import PARTITIONS as WITNESSED_PARTITIONS
 from ..history.workload import TOPIC as WITNESSED
 from ..history.workload import Workload
+from ..waiting import DEADLINE_S
 from .cluster_faults import Fault
 from .committers import COMMITTERS, Commits
 from .load import Load
@@ -39,7 +40,6 @@ DRIVERS: Mapping[str, Produce] = {
     name: PRODUCERS[name] for name in ("confluent", "aiokafka", "minikafka")
 }
 LIVENESS_S = 60.0
-IN_SYNC_DEADLINE_S = 60.0
 IN_SYNC_LOOK_EVERY_S = 0.2
 """Each look opens connections."""
 LOOK_TIMEOUT_MS = 5000
@@ -119,7 +119,7 @@ class ClusterTrial:
         """Return when every replica of every partition is in sync."""
         self.load.wait(
             lambda: is_in_sync(self.cluster.bootstrap_servers),
-            IN_SYNC_DEADLINE_S,
+            DEADLINE_S,
             look_every_s=IN_SYNC_LOOK_EVERY_S,
         )
 

@@ -12,11 +12,11 @@ from typing import TypeAlias
 from minikafka import Consumer, KafkaError, TopicPartition
 
 from ..compat.confluent_client import confluent
+from ..waiting import DEADLINE_S
 from .progress import Progress
 
 POLL_S = 0.2
 POLL_RECORDS = 500
-COMMIT_DEADLINE_S = 30.0
 
 
 class Commits(Progress):
@@ -64,7 +64,7 @@ def commit_with_minikafka(
                 offsets = {each: records[-1].offset + 1 for each, records in batches.items()}
                 if offsets:
                     try:
-                        await asyncio.wait_for(consumer.commit(offsets), COMMIT_DEADLINE_S)
+                        await asyncio.wait_for(consumer.commit(offsets), DEADLINE_S)
                     except (KafkaError, TimeoutError):
                         continue  # What it read is read again, or the next commit is behind it.
                     commits.note(offsets)

@@ -11,10 +11,10 @@ from minikafka.protocol.records import Record
 from minikafka.testing.ledger import Fault
 
 from ..compat.confluent_client import ConfluentClient
-from .producers import FLUSH_DEADLINE_S, PARTITIONS, Produce, Sent, faults_of
+from ..waiting import DEADLINE_S
+from .producers import PARTITIONS, Produce, Sent, faults_of
 from .progress import Progress
 
-PROGRESS_DEADLINE_S = 60.0
 LOOK_EVERY_S = 0.01
 READ_AT_ONCE = 50_000
 
@@ -54,7 +54,7 @@ class Load:
         """Return how many records of all producers were acknowledged."""
         return sum(each.acknowledged_count for each in self.ledgers.values())
 
-    def wait_for_progress(self, deadline_s: float = PROGRESS_DEADLINE_S) -> None:
+    def wait_for_progress(self, deadline_s: float = DEADLINE_S) -> None:
         """Wait until each worker has something acknowledged that is new."""
         goals = {each: each.acknowledged_count + 1 for each in self._workers.values()}
         self.wait(
@@ -64,7 +64,7 @@ class Load:
     def wait(
         self,
         is_reached: Callable[[], bool],
-        deadline_s: float = PROGRESS_DEADLINE_S,
+        deadline_s: float = DEADLINE_S,
         *,
         look_every_s: float = LOOK_EVERY_S,
     ) -> None:
@@ -80,7 +80,7 @@ class Load:
         """End all threads, after the producers have sent everything."""
         self._stop.set()
         for thread in self._threads:
-            thread.join(FLUSH_DEADLINE_S)
+            thread.join(DEADLINE_S)
         gc.collect()
 
     def faults(self) -> list[Fault]:

@@ -19,12 +19,12 @@ from minikafka.testing.ledger import Fault, Ledger
 from ..compat.asyncio_clients import aiokafka
 from ..compat.confluent_client import confluent
 from ..compat.kafka_python_client import kafka
+from ..waiting import DEADLINE_S
 
 PARTITIONS = 3
 IN_FLIGHT = 500
 MAX_PADDING_BYTES = 400
 TURN_S = 0.05
-FLUSH_DEADLINE_S = 60.0
 RECONNECT_MAX_MS = 200
 
 
@@ -100,7 +100,7 @@ def produce_with_confluent(
             on_delivery=partial(delivered, number),
         )
         producer.poll(0)
-    producer.flush(FLUSH_DEADLINE_S)
+    producer.flush(DEADLINE_S)
 
 
 def produce_with_kafka_python(
@@ -126,7 +126,7 @@ def produce_with_kafka_python(
             future = producer.send(topic, ledger.value(number), partition=number % PARTITIONS)
             future.add_callback(partial(written, number))
             future.add_errback(partial(ledger.settle, number))
-    producer.flush(FLUSH_DEADLINE_S)
+    producer.flush(DEADLINE_S)
     producer.close()
 
 

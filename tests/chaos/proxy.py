@@ -34,10 +34,11 @@ from random import Random
 from types import TracebackType
 from typing import Any, Final, TypeVar
 
+from ..waiting import DEADLINE_S
+
 CHUNK_BYTES: Final = 65_536
 MAX_CHUNKS: Final = 64
 """How many chunks of one direction may be under way, before the sender has to wait."""
-DEADLINE_S: Final = 10.0
 Address = tuple[str, int]
 Pair = tuple[int, int]
 T = TypeVar("T")

@@ -33,8 +33,8 @@ from ..broker.in_process import (
     fetch_request,
     produce_request,
     records_of,
-    until,
 )
+from ..waiting import DEADLINE_S, until
 
 TOPIC = "orders"
 StartNode: TypeAlias = Callable[..., Broker]
@@ -42,7 +42,6 @@ STRACE = shutil.which("strace")
 DISK = "6m"
 BALLAST_BYTES = 2 << 20
 VALUE_BYTES = 20_000
-ATTACH_DEADLINE_S = 20.0
 MAX_BATCHES = 2_000
 _TRACED = re.compile(r"TracerPid:\t[1-9]")
 
@@ -165,7 +164,7 @@ class Strace:
     def detach(self) -> None:
         """Let the calls succeed again."""
         self._process.terminate()
-        self._process.wait(ATTACH_DEADLINE_S)
+        self._process.wait(DEADLINE_S)
         if self._process.stderr is not None:
             self._process.stderr.close()
 

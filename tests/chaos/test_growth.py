@@ -15,10 +15,9 @@ import pytest
 
 from minikafka import TopicPartition
 
-from ..waiting import MAX_ATTEMPTS, carry_out
+from ..waiting import DEADLINE_S, MAX_ATTEMPTS, carry_out
 from .cluster_trial import IN_SYNC_LOOK_EVERY_S, REPLICAS, AdminClient, ClusterTrial
 
-MOVED_DEADLINE_S = 120.0
 WIDE_PARTITIONS = 12
 NEWCOMER = 4
 
@@ -60,7 +59,7 @@ def reassign(trial: ClusterTrial, brokers: str) -> None:
     command += ["--brokers", brokers, "--bootstrap", trial.cluster.bootstrap_servers]
     for _ in range(MAX_ATTEMPTS):
         process = subprocess.run(
-            command, capture_output=True, text=True, timeout=MOVED_DEADLINE_S, check=False
+            command, capture_output=True, text=True, timeout=DEADLINE_S, check=False
         )
         if "another controller is taking over" not in process.stderr:
             break
@@ -98,7 +97,7 @@ def wait_until_moved(trial: ClusterTrial, nodes: set[int]) -> None:
             )
         )
 
-    trial.load.wait(is_moved, MOVED_DEADLINE_S, look_every_s=IN_SYNC_LOOK_EVERY_S)
+    trial.load.wait(is_moved, DEADLINE_S, look_every_s=IN_SYNC_LOOK_EVERY_S)
 
 
 def directories(data_dir: Path) -> set[str]:

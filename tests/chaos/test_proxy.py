@@ -8,9 +8,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from ..waiting import DEADLINE_S, block_until
 from .proxy import FaultyNetwork
 
-DEADLINE_S = 10.0
 SHORT_S = 0.3
 
 
@@ -65,10 +65,7 @@ class World:
 
     def until(self, ending: str) -> None:
         """Wait until the server has seen a connection end so."""
-        deadline_s = time.monotonic() + DEADLINE_S
-        while ending not in self.echo.endings:
-            assert time.monotonic() < deadline_s, self.echo.endings
-            time.sleep(0.001)
+        block_until(lambda: ending in self.echo.endings, lambda: self.echo.endings)
 
 
 @pytest.fixture

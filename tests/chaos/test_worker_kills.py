@@ -21,6 +21,7 @@ import pytest
 from minikafka import AdminClient, NewTopic, Producer, TopicPartition
 
 from .. import effort
+from ..waiting import DEADLINE_S, block_until
 from .worker_life import CONCURRENCIES, GROUP
 from .worker_scaling import Scaling
 
@@ -31,8 +32,6 @@ NUMBERS = 20 * (KILLS + 2)
 """Of each key."""
 MOST_LINES_OF_A_LIFE = 400
 MAX_DELAY_S = 0.05
-DEADLINE_S = 120.0
-LOOK_EVERY_S = 0.01
 
 
 class Line:
@@ -99,10 +98,7 @@ class Trial:
         return len(self._lines()) >= KEYS * NUMBERS
 
     def _wait(self, is_reached: Callable[[], bool]) -> None:
-        deadline_s = time.monotonic() + DEADLINE_S
-        while not is_reached():
-            assert time.monotonic() < deadline_s, f"no progress in life {self._lives}"
-            time.sleep(LOOK_EVERY_S)
+        block_until(is_reached, lambda: f"no progress in life {self._lives}")
 
     def _lines(self) -> list[Line]:
         whole, _, _ = self._sink.read_text().rpartition("\n")

@@ -17,11 +17,12 @@ from typing import Any
 from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, Tasks, Worker
 from minikafka.client.work.finished import decode
 
+from ..waiting import DEADLINE_S
+
 PARTITIONS = 4
 STOP_TIMEOUT_S = 1.0
 SHORT_S, LONG_S, TOO_LONG_S = 0.002, 0.5, 1.5
 JOBS_OF_A_STEP = 100
-DEADLINE_S = 120.0
 
 Job = tuple[int, int]
 """Partition and offset."""

@@ -14,9 +14,7 @@ import pytest
 from minikafka.cli import main
 from minikafka.testing.broker import Broker
 
-from ..waiting import time_limit
-
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_S, time_limit
 
 
 class Outcome(NamedTuple):

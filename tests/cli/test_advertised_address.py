@@ -11,7 +11,8 @@ from minikafka.cli import command
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-from .conftest import DEADLINE_S, Command
+from ..waiting import DEADLINE_S
+from .conftest import Command
 
 
 @pytest.fixture(scope="module")
@@ -36,7 +37,7 @@ def test_produce_reports_the_address_before_its_delivery_timeout(
     lines.write_bytes(b"1\n")
     start_s = time.monotonic()
     outcome = minikafka("produce", "t", "--file", str(lines), "-b", node.bootstrap_servers)
-    assert time.monotonic() - start_s < DEADLINE_S  # A producer would try for two minutes.
+    assert time.monotonic() - start_s < DEADLINE_S / 2  # A producer would try for two minutes.
     assert (outcome.status, outcome.err.count(_sentence(node))) == (1, 1)
 
 

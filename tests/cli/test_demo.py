@@ -14,7 +14,8 @@ import pytest
 from minikafka.cli.demo import scenes
 from minikafka.testing.broker import Broker
 
-from .conftest import DEADLINE_S, Command, run_process
+from ..waiting import DEADLINE_S
+from .conftest import Command, run_process
 
 RECORDS = 20_000
 

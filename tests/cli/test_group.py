@@ -33,7 +33,8 @@ from minikafka.testing.broker import Broker
 from ..client.cluster import Cluster
 from ..client.coordination import FIND_COORDINATOR, coordinated_by
 from ..transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker
-from .conftest import DEADLINE_S, Command
+from ..waiting import DEADLINE_S
+from .conftest import Command
 
 PARTITIONS = 3
 OFFSET_FETCH = 9

@@ -13,7 +13,8 @@ from minikafka.tutorials.labs import pictures
 from minikafka.tutorials.labs.cell import Load
 from minikafka.tutorials.labs.workers import Trial
 
-from .conftest import DEADLINE_S, Command
+from ..waiting import DEADLINE_S
+from .conftest import Command
 
 SMALL = ("--rate", "100", "--seconds", "0.5", "--work-ms", "10")
 

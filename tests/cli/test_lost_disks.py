@@ -13,7 +13,7 @@ from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.broker import BrokerFailed
 
-from ..waiting import until
+from ..waiting import block_until
 
 VALUES = [b"%d" % each for each in range(50)]
 END_THE_WAIT = "minikafka topic elect --all --unclean"
@@ -50,7 +50,7 @@ def wait_until_in_sync(cluster):
             partitions = admin.describe_topics(["orders"])[0].partitions
             return all(len(each.in_sync_replicas) == 3 for each in partitions)
 
-        until(is_in_sync)
+        block_until(is_in_sync)
 
 
 def start(*nodes: Broker):
@@ -83,11 +83,11 @@ def test_after_a_power_failure_an_empty_node_does_not_lead(cluster):
 def test_one_command_ends_the_wait_for_a_node_that_stays_away(cluster, minikafka):
     one, two, three = cluster.brokers.values()
     three.stop()
-    until(lambda: "orders-0" in minikafka("cluster-info", "-b", one.bootstrap_servers).out)
+    block_until(lambda: "orders-0" in minikafka("cluster-info", "-b", one.bootstrap_servers).out)
     write(cluster, [b"without node 3"])
     cut_the_power(cluster)
     start(one, two)
-    until(lambda: END_THE_WAIT in one.log and "broker 3 to start" in one.log)
+    block_until(lambda: END_THE_WAIT in one.log and "broker 3 to start" in one.log)
     for command in ("cluster-info", "doctor"):
         assert END_THE_WAIT in minikafka(command, "-b", one.bootstrap_servers).out
     assert minikafka(*END_THE_WAIT.split()[1:], "-b", one.bootstrap_servers).status == 0
@@ -97,7 +97,7 @@ def test_one_command_ends_the_wait_for_a_node_that_stays_away(cluster, minikafka
         outcome = minikafka("cluster-info", "-o", "json", "-b", one.bootstrap_servers)
         return json.loads(outcome.out)["warnings"]
 
-    until(lambda: warnings() == [])
+    block_until(lambda: warnings() == [])
 
 
 def test_an_old_disk_that_returns_catches_up_before_it_leads(cluster, tmp_path):
@@ -124,12 +124,12 @@ def test_two_empty_nodes_wait_until_the_quorum_is_recovered(cluster, minikafka):
     with AdminClient(bootstrap_servers=one.bootstrap_servers) as admin:
         cluster_id = admin.describe_cluster().cluster_id
         admin.create_topics([NewTopic("single", replica_assignments={0: [2]})])
-    until(lambda: "single" in minikafka("topic", "list", "-b", one.bootstrap_servers).out)
+    block_until(lambda: "single" in minikafka("topic", "list", "-b", one.bootstrap_servers).out)
     cluster.kill()
     for node in (two, three):
         shutil.rmtree(node.data_dir)
     cluster.launch()
-    until(lambda: all("recover-quorum" in node.log for node in (two, three)))
+    block_until(lambda: all("recover-quorum" in node.log for node in (two, three)))
     assert minikafka("recover-quorum", str(one.data_dir)).status == 1, "the node is running"
     cluster.kill()
     assert minikafka("recover-quorum", str(two.data_dir)).status == 1, "the directory is empty"
@@ -153,9 +153,11 @@ def test_a_node_with_newer_metadata_rejoins_with_its_records(cluster, minikafka)
     with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
         moves = {TopicPartition("orders", index): [1, 2, 4] for index in range(3)}
         admin.alter_partition_reassignments(moves)
-        until(lambda: not admin.list_partition_reassignments())
+        block_until(lambda: not admin.list_partition_reassignments())
     cluster.create_topic("after-the-move")
-    until(lambda: "after-the-move" in minikafka("topic", "list", "-b", one.bootstrap_servers).out)
+    block_until(
+        lambda: "after-the-move" in minikafka("topic", "list", "-b", one.bootstrap_servers).out
+    )
     one.kill()
     write(cluster, [b"without node 1"])
     assert four.stop() == 0
@@ -191,10 +193,10 @@ def test_an_intact_node_refuses_a_new_cluster_with_the_same_id(tmp_path, minikaf
         start(two, three)
         before = {each: each.read_bytes() for each in Path(one.data_dir).rglob("*.log")}
         one.launch()
-        until(lambda: "another cluster with the same cluster.id" in one.log)
+        block_until(lambda: "another cluster with the same cluster.id" in one.log)
         assert before == {each: each.read_bytes() for each in before}
         three.kill()
-        until(lambda: "no controller" in minikafka("doctor", "-b", two.bootstrap_servers).out)
+        block_until(lambda: "no controller" in minikafka("doctor", "-b", two.bootstrap_servers).out)
 
 
 def test_recover_quorum_refuses_other_directories(minikafka, tmp_path):

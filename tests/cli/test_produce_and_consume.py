@@ -14,7 +14,8 @@ from minikafka import Consumer
 from minikafka.client.errors import KafkaTimeout
 from minikafka.testing.broker import Broker
 
-from .conftest import DEADLINE_S, Command, run_process
+from ..waiting import DEADLINE_S
+from .conftest import Command, run_process
 
 FORMAT = r"%t [%p] %o %k %v %K %S %h\n"
 

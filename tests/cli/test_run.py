@@ -15,7 +15,8 @@ import pytest
 from minikafka.cli.run import report_exits, run
 from minikafka.testing import Cluster
 
-from .conftest import DEADLINE_S, Command, run_process
+from ..waiting import DEADLINE_S, block_until
+from .conftest import Command, run_process
 
 PRINT_ADDRESSES = (
     "import os; print(*(os.environ[name] for name in "
@@ -118,7 +119,9 @@ def test_a_signal_before_the_command_runs_is_not_lost(
         starting = SimpleNamespace(Popen=interrupt(subprocess.Popen))
         monkeypatch.setattr("minikafka.cli.run.subprocess", starting)
     began_s = time.monotonic()
-    status = run.main(["sh", "-c", "echo began; exec sleep 60"], standalone_mode=False)
+    status = run.main(
+        ["sh", "-c", f"echo began; exec sleep {DEADLINE_S:.0f}"], standalone_mode=False
+    )
     assert status == 128 + signal.SIGTERM
     assert time.monotonic() - began_s < DEADLINE_S
     if moment == "broker":
@@ -129,8 +132,7 @@ def test_a_broker_that_exits_is_reported(capfd: pytest.CaptureFixture[str]):
     with Cluster(nodes=2) as cluster:
         cluster.brokers[1].kill()  # as the command can do through MINIKAFKA_FAULTS
         cluster.brokers[2].send_signal(signal.SIGTERM)
-        while cluster.brokers[2].is_running:
-            time.sleep(0.01)
+        block_until(lambda: not cluster.brokers[2].is_running)
         report_exits(cluster)
     lines = capfd.readouterr().err.splitlines()  # Node 2 may log that node 1 is unreachable.
     (line,) = [each for each in lines if each.startswith("minikafka: ")]

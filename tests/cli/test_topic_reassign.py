@@ -9,7 +9,7 @@ from minikafka import ConfigResource, NewTopic
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.cluster import Cluster
 
-from ..waiting import until
+from ..waiting import block_until
 from .conftest import Command
 
 RECORDS, RECORD_BYTES = 300, 10_000
@@ -48,5 +48,5 @@ def test_a_throttle_limits_the_speed_and_is_removed_at_the_end(
             return entries[THROTTLED_RATE].is_default
 
         # Brokers learn of changes soon after the controller has made them.
-        until(is_unlimited)
-        until(lambda: admin.describe_topics(["slow"])[0].partitions[0].replicas == (2,))
+        block_until(is_unlimited)
+        block_until(lambda: admin.describe_topics(["slow"])[0].partitions[0].replicas == (2,))

@@ -7,7 +7,8 @@ import pytest
 from minikafka.tutorials.checks import programs
 from minikafka.tutorials.stages import stage
 
-from .conftest import DEADLINE_S, Command
+from ..waiting import DEADLINE_S
+from .conftest import Command
 
 
 @pytest.fixture(autouse=True)

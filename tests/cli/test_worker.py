@@ -16,8 +16,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from minikafka.testing.broker import Broker
 
-from ..waiting import until
-from .conftest import DEADLINE_S, Command
+from ..waiting import DEADLINE_S, block_until
+from .conftest import Command
 
 JOBS = """
 import functools, logging, os, sys, threading, time
@@ -68,7 +68,9 @@ class Running:
         return self._output.read_text()
 
     def wait_for(self, pattern: str) -> re.Match[str]:
-        until(lambda: self.process.poll() is not None or bool(re.search(pattern, self.output)))
+        block_until(
+            lambda: self.process.poll() is not None or bool(re.search(pattern, self.output))
+        )
         found = re.search(pattern, self.output)
         assert found, self.output
         return found

@@ -16,9 +16,9 @@ from minikafka.protocol.api.find_coordinator import (
 )
 
 from ..transport.scripted_broker import ScriptedBroker
+from ..waiting import DEADLINE_MS
 
 FIND_COORDINATOR = 10
-DEADLINE_MS = 30_000
 
 
 @asynccontextmanager

@@ -32,7 +32,6 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.serializers import json_deserializer, json_serializer, utf8_serializer
 from minikafka.testing.broker import Broker
 
-from ..broker.in_process import until
 from ..transport.scripted_broker import (
     FETCH,
     LIST_OFFSETS,
@@ -41,6 +40,7 @@ from ..transport.scripted_broker import (
     SILENCE,
     ScriptedBroker,
 )
+from ..waiting import until
 from .cluster import Cluster, produce_with
 
 HANG_S = 30.0

@@ -39,8 +39,8 @@ from minikafka.client.delay_steps import delay_topic_of
 from minikafka.client.network import tasks
 from minikafka.testing.broker import Broker
 
-DEADLINE_S = 60
-READ_MS = 30_000
+from ..waiting import DEADLINE_MS, DEADLINE_S
+
 MAX_POINTS = 60
 """Only a call that retries gets this far, and then repeats its await points."""
 TOPIC = "numbers"
@@ -118,7 +118,7 @@ async def values_written(cut: Interruption, first: int) -> list[bytes]:
         consumer.seek(("written", 0), first)
         values: list[bytes] = []
         while b"last" not in values:
-            values.append((await consumer.getone(READ_MS)).value)
+            values.append((await consumer.getone(DEADLINE_MS)).value)
         return values
 
 
@@ -255,16 +255,16 @@ def member(cut: Interruption) -> Consumer:
 async def read_to_end(consumer: Consumer) -> list[int]:
     offsets: list[int] = []
     while COUNT - 1 not in offsets:
-        offsets.append((await consumer.getone(READ_MS)).offset)
+        offsets.append((await consumer.getone(DEADLINE_MS)).offset)
     return offsets
 
 
 async def get_one(consumer: Consumer) -> list[Any]:
-    return [await consumer.getone(READ_MS)]
+    return [await consumer.getone(DEADLINE_MS)]
 
 
 async def get_many(consumer: Consumer) -> list[Any]:
-    return (await consumer.getmany(READ_MS, max_records=2))[NAME]
+    return (await consumer.getmany(DEADLINE_MS, max_records=2))[NAME]
 
 
 async def iterate(consumer: Consumer) -> list[Any]:
@@ -319,7 +319,7 @@ async def start_consumer(cut: Interruption, call: Any) -> None:
 @scenes(Consumer, ENDS | {"unsubscribe": lambda consumer: consumer.unsubscribe()})
 async def leave(cut: Interruption, call: Any) -> None:
     consumer = await member(cut).start()
-    await consumer.getone(READ_MS)
+    await consumer.getone(DEADLINE_MS)
     await cut.run(call(consumer))
     async with consumer:
         consumer.subscribe([TOPIC])

@@ -11,10 +11,11 @@ import pytest
 import minikafka
 from minikafka import AdminClient, Consumer, Producer
 
+from ..waiting import DEADLINE_S
+
 DOCUMENT = Path(__file__).parent.parent.parent / "docs" / "client.md"
 TEXT = DOCUMENT.read_text()
 ADDRESS = "localhost:9092"
-DEADLINE_S = 60.0
 EXAMPLE = re.compile(r"```python\n(.*?)```", re.DOTALL)
 HEADING = re.compile(r"^## (.+)$", re.MULTILINE)
 OPTION_TABLE = r"^### {}\n\n(.*?)\n\n"

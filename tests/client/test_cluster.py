@@ -28,6 +28,7 @@ from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster as LocalCluster
 
 from ..transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker
+from ..waiting import DEADLINE_S
 from .cluster import Cluster as ScriptedCluster
 
 DESCRIBE_CONFIGS = 32
@@ -182,7 +183,7 @@ async def test_a_restarted_node_is_found_again(broker):
 @pytest.mark.broker_process
 async def test_a_partition_is_found_after_it_has_moved():
     async with (
-        asyncio.timeout(60),
+        asyncio.timeout(DEADLINE_S),
         LocalCluster(nodes=2) as nodes,
         AdminClient(bootstrap_servers=nodes.bootstrap_servers) as admin,
         Cluster(bootstrap_servers=nodes.bootstrap_servers) as cluster,

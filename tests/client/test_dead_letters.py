@@ -25,6 +25,8 @@ from minikafka.client import dead_letters
 from minikafka.client.resend_log import BLOCK_OFFSETS
 from minikafka.client.work.results import dead_letter
 
+from ..waiting import DEADLINE_S
+
 NOW_MS = int(time.time() * 1000)
 HEADERS = (("trace", b"\x00"), ("trace", None), ("dead-letter.error", b"of the application"))
 NUMBERS = itertools.count()
@@ -108,7 +110,7 @@ async def test_a_resent_record_is_the_original_one_and_can_fail_again(shop, exac
     async with Producer(bootstrap_servers=shop.servers) as producer:
         await producer.send(shop.topic, b"\xff", b"alice", HEADERS, partition=0)
     options = {"dead_letter_topic": shop.dead, "max_attempts": 1, "exactly_once": exactly_once}
-    async with asyncio.timeout(60), Worker(consumer, handle, **options) as worker:
+    async with asyncio.timeout(DEADLINE_S), Worker(consumer, handle, **options) as worker:
         for count in (1, 2):
             await worker.run(until=lambda statistics, count=count: statistics.failed == count)
             while len(await listed(shop)) < count:  # The commit marker is written later.

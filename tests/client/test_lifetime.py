@@ -25,8 +25,8 @@ from minikafka import (
 from minikafka.client import lifetime
 from minikafka.client.network import tasks
 
-from ..broker.in_process import until
 from ..transport.scripted_broker import PRODUCE, SILENCE
+from ..waiting import until
 from .scripted_group import member_at, take
 
 NEVER_MS = 60_000

@@ -6,6 +6,8 @@ import pytest
 
 from minikafka.client.shared_start import SharedStart
 
+from ..waiting import until
+
 
 class Starts:
     """Counts the starts; each waits until the test sets its result."""
@@ -22,8 +24,7 @@ class Starts:
         """Let this many tasks call the start, and wait until it runs."""
         tasks = [asyncio.create_task(self.shared()) for _ in range(count)]
         before = len(self.results)
-        while len(self.results) == before:
-            await asyncio.sleep(0)
+        await until(lambda: len(self.results) != before)
         return tasks
 
 

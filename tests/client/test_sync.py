@@ -32,7 +32,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient, Cluster, Consumer, Producer
 from minikafka.testing.broker import Broker
 
-from ..waiting import until
+from ..waiting import DEADLINE_S, block_until
 
 TWINS = [(getattr(minikafka, name), getattr(sync, name)) for name in sync.__all__]
 
@@ -301,7 +301,7 @@ def test_a_logging_handler_can_send_the_warnings_of_its_producer(shared_broker, 
             with handler.lock:  # as in a thread that logs
                 assert producer.send("sync-needs-keys", b"v").exception(timeout=30)
                 producer.send_and_wait("sync-log", b"the producer is not blocked")
-            until(lambda: bool(handler.futures))
+            block_until(lambda: bool(handler.futures))
             producer.flush()
         finally:
             logging.root.removeHandler(handler)
@@ -477,12 +477,9 @@ def test_a_rebalance_listener_can_unsubscribe_but_not_read(shared_broker):
         bootstrap_servers=shared_broker.bootstrap_servers, group_id="sync-leaving"
     ) as consumer:
         consumer.subscribe(["sync-leaving"], listener=Leaving())
-        until(lambda: consumer.getmany(timeout_ms=20) == {} and has_left.is_set())
+        block_until(lambda: consumer.getmany(timeout_ms=20) == {} and has_left.is_set())
         assert consumer.getmany(timeout_ms=20) == {}
         assert consumer.assignment() == set()
-
-
-PROGRAM_DEADLINE_S = 60.0
 
 
 def create(broker: Broker, topic: str) -> None:
@@ -516,7 +513,7 @@ def finish(process: "subprocess.Popen[str]") -> tuple[str, str]:
 
     The client logs a warning when it sends a request again.
     """
-    output, errors = process.communicate(timeout=PROGRAM_DEADLINE_S)
+    output, errors = process.communicate(timeout=DEADLINE_S)
     return output, re.sub(r".*\bretrying\b.*\n", "", errors)
 
 

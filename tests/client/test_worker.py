@@ -42,12 +42,11 @@ from minikafka.testing.broker import Broker
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import misbehave, note
 
-from ..broker.in_process import until
+from ..waiting import DEADLINE_S, until
 
 COUNT = 300
 KEYS = 7
 PARTITIONS = 3
-DEADLINE_S = 60.0
 FAST: dict[str, Any] = {"retry_backoff_ms": 1, "retry_backoff_max_ms": 5, "stop_timeout_s": 30.0}
 
 

@@ -30,8 +30,8 @@ from minikafka.client.work.pauses import PROBE_S, Backoff, Pauses
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import decide, decide_later
 
-from ..broker.in_process import until
-from .test_worker import DEADLINE_S, consumer_of, read_all
+from ..waiting import DEADLINE_S, until
+from .test_worker import consumer_of, read_all
 
 
 @pytest.fixture

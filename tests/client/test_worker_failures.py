@@ -31,7 +31,7 @@ from minikafka.client.work.results import WorkStatistics
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing import Broker
 
-from ..broker.in_process import until
+from ..waiting import until
 from .worker_handlers import Mute
 
 pytestmark = pytest.mark.broker_process
@@ -39,7 +39,7 @@ pytestmark = pytest.mark.broker_process
 COUNT = 6
 BAD = 3
 """The offset of the record that fails."""
-DEADLINE_S = 45.0
+END_WITHIN_S = 45.0
 """Less than the time for which clients wait for a cluster that is down."""
 
 
@@ -81,7 +81,7 @@ def all_done(statistics: WorkStatistics) -> bool:
 
 
 async def work(worker: Worker) -> None:
-    async with asyncio.timeout(DEADLINE_S), worker:
+    async with asyncio.timeout(END_WITHIN_S), worker:
         await worker.run(until=all_done)
 
 
@@ -160,7 +160,7 @@ async def test_run_raises_any_exception_of_until(kafka):
             raise Mute
         return False
 
-    async with asyncio.timeout(DEADLINE_S), worker_of(kafka, copy) as worker:
+    async with asyncio.timeout(END_WITHIN_S), worker_of(kafka, copy) as worker:
         with pytest.raises(Mute):
             await worker.run(until=is_done)
 
@@ -203,7 +203,7 @@ async def test_a_record_whose_output_cannot_be_written_becomes_a_dead_letter(
     kafka.create_topic("compacted", configs={"cleanup.policy": "compact"})
     handler = copy_but(UNWRITABLE[error](), BAD)
     worker = worker_of(
-        kafka, handler, exactly_once=True, dead_letter_topic="dead", stop_timeout_s=DEADLINE_S
+        kafka, handler, exactly_once=True, dead_letter_topic="dead", stop_timeout_s=END_WITHIN_S
     )
     await work(worker)
     assert numbers(kafka, "out", COUNT - 1) == [each for each in range(COUNT) if each != BAD]
@@ -247,7 +247,7 @@ async def test_the_users_producer_continues_after_a_transaction_has_timed_out(ka
         bootstrap_servers=kafka.bootstrap_servers, transactional_id="t", transaction_timeout_ms=4000
     )
     worker = worker_of(kafka, copy, exactly_once=True, producer=producer, commit_interval_ms=10)
-    async with asyncio.timeout(DEADLINE_S), producer, worker:
+    async with asyncio.timeout(END_WITHIN_S), producer, worker:
         await producer.partitions_for("out")
         with kafka.faults.error(api, "COORDINATOR_LOAD_IN_PROGRESS") as fault:
             if api == "EndTxn":  # The commit times out, so that its outcome is unknown.
@@ -305,7 +305,7 @@ async def test_a_worker_stops_in_time_although_a_rebalance_waits_for_its_commit(
     monkeypatch.setattr("minikafka.client.worker.LAST_COMMIT_S", 0.1)
     worker = worker_of(kafka, copy, stop_timeout_s=0.05, commit_interval_ms=3_600_000)
     with kafka.faults.error("OffsetCommit", "COORDINATOR_LOAD_IN_PROGRESS") as fault:
-        async with asyncio.timeout(DEADLINE_S), worker:
+        async with asyncio.timeout(END_WITHIN_S), worker:
             running = asyncio.create_task(worker.run())
             await until(lambda: worker.statistics.done == COUNT)
             kafka.faults.rebalance("g")
@@ -362,7 +362,7 @@ async def test_after_a_cancellation_at_any_wait_the_worker_skips_nothing(
 
     worker = worker_of(kafka, handle, concurrency=Tasks(2), exactly_once=exactly_once)
     async with (
-        asyncio.timeout(DEADLINE_S),
+        asyncio.timeout(END_WITHIN_S),
         Producer(bootstrap_servers=kafka.bootstrap_servers, linger_ms=0) as producer,
     ):
         for wait in count():
@@ -391,7 +391,7 @@ async def test_close_during_the_start_leaves_nothing_open(kafka, no_tasks_left):
 
 
 async def test_a_worker_runs_only_once_at_a_time(kafka):
-    async with asyncio.timeout(DEADLINE_S), worker_of(kafka, copy) as worker:
+    async with asyncio.timeout(END_WITHIN_S), worker_of(kafka, copy) as worker:
         outcomes = await asyncio.gather(worker.run(all_done), worker.run(), return_exceptions=True)
     assert [type(each) for each in outcomes] == [type(None), RuntimeError]
 
@@ -436,7 +436,7 @@ async def test_a_second_signal_ends_the_waiting(kafka, concurrency, is_down):
         sys.executable, "-c", PROGRAM, *arguments, stdout=asyncio.subprocess.PIPE
     )
     try:
-        async with asyncio.timeout(DEADLINE_S):
+        async with asyncio.timeout(END_WITHIN_S):
             assert await process.stdout.readline() == b"hangs\n"
             if is_down:
                 kafka.pause()

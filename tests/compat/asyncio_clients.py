@@ -13,16 +13,8 @@ from typing import Any, ClassVar
 from minikafka import AdminClient as MinikafkaAdminClient
 from minikafka import Consumer, KafkaError, NewTopic, Producer, TopicPartition
 
-from .clients import (
-    DEADLINE_S,
-    NOW,
-    AdminClient,
-    Cluster,
-    PartitionView,
-    Refused,
-    pythonic,
-    record_of,
-)
+from ..waiting import DEADLINE_S
+from .clients import NOW, AdminClient, Cluster, PartitionView, Refused, pythonic, record_of
 
 # The types that it comes with leave most things unknown.
 aiokafka: Any = import_module("aiokafka")

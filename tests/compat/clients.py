@@ -19,7 +19,6 @@ from typing import Any, ClassVar, NamedTuple, TypeAlias
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, RecordHeader
 
-DEADLINE_S = 60.0
 NOW = -1
 
 Setting: TypeAlias = str | int | bool

@@ -11,7 +11,8 @@ from typing import Any
 
 from minikafka.protocol.records import Record
 
-from .clients import DEADLINE_S, NOW, AdminClient, Cluster, PartitionView, Refused
+from ..waiting import DEADLINE_S
+from .clients import NOW, AdminClient, Cluster, PartitionView, Refused
 
 # The types that it comes with leave most things unknown.
 confluent: Any = import_module("confluent_kafka")

@@ -8,8 +8,9 @@ from confluent_kafka import Producer
 
 from minikafka.testing.broker import Broker
 
+from ..waiting import DEADLINE_S
 from .asyncio_clients import AiokafkaClient, MinikafkaClient
-from .clients import DEADLINE_S, AdminClient, Client
+from .clients import AdminClient, Client
 from .confluent_client import ConfluentClient
 from .kafka_python_client import KafkaPythonClient
 from .kcat_client import PROGRAM, KcatClient

@@ -8,16 +8,8 @@ from typing import Any
 
 from minikafka.protocol.records import Record
 
-from .clients import (
-    DEADLINE_S,
-    NOW,
-    AdminClient,
-    Cluster,
-    PartitionView,
-    Refused,
-    pythonic,
-    record_of,
-)
+from ..waiting import DEADLINE_MS, DEADLINE_S
+from .clients import NOW, AdminClient, Cluster, PartitionView, Refused, pythonic, record_of
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # It reads its schemas by a deprecated function.
@@ -136,7 +128,7 @@ def refusals() -> Generator[None]:
 
 
 def _poll(consumer: Any, count: int) -> list[Record]:
-    consumer.config["consumer_timeout_ms"] = DEADLINE_S * 1000
+    consumer.config["consumer_timeout_ms"] = DEADLINE_MS
     records: list[Record] = []
     for each in consumer:
         records.append(record_of(each))

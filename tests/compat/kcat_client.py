@@ -14,7 +14,8 @@ from typing import Any
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, RecordHeader
 
-from .clients import DEADLINE_S, Client, Cluster, PartitionView, Refused
+from ..waiting import DEADLINE_S
+from .clients import Client, Cluster, PartitionView, Refused
 
 PROGRAM = shutil.which("kcat")
 

@@ -18,9 +18,9 @@ from minikafka import KafkaError, NewTopic
 from minikafka.sync import AdminClient as OurAdminClient
 from minikafka.testing.cluster import Cluster
 
-from ..waiting import carry_out, until
+from ..waiting import DEADLINE_S, block_until, carry_out
 from .asyncio_clients import MinikafkaClient
-from .clients import DEADLINE_S, Client
+from .clients import Client
 from .confluent_client import ConfluentClient, confluent
 from .kafka_python_client import KafkaPythonClient, kafka
 
@@ -93,8 +93,8 @@ def wait_for(onlooker: Onlooker, brokers: set[int]) -> View:
             and seen.in_sync == [brokers] * len(NODES)
         )
 
-    until(lambda: is_seen(partial(MinikafkaClient, *onlooker.args)))
-    until(lambda: is_seen(onlooker))
+    block_until(lambda: is_seen(partial(MinikafkaClient, *onlooker.args)))
+    block_until(lambda: is_seen(onlooker))
     assert seen is not None
     return seen  # Another node may not know all of it yet.
 
@@ -161,7 +161,7 @@ def test_the_quorum_is_seen_at_each_step(cluster):
         voters = quorum(cluster)["current_voters"]
         return len({each["log_end_offset"] for each in voters}) == 1
 
-    until(has_caught_up)
+    block_until(has_caught_up)
     controller = quorum(cluster)["leader_id"]
     cluster.brokers[controller].kill()
     wait_for(onlooker, NODES - {controller})
@@ -197,7 +197,7 @@ def test_both_elect_the_preferred_leader(cluster, onlooker):
     else:
         with client.admin() as admin:
             admin.elect_leaders(0, {TOPIC: [index]})
-    until(lambda: onlooker().partitions(TOPIC)[index].leader == 1)
+    block_until(lambda: onlooker().partitions(TOPIC)[index].leader == 1)
 
 
 def test_kafka_python_moves_a_partition(cluster):
@@ -207,11 +207,11 @@ def test_kafka_python_moves_a_partition(cluster):
     name = kafka.TopicPartition("moved", 0)
     with onlooker().admin() as admin:
         assert admin.alter_partition_reassignments({name: [3, 2]}) == {name: None}
-        until(lambda: not admin.list_partition_reassignments())
+        block_until(lambda: not admin.list_partition_reassignments())
 
     def is_moved() -> bool:  # Another node may know it a little later.
         moved = onlooker().partitions("moved")[0]
         is_complete = moved.replicas == [3, 2] and set(moved.in_sync_replicas) == {2, 3}
         return is_complete and moved.leader in (2, 3)
 
-    until(is_moved)
+    block_until(is_moved)

@@ -7,7 +7,8 @@ import pytest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from .clients import DEADLINE_S, Refused, record
+from ..waiting import DEADLINE_S
+from .clients import Refused, record
 from .confluent_client import ConfluentClient, admin, confluent, finish
 from .operations import check_accounted_for
 

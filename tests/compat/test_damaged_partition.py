@@ -9,8 +9,9 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
+from ..waiting import DEADLINE_MS, DEADLINE_S
 from .asyncio_clients import AiokafkaClient, MinikafkaClient
-from .clients import DEADLINE_S, record
+from .clients import record
 from .confluent_client import ConfluentClient
 from .conftest import ADMIN_CLIENTS, CLIENTS
 
@@ -65,7 +66,7 @@ def test_a_consumer_of_both_partitions_gets_the_records_of_the_other(broker):
     plain.assign([kafka.TopicPartition(TOPIC, index) for index in range(2)])
     plain.seek(kafka.TopicPartition(TOPIC, 0), 0)
     plain.seek(kafka.TopicPartition(TOPIC, 1), 0)
-    records = plain.poll(DEADLINE_S * 1000)
+    records = plain.poll(DEADLINE_MS)
     assert [each.partition for each in records] == [1]
     plain.close()
 

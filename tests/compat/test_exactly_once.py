@@ -17,14 +17,13 @@ from minikafka.testing.kafka import Kafka
 
 from ..broker.group.test_transactions import EXPECTED
 from ..kafka.transactional_offsets import play
+from ..waiting import DEADLINE_MS, DEADLINE_S
 
 INPUTS = 28
 PER_TRANSACTION = 7
 MAX_COPIERS = 60
 POLL_MS = 1000
-READ_MS = 60_000
 END = b"end"
-TIMEOUT_S = 30.0
 
 
 @pytest.fixture(scope="module", params=[1, 3], ids=["one-node", "three-nodes"])
@@ -47,7 +46,7 @@ def copy_with_confluent(bootstrap: str, source: str, target: str, *, is_crashing
     """Copy some records in a transaction; a crash leaves it open."""
     settings = {"bootstrap.servers": bootstrap, "transactional.id": source}
     producer = confluent_kafka.Producer(settings)
-    producer.init_transactions(TIMEOUT_S)
+    producer.init_transactions(DEADLINE_S)
     consumer = confluent_kafka.Consumer(
         {
             "bootstrap.servers": bootstrap,
@@ -61,16 +60,16 @@ def copy_with_confluent(bootstrap: str, source: str, target: str, *, is_crashing
         consumer.subscribe([source])
         producer.begin_transaction()
         for _ in range(PER_TRANSACTION):
-            message = consumer.poll(TIMEOUT_S)
+            message = consumer.poll(DEADLINE_S)
             assert message is not None
             if message.error():
                 return  # The end of the partition, or a node that does not know the topic yet.
             producer.produce(target, message.value())
             positions = consumer.position(consumer.assignment())
             group = consumer.consumer_group_metadata()
-            producer.send_offsets_to_transaction(positions, group, TIMEOUT_S)
+            producer.send_offsets_to_transaction(positions, group, DEADLINE_S)
         if not is_crashing:
-            producer.commit_transaction(TIMEOUT_S)
+            producer.commit_transaction(DEADLINE_S)
 
 
 def copy_with_ours(bootstrap: str, source: str, target: str, *, is_crashing: bool) -> None:
@@ -120,7 +119,7 @@ def test_each_record_is_copied_once(kafka: Kafka, copy: Callable[..., None]) -> 
         auto_offset_reset="earliest",
         isolation_level="read_committed",
     ) as consumer:
-        copied = list(iter(lambda: consumer.getone(READ_MS).value, END))
+        copied = list(iter(lambda: consumer.getone(DEADLINE_MS).value, END))
     assert copied == [b"%d" % number for number in range(INPUTS)]
 
 

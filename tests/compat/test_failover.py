@@ -18,7 +18,7 @@ from minikafka.sync import AdminClient as OurAdminClient
 from minikafka.testing.cluster import Cluster
 
 from ..chaos.producers import PARTITIONS, PRODUCERS, Sent, faults_of
-from ..waiting import carry_out, until
+from ..waiting import block_until, carry_out
 from .asyncio_clients import AiokafkaClient, MinikafkaClient
 from .clients import Client
 from .confluent_client import ConfluentClient
@@ -83,11 +83,11 @@ def test_a_client_with_its_defaults_gets_over_the_death_of_a_leader(cluster, cli
         )
         reading = threads.submit(reader.run, stop_reading)
         try:
-            until(lambda: ledger.acknowledged_count > MORE and len(reader.records) > AT_ONCE)
+            block_until(lambda: ledger.acknowledged_count > MORE and len(reader.records) > AT_ONCE)
             cluster.brokers[leader].kill()
             acknowledged, read = ledger.acknowledged_count, len(reader.records)
-            until(lambda: ledger.acknowledged_count > acknowledged + MORE)
-            until(lambda: len(reader.records) > read + AT_ONCE)
+            block_until(lambda: ledger.acknowledged_count > acknowledged + MORE)
+            block_until(lambda: len(reader.records) > read + AT_ONCE)
         finally:
             stop_reading.set()
             reading.result()

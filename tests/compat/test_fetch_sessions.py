@@ -5,7 +5,7 @@ from contextlib import AsyncExitStack
 from typing import Any
 
 from ..broker.in_process import batch_of, serving
-from .clients import DEADLINE_S
+from ..waiting import DEADLINE_MS
 from .kafka_python_client import kafka
 
 PARTITIONS = 20
@@ -14,7 +14,7 @@ ROUNDS = 10
 
 def poll_value(consumer: Any) -> tuple[int, bytes]:
     """Partition and value of the next record."""
-    consumer.config["consumer_timeout_ms"] = DEADLINE_S * 1000
+    consumer.config["consumer_timeout_ms"] = DEADLINE_MS
     record = next(consumer)
     return record.partition, record.value
 

@@ -10,8 +10,9 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
+from ..waiting import DEADLINE_S
 from . import clients
-from .clients import DEADLINE_S, Refused
+from .clients import Refused
 from .confluent_client import ConfluentClient, confluent, finish
 
 PARTITIONS = 3

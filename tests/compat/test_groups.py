@@ -5,12 +5,12 @@ import subprocess
 
 import pytest
 
+from ..waiting import DEADLINE_S
 from .clients import record
 from .group_worker import COOPERATIVE, EAGER, KINDS
 from .kcat_client import PROGRAM
 from .team import PARTITIONS, produce, share_all, team
 
-DEADLINE_S = 60.0
 WITHOUT_COOPERATIVE = {"aiokafka"}
 WAYS = [
     *((kind, EAGER) for kind in KINDS),

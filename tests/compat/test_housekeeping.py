@@ -10,7 +10,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.testing.broker import Broker
 
-from ..waiting import until
+from ..waiting import block_until
 from .clients import Refused, contents, record
 from .confluent_client import ConfluentClient
 from .conftest import CLIENTS
@@ -71,7 +71,7 @@ def compacted(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Broker]:
         keys = list(chain(*closed))
         return 0 < len(keys) == len(set(keys))
 
-    until(is_done)
+    block_until(is_done)
     yield node
     node.kill()
 

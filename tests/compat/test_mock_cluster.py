@@ -13,9 +13,10 @@ import pytest
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.client.errors import UnsupportedByCluster
 
+from ..waiting import DEADLINE_MS, DEADLINE_S
+
 confluent: Any = import_module("confluent_kafka")
 
-DEADLINE_S = 30.0
 PARTITIONS = 4
 
 
@@ -30,7 +31,7 @@ async def read(bootstrap: str, topic: str, count: int) -> list[Any]:
     async with Consumer(bootstrap_servers=bootstrap, auto_offset_reset="earliest") as consumer:
         consumer.assign(partitions_of(topic))
         while len(records) < count:
-            batches = await consumer.getmany(timeout_ms=int(DEADLINE_S * 1000))
+            batches = await consumer.getmany(timeout_ms=DEADLINE_MS)
             assert batches, f"{len(records)} of {count} records"
             records += [record for batch in batches.values() for record in batch]
         assert sum((await consumer.end_offsets(partitions_of(topic))).values()) == count
@@ -102,10 +103,10 @@ async def test_a_position_can_be_chosen_there(mock_cluster):
     async with Consumer(bootstrap_servers=mock_cluster) as consumer:
         consumer.assign([("seek", 2)])
         consumer.seek(("seek", 2), 7)
-        record = await consumer.getone(timeout_ms=int(DEADLINE_S * 1000))
+        record = await consumer.getone(timeout_ms=DEADLINE_MS)
         assert (record.offset, record.value) == (7, b"7")
         await consumer.seek_to_beginning()
-        assert (await consumer.getone(timeout_ms=int(DEADLINE_S * 1000))).offset == 0
+        assert (await consumer.getone(timeout_ms=DEADLINE_MS)).offset == 0
         assert await consumer.end_offsets([("seek", 2)]) == {TopicPartition("seek", 2): 10}
 
 

@@ -17,8 +17,9 @@ from minikafka import Consumer, Producer
 from minikafka.client.consumer import AssignorName
 from minikafka.transport.connection import Connection
 
+from ..waiting import DEADLINE_S
+
 PARTITIONS = 4
-DEADLINE_S = 60.0
 SESSION_MS = 3_000
 READABLE_VERSIONS = {"JoinGroupRequest": 5, "SyncGroupRequest": 3, "LeaveGroupRequest": 1}
 

@@ -18,7 +18,7 @@ from minikafka.testing.faults import Redelivery, Stage
 
 from ..behaviour.programs import NODE_MODULES, node_command
 from ..kafka import apache_kafka
-from .clients import DEADLINE_S
+from ..waiting import DEADLINE_S
 from .kcat_client import PROGRAM as KCAT
 
 HERE = Path(__file__).parent

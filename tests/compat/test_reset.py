@@ -12,13 +12,13 @@ from minikafka import TopicPartition
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker
 
+from ..waiting import DEADLINE_S
 from .kafka_python_client import kafka
 
 TOPIC = "orders"
 GROUP = "g"
 HEARTBEAT_MS = 100
 """By its next heartbeat, a consumer notices that the broker does not know it any more."""
-DEADLINE_S = 60.0
 
 
 class Minikafka:

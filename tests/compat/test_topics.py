@@ -4,7 +4,8 @@ import pytest
 
 from minikafka.protocol.errors import ErrorCode
 
-from .clients import DEADLINE_S, Refused, record
+from ..waiting import DEADLINE_S
+from .clients import Refused, record
 from .confluent_client import confluent
 
 

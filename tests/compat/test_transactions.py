@@ -15,10 +15,9 @@ from minikafka.sync import AdminClient, Consumer
 from minikafka.testing.broker import Broker
 
 from ..broker.transactions import EXPECTED, TOPIC, install
-from ..waiting import time_limit
+from ..waiting import DEADLINE_MS, DEADLINE_S, time_limit
 
 LEVELS = ("read_uncommitted", "read_committed")
-DEADLINE_S = 60
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +65,7 @@ def test_confluent(bootstrap: str, level: str) -> None:
 @pytest.mark.parametrize("level", LEVELS)
 def test_kafka_python(bootstrap: str, level: str) -> None:
     consumer = kafka.KafkaConsumer(
-        bootstrap_servers=bootstrap, isolation_level=level, consumer_timeout_ms=DEADLINE_S * 1000
+        bootstrap_servers=bootstrap, isolation_level=level, consumer_timeout_ms=DEADLINE_MS
     )
     partition = kafka.TopicPartition(TOPIC, 0)
     consumer.assign([partition])

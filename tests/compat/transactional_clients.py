@@ -26,6 +26,7 @@ from minikafka.protocol.errors import KafkaError
 from ..behaviour.programs import NODE_MODULES, node_command
 from ..kafka import apache_kafka
 from ..kafka.json_program import JsonProgram, ProgramError
+from ..waiting import DEADLINE_MS, DEADLINE_S
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # kafka-python reads its schemas by a deprecated function.
@@ -35,7 +36,6 @@ confluent: Any = import_module("confluent_kafka")
 
 HERE = Path(__file__).parent
 END = "end"
-TIMEOUT_S = 30.0
 
 
 class TransactionalClient:
@@ -89,7 +89,7 @@ class ConfluentTransactions(TransactionalClient):
                 "log_level": 0,
             }
         )
-        self.producers[producer].init_transactions(TIMEOUT_S)
+        self.producers[producer].init_transactions(DEADLINE_S)
 
     def begin(self, producer):
         self.producers[producer].begin_transaction()
@@ -97,26 +97,26 @@ class ConfluentTransactions(TransactionalClient):
     def send(self, producer, topic, *values, partition=0):
         for value in values:
             self.producers[producer].produce(topic, value, partition=partition)
-        assert self.producers[producer].flush(TIMEOUT_S) == 0
+        assert self.producers[producer].flush(DEADLINE_S) == 0
 
     def copy(self, producer, source, target, group):
         with self._consumer(source, group) as consumer:
-            (message,) = consumer.consume(1, TIMEOUT_S)
+            (message,) = consumer.consume(1, DEADLINE_S)
             self.send(producer, target, message.value())
             next_offset = confluent.TopicPartition(source, 0, message.offset() + 1)
             self.producers[producer].send_offsets_to_transaction(
-                [next_offset], consumer.consumer_group_metadata(), TIMEOUT_S
+                [next_offset], consumer.consumer_group_metadata(), DEADLINE_S
             )
 
     def commit(self, producer):
-        self.producers[producer].commit_transaction(TIMEOUT_S)
+        self.producers[producer].commit_transaction(DEADLINE_S)
 
     def abort(self, producer):
-        self.producers[producer].abort_transaction(TIMEOUT_S)
+        self.producers[producer].abort_transaction(DEADLINE_S)
 
     def read(self, topic):
         with self._consumer(topic) as consumer:
-            messages = (each for _ in iter(int, 1) for each in consumer.consume(1, TIMEOUT_S))
+            messages = (each for _ in iter(int, 1) for each in consumer.consume(1, DEADLINE_S))
             return list(before_the_end(each.value() for each in messages))
 
     def stop(self, producer):
@@ -148,7 +148,7 @@ class KafkaPythonTransactions(TransactionalClient):
 
     def send(self, producer, topic, *values, partition=0):
         for value in values:
-            self.producers[producer].send(topic, value, partition=partition).get(TIMEOUT_S)
+            self.producers[producer].send(topic, value, partition=partition).get(DEADLINE_S)
 
     def copy(self, producer, source, target, group):
         with self._consumer(source, group) as consumer:
@@ -174,7 +174,7 @@ class KafkaPythonTransactions(TransactionalClient):
 
     def _consumer(self, topic: str, group: str | None = None) -> Any:
         options = self._consumer_options(topic, group)
-        return closing(kafka.KafkaConsumer(topic, **options, consumer_timeout_ms=TIMEOUT_S * 1000))
+        return closing(kafka.KafkaConsumer(topic, **options, consumer_timeout_ms=DEADLINE_MS))
 
 
 class AsyncioTransactions(TransactionalClient):
@@ -217,7 +217,7 @@ class AsyncioTransactions(TransactionalClient):
                     self.group_of(consumer, group),
                 )
 
-        self._runner.run(asyncio.wait_for(copy(), TIMEOUT_S))
+        self._runner.run(asyncio.wait_for(copy(), DEADLINE_S))
 
     def commit(self, producer):
         self._runner.run(self.producers[producer].commit_transaction())
@@ -233,7 +233,7 @@ class AsyncioTransactions(TransactionalClient):
                     values.append(value)
             return values
 
-        return self._runner.run(asyncio.wait_for(read(), TIMEOUT_S))
+        return self._runner.run(asyncio.wait_for(read(), DEADLINE_S))
 
     def stop(self, producer):
         self._runner.run(self.producers.pop(producer).__aexit__(None, None, None))

@@ -20,7 +20,7 @@ from threading import Thread
 from typing import Any, Self
 from urllib.parse import parse_qs, urlsplit
 
-from ..waiting import until
+from ..waiting import block_until
 
 HOST = "127.0.0.1"
 FRAME = Struct(">BxxxI")
@@ -178,7 +178,7 @@ class _Request(BaseHTTPRequestHandler):
                 return not (follows and self.server.is_running)
 
             with suppress(ConnectionError):
-                until(send_more)
+                block_until(send_more)
 
     def log_message(self, format: str, *args: object) -> None:
         """Print nothing."""

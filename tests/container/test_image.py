@@ -23,7 +23,7 @@ import pytest
 from minikafka.sync import Cluster, Producer
 from minikafka.testing.ports import ReservedPorts
 
-from ..waiting import until
+from ..waiting import DEADLINE_S, block_until
 from .engine import Engine
 
 ROOT = Path(__file__).parent.parent.parent
@@ -31,7 +31,6 @@ MANUAL = (ROOT / "docs/testing-with-minikafka.md").read_text()
 NODE_MODULES = Path.home() / ".cache/minikafka/testcontainers/node_modules"
 """The Makefile has the same directory."""
 INSTALL_TIMEOUT_S = 300
-TIMEOUT_S = 60
 NEW_PID_NAMESPACE = ("unshare", "--pid", "--fork")
 CAN_BE_PROCESS_1 = (
     shutil.which("unshare") is not None
@@ -130,7 +129,7 @@ class Container:
     def wait_for(self, text: str) -> None:
         """Read the log until a line has this text."""
         assert self._process.stdout is not None
-        timer = Timer(TIMEOUT_S, self._process.kill)
+        timer = Timer(DEADLINE_S, self._process.kill)
         timer.start()
         line = ""
         while text not in line:
@@ -152,7 +151,7 @@ class Container:
 
     def wait_until_exit(self) -> int:
         """Return the exit status of the first process."""
-        self.log += self._process.communicate(timeout=TIMEOUT_S)[0]
+        self.log += self._process.communicate(timeout=DEADLINE_S)[0]
         return self._process.returncode
 
 
@@ -176,7 +175,7 @@ def test_testcontainers_start_a_node(language: str, image: Path, tmp_path: Path)
         for port in ("9092", "9093"):
             bootstrap = f"localhost:{ports[port]}"
             with Producer(bootstrap_servers=bootstrap) as producer:
-                assert producer.send("orders", b"one").result(TIMEOUT_S).partition == 0
+                assert producer.send("orders", b"one").result(DEADLINE_S).partition == 0
             with Cluster(bootstrap_servers=bootstrap) as cluster:
                 assert [each.port for each in cluster.brokers] == [ports[port]]
                 assert cluster.id == variables.get("CLUSTER_ID", cluster.id)
@@ -208,7 +207,7 @@ def test_the_documented_line_starts_a_node(line: str, image: Path, tmp_path: Pat
             bootstrap = library.stdout.readline().strip()
             assert bootstrap, engine.log.read_text()
             with Producer(bootstrap_servers=bootstrap) as producer:
-                assert producer.send("orders", b"one").result(TIMEOUT_S).offset == 0
+                assert producer.send("orders", b"one").result(DEADLINE_S).offset == 0
         assert library.returncode == 0
         assert not engine.is_running
 
@@ -302,7 +301,9 @@ def test_the_compose_example_is_a_cluster(image: Path, tmp_path: Path) -> None:
         for offset, host in ((0, "127.0.0.1"), (1, "localhost")):
             expected = [(host, port) for port in ports[offset::3]]
             with Cluster(bootstrap_servers=f"{host}:{ports[offset]}") as cluster:
-                until(lambda cluster=cluster: len(refreshed(cluster).brokers) == len(containers))
+                block_until(
+                    lambda cluster=cluster: len(refreshed(cluster).brokers) == len(containers)
+                )
                 assert [(each.host, each.port) for each in cluster.brokers] == expected
 
 

@@ -6,10 +6,10 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
+from ..waiting import DEADLINE_S, until
 from .workload import PARTITIONS, RECORDS_AT_ONCE, SENDERS, TOPIC, Workload
 
 ROUNDS = 40
-DEADLINE_S = 90.0
 
 
 @pytest.fixture
@@ -37,8 +37,7 @@ async def test_the_history_of_real_clients_is_valid(workload, tmp_path):
 async def test_the_history_is_valid_after_the_node_was_killed(broker, workload, tmp_path):
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(work(workload))
-        while len(workload.events) < 60 and not running.done():
-            await asyncio.sleep(0)
+        await until(lambda: len(workload.events) >= 60 or running.done())
         broker.kill()
         await asyncio.to_thread(broker.start)
     report = workload.judge(tmp_path / "history.jsonl")

@@ -19,6 +19,7 @@ from minikafka.history.event import Event, format_event, parse_events
 from minikafka.history.evidence import Promises
 from minikafka.history.recorder import HistoryLog
 
+from ..waiting import DEADLINE_S
 from .recorded import RecordedConsumer, RecordedProducer
 
 TOPIC, GROUP = "recorded", "readers"
@@ -26,7 +27,6 @@ PARTITIONS = (0, 1)
 SENDERS = 3
 RECORDS_AT_ONCE = 3
 POLL_MS = 100
-DRAIN_DEADLINE_S = 50.0
 
 
 class Workload:
@@ -104,6 +104,6 @@ class Workload:
     async def _drain(self) -> None:
         async with self._reader() as (consumer, reader):
             ends = await consumer.end_offsets([(TOPIC, each) for each in PARTITIONS])
-            async with asyncio.timeout(DRAIN_DEADLINE_S):
+            async with asyncio.timeout(DEADLINE_S):
                 while any([await consumer.position(name) < end for name, end in ends.items()]):
                     await reader.poll(1000)

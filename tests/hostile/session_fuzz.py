@@ -23,9 +23,9 @@ from minikafka.protocol.api.list_offsets import (
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 
 from ..broker.in_process import batch_of, decode_answer, fetch_request, frame_of, produce_request
+from ..waiting import DEADLINE_S
 from .peer import Closed, Peer, Tally
 
-ANSWER_DEADLINE_S = 60.0
 MAX_STEPS = 8
 
 
@@ -59,14 +59,14 @@ class Session:
         """Take every answer that is owed, in order, and nothing else."""
         while self._owed:
             correlation_id, cls, version = self._owed.pop(0)
-            async with asyncio.timeout(ANSWER_DEADLINE_S):
+            async with asyncio.timeout(DEADLINE_S):
                 frame = await self.peer.receive_frame()
             assert int.from_bytes(frame[:4], "big", signed=True) == correlation_id
             decode_answer(frame, cls, version)
 
     async def settle_until_closed(self) -> None:
         """Take answers until the node ends the connection, which it must do by itself."""
-        async with asyncio.timeout(ANSWER_DEADLINE_S):
+        async with asyncio.timeout(DEADLINE_S):
             await self.peer.until_closed()
 
 

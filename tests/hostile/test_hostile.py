@@ -29,6 +29,7 @@ from minikafka.testing.ports import ReservedPorts
 
 from .. import effort
 from ..broker.in_process import batch_of, produce_request
+from ..waiting import DEADLINE_S
 from . import frames
 from .attacker import COMPACTED_TOPIC, DATA_TOPIC, GOOD_TOPIC, OPEN_TOPIC
 from .attacks import ATTACKS
@@ -47,7 +48,6 @@ MIXED = [kind for kind in ATTACKS if kind != "connections"]
 P99_LIMIT_S = 1.0
 ALLOWED_GROWTH = 0.1
 ALLOWED_GROWTH_BYTES = 32 << 20
-CALM_DEADLINE_S = 30.0
 GRACE_S = 300.0
 COLUMNS = "attack connections requests refused closed p50_ms p99_ms worst_ms peak_MiB after_MiB"
 
@@ -112,7 +112,7 @@ class Siege:
 
     def _calm_bytes(self) -> int:
         """What is resident once it is back where it may be, or after half a minute."""
-        deadline = time.monotonic() + CALM_DEADLINE_S
+        deadline = time.monotonic() + DEADLINE_S
         while (size := self.memory.resident_bytes()) > self.allowed_bytes:
             if time.monotonic() > deadline:
                 break

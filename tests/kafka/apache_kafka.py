@@ -24,15 +24,13 @@ from kio.static.primitive import i8, i16, i32
 
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ..waiting import until
+from ..waiting import DEADLINE_S, block_until
 from .json_program import JsonProgram
 
 LIB = Path(os.environ.get("KAFKA_LIB") or Path.home() / ".cache/minikafka/apache-kafka-4.4.0")
 """The directory with the jars; the Makefile has the same default."""
 CLASSPATH = f"{LIB}/*"
 TOOLS = Path(__file__).with_name("KafkaTools.java")
-START_DEADLINE_S = 60.0
-STOP_DEADLINE_S = 20.0
 CONNECT_EVERY_MS = 100
 UPGRADE, SAFE_DOWNGRADE = 1, 2
 SIZE = Struct(">i")
@@ -97,7 +95,7 @@ class ApacheKafka:
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         settings = {"bootstrap.servers": self.bootstrap_servers, "log_level": 0}
         settings["reconnect.backoff.max.ms"] = CONNECT_EVERY_MS
-        AdminClient(settings).list_topics(timeout=START_DEADLINE_S)
+        AdminClient(settings).list_topics(timeout=DEADLINE_S)
         return self
 
     @property
@@ -111,12 +109,12 @@ class ApacheKafka:
         errors = [self._update_feature(name, level, kind) for kind in (UPGRADE, SAFE_DOWNGRADE)]
         if all(errors):
             raise ValueError(f"{name} cannot have level {level}: errors {errors}")
-        until(lambda: self._feature_level(name) == level)  # The controller knows it first.
+        block_until(lambda: self._feature_level(name) == level)  # The controller knows it first.
 
     def wait_for_topic(self, name: str) -> None:
         """Return when the broker knows a new topic: the controller knows it first."""
         client = AdminClient({"bootstrap.servers": self.bootstrap_servers})
-        until(lambda: name in client.list_topics(timeout=START_DEADLINE_S).topics)
+        block_until(lambda: name in client.list_topics(timeout=DEADLINE_S).topics)
 
     def _update_feature(self, name: str, level: int, upgrade_type: int) -> int:
         """Return the error code of an UpdateFeatures request."""
@@ -145,7 +143,7 @@ class ApacheKafka:
         entity_writer(RequestHeader)(frame, header)
         entity_writer(type(request))(frame, request)
         host, port = self.bootstrap_servers.split(":")
-        with socket.create_connection((host, int(port)), STOP_DEADLINE_S) as connection:
+        with socket.create_connection((host, int(port)), DEADLINE_S) as connection:
             connection.sendall(SIZE.pack(len(frame.getvalue())) + frame.getvalue())
             with connection.makefile("rb") as received:
                 (size,) = SIZE.unpack(received.read(SIZE.size))
@@ -155,13 +153,13 @@ class ApacheKafka:
         """SIGTERM: a clean shutdown, which completes the files."""
         assert self._process is not None
         self._process.terminate()
-        self._process.wait(START_DEADLINE_S)
+        self._process.wait(DEADLINE_S)
 
     def stop(self) -> None:
         """SIGKILL: its data are not needed any more."""
         if self._process is not None:
             self._process.kill()
-            self._process.wait(STOP_DEADLINE_S)
+            self._process.wait(DEADLINE_S)
 
 
 def _write_properties(path: Path, properties: dict[str, str]) -> None:

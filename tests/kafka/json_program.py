@@ -6,8 +6,7 @@ import threading
 from collections.abc import Sequence
 from typing import Any
 
-ANSWER_DEADLINE_S = 60.0
-STOP_DEADLINE_S = 60.0
+from ..waiting import DEADLINE_S
 
 
 class ProgramError(Exception):
@@ -31,7 +30,7 @@ class JsonProgram:
         assert self._process.stdout is not None
         self._process.stdin.write(json.dumps(request) + "\n")
         self._process.stdin.flush()
-        timer = threading.Timer(ANSWER_DEADLINE_S, self._process.kill)
+        timer = threading.Timer(DEADLINE_S, self._process.kill)
         timer.start()
         line = self._process.stdout.readline()
         timer.cancel()
@@ -42,4 +41,4 @@ class JsonProgram:
 
     def close(self) -> None:
         """End the program."""
-        self._process.communicate(timeout=STOP_DEADLINE_S)
+        self._process.communicate(timeout=DEADLINE_S)

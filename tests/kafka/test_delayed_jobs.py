@@ -6,7 +6,7 @@ import uuid
 from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, Worker
 from minikafka.client.delay_steps import STEP_COUNT, delay_topic_of
 
-DEADLINE_S = 90.0
+from ..waiting import DEADLINE_S
 
 
 async def test_due_jobs_arrive_and_leave_the_delay_topic(apache_kafka):

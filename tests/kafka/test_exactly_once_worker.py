@@ -24,9 +24,10 @@ from minikafka.client.work.results import WorkStatistics
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import double
 
+from ..waiting import DEADLINE_S
+
 COUNT = 400
 PARTITIONS = 4
-DEADLINE_S = 60.0
 
 
 @pytest.fixture

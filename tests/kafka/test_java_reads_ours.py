@@ -17,7 +17,7 @@ from ..broker.replica.test_transactions import BATCHES, fetched, follower
 from ..broker.transactions import FOLDER
 from ..compat.asyncio_clients import MinikafkaClient
 from ..compat.clients import compressed, record
-from ..waiting import until
+from ..waiting import block_until
 from .apache_kafka import ApacheKafka, JavaRecord, KafkaTools
 from .json_program import ProgramError
 
@@ -126,7 +126,7 @@ def test_what_the_cleaner_rewrites(node, kafka_tools):
     rounds = [
         f"compacted-{partition}: compacted the log up to offset 151" for partition in range(5)
     ]
-    until(lambda: all(each in node.log for each in rounds))
+    block_until(lambda: all(each in node.log for each in rounds))
     for partition in range(len(CODECS)):
         found = kafka_tools.consume(node.bootstrap_servers, "compacted", partition)
         assert found[: len(left)] == left

@@ -19,11 +19,11 @@ from minikafka.sync import AdminClient
 
 from ..broker.in_process import RawClient, ServedNode, serving
 from ..broker.transaction.raw_producer import RawProducer
+from ..waiting import DEADLINE_S
 from .apache_kafka import ApacheKafka
 
 NONE = ErrorCode.NONE
 TOPIC = "coordinated"
-ANSWER_DEADLINE_S = 60.0
 TEMPORARY = {
     ErrorCode.CONCURRENT_TRANSACTIONS,
     ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -35,7 +35,7 @@ Answer = ErrorCode | list[ErrorCode]
 
 async def final(call: Callable[[], Awaitable[Answer]]) -> Answer:
     """Repeat a request until its answer is not a temporary error, as clients do."""
-    async with asyncio.timeout(ANSWER_DEADLINE_S):
+    async with asyncio.timeout(DEADLINE_S):
         while True:
             answer = await call()
             if not TEMPORARY.intersection(answer if isinstance(answer, list) else [answer]):

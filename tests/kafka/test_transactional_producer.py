@@ -14,10 +14,9 @@ import pytest
 from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer, ProducerFenced, sync
 from minikafka.protocol.errors import ErrorCode
 
+from ..waiting import DEADLINE_MS, DEADLINE_S
 from .apache_kafka import ApacheKafka
 
-TIMEOUT_S = 30.0
-READ_MS = 30_000
 POLL_MS = 100
 LIMIT_MS = 2000
 
@@ -62,7 +61,7 @@ def committed_values(kafka: ApacheKafka, topic: str) -> list[bytes | None]:
     values: list[bytes | None] = []
     ends = 0
     while ends < 2:
-        message = consumer.poll(TIMEOUT_S)
+        message = consumer.poll(DEADLINE_S)
         assert message is not None
         if message.error():
             ends += 1
@@ -82,7 +81,7 @@ async def our_values(kafka: ApacheKafka, topic: str, count: int) -> list[bytes |
         auto_offset_reset="earliest",
     ) as consumer:
         while len(values) < count:
-            values.append((await consumer.getone(READ_MS)).value)
+            values.append((await consumer.getone(DEADLINE_MS)).value)
     return sorted(values, key=lambda value: value or b"")
 
 
@@ -115,7 +114,7 @@ async def copy(kafka: ApacheKafka, topic: str, *values: bytes, commits: bool) ->
         producer_of(kafka, topic) as producer,
     ):
         for value in values:
-            record = await consumer.getone(READ_MS)
+            record = await consumer.getone(DEADLINE_MS)
             assert record.value == value
             await producer.begin_transaction()
             await producer.send(f"{topic}-copy", value, partition=0)
@@ -135,7 +134,7 @@ async def test_offsets_are_committed_with_the_records(kafka, topic):
     foreign = confluent_kafka.Consumer(
         {"bootstrap.servers": kafka.bootstrap_servers, "group.id": topic}
     )
-    (found,) = foreign.committed([confluent_kafka.TopicPartition(topic, 0)], TIMEOUT_S)
+    (found,) = foreign.committed([confluent_kafka.TopicPartition(topic, 0)], DEADLINE_S)
     assert found.offset == 3
     foreign.close()
 

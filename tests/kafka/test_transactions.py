@@ -20,11 +20,10 @@ from minikafka.cli.transaction import describe
 
 from ..broker.in_process import RawClient, batch_of, produce_request
 from ..cli.conftest import Command, Outcome, read_output
-from ..waiting import until_complete
+from ..waiting import DEADLINE_S, until_complete
 from .apache_kafka import ApacheKafka
 
 TOPIC = "transactions"
-TIMEOUT_S = 30.0
 COMPLETE = "CompleteCommit"
 LAST_PRODUCE_WITHOUT_COORDINATOR = 11
 """In later versions, the broker itself adds the partition to the transaction (KIP-890)."""
@@ -44,22 +43,22 @@ def admin(apache_kafka: ApacheKafka) -> Iterator[sync.AdminClient]:
 @pytest.fixture(scope="module")
 def transactions(apache_kafka: ApacheKafka, admin: sync.AdminClient) -> Iterator[None]:
     """The three transactions; the open one ends after the tests."""
-    producer_with_open_transaction(apache_kafka, "committed").commit_transaction(TIMEOUT_S)
+    producer_with_open_transaction(apache_kafka, "committed").commit_transaction(DEADLINE_S)
     until_complete(admin, "committed")
     opened = producer_with_open_transaction(apache_kafka, "open")
     hang(apache_kafka, admin)
     yield
-    opened.abort_transaction(TIMEOUT_S)
+    opened.abort_transaction(DEADLINE_S)
 
 
 def producer_with_open_transaction(kafka: ApacheKafka, transactional_id: str) -> Producer:
     """Return a producer with one record in an open transaction."""
     settings = {"bootstrap.servers": kafka.bootstrap_servers, "transactional.id": transactional_id}
     producer = Producer(settings)
-    producer.init_transactions(TIMEOUT_S)
+    producer.init_transactions(DEADLINE_S)
     producer.begin_transaction()
     producer.produce(TOPIC, b"value", partition=0)
-    assert producer.flush(TIMEOUT_S) == 0
+    assert producer.flush(DEADLINE_S) == 0
     return producer
 
 
@@ -67,7 +66,7 @@ def hang(kafka: ApacheKafka, admin: sync.AdminClient) -> None:
     """Write a transactional record of which no coordinator knows."""
     broker = ConfigResource.broker(1)
     admin.incremental_alter_configs({broker: [ConfigChange(VERIFICATION, "false")]})
-    asyncio.run(asyncio.wait_for(write_lost_record(kafka), TIMEOUT_S))
+    asyncio.run(asyncio.wait_for(write_lost_record(kafka), DEADLINE_S))
     admin.incremental_alter_configs({broker: [ConfigChange(VERIFICATION, "true")]})
 
 

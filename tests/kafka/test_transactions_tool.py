@@ -8,10 +8,9 @@ from confluent_kafka import Producer
 from minikafka.sync import AdminClient
 from minikafka.testing import Broker
 
-from ..waiting import until_complete
+from ..waiting import DEADLINE_S, until_complete
 from .apache_kafka import KafkaTools
 
-TIMEOUT_S = 30.0
 TOPIC = "tool"
 COMPLETE = "CompleteCommit"
 
@@ -26,15 +25,15 @@ def bootstrap(kafka_session_broker: Broker) -> Iterator[str]:
         for name in ("committed", "open")
     ]
     for producer in producers:
-        producer.init_transactions(TIMEOUT_S)
+        producer.init_transactions(DEADLINE_S)
         producer.begin_transaction()
         producer.produce(TOPIC, b"value")
-        assert producer.flush(TIMEOUT_S) == 0
-    producers[0].commit_transaction(TIMEOUT_S)
+        assert producer.flush(DEADLINE_S) == 0
+    producers[0].commit_transaction(DEADLINE_S)
     with AdminClient(bootstrap_servers=servers) as admin:
         until_complete(admin, "committed")
     yield servers
-    producers[1].abort_transaction(TIMEOUT_S)
+    producers[1].abort_transaction(DEADLINE_S)
 
 
 def test_list(kafka_tools: KafkaTools, bootstrap: str) -> None:

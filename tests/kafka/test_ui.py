@@ -11,9 +11,9 @@ from minikafka import Consumer, NewTopic, sync
 
 from ..client.test_dead_letters import new_shop
 from ..ui.conftest import open_page
+from ..waiting import DEADLINE_S
 from .apache_kafka import ApacheKafka
 
-TIMEOUT_S = 30.0
 TOPIC = "ui-orders"
 
 
@@ -39,7 +39,7 @@ async def test_the_page_shows_a_cluster_of_apache_kafka(apache_kafka):
     async with open_page(bootstrap) as page:
         cluster = await page.get("/api/cluster")
         assert (cluster["is_minikafka"], cluster["controller_id"]) == (False, 1)
-        async with asyncio.timeout(TIMEOUT_S):
+        async with asyncio.timeout(DEADLINE_S):
             while True:  # A slow broker has not reported the size of its logs yet.
                 (row,) = [each for each in await page.get("/api/topics") if each["name"] == TOPIC]
                 if row["size_bytes"] is not None:
@@ -96,7 +96,7 @@ async def test_a_group_with_the_newer_protocol_is_shown_without_members(apache_k
     consumer = ConfluentConsumer(options)
     consumer.subscribe([TOPIC])
     try:
-        record = await asyncio.to_thread(consumer.poll, TIMEOUT_S)
+        record = await asyncio.to_thread(consumer.poll, DEADLINE_S)
         assert record is not None
         assert record.error() is None
         await asyncio.to_thread(partial(consumer.commit, record, asynchronous=False))

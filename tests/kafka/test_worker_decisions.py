@@ -5,6 +5,8 @@ import uuid
 
 from minikafka import AdminClient, ConfigResource, Consumer, Producer, Reject, Worker
 
+from ..waiting import DEADLINE_S
+
 
 def reject(record):
     raise Reject
@@ -16,7 +18,7 @@ async def test_a_rejected_record_goes_to_a_new_topic_without_retention(apache_ka
         await producer.send(topic, b"1")
     consumer = Consumer(topic, bootstrap_servers=servers, auto_offset_reset="earliest")
     worker = Worker(consumer, reject, dead_letter_topic=f"{topic}.dead")
-    async with asyncio.timeout(60), worker:
+    async with asyncio.timeout(DEADLINE_S), worker:
         await worker.run(until=lambda statistics: statistics.failed == 1)
     dead = ConfigResource.topic(f"{topic}.dead")
     async with AdminClient(bootstrap_servers=servers) as admin:

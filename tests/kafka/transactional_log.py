@@ -30,6 +30,7 @@ from confluent_kafka import (
 )
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
+from ..waiting import DEADLINE_S
 from .apache_kafka import ApacheKafka
 
 FOLDER = Path(__file__).with_name("transactions")
@@ -41,7 +42,6 @@ LEVELS = {
 }
 KEPT = ("*.log", "*.index", "*.timeindex", "*.txnindex", "*.snapshot", "leader-epoch-checkpoint")
 SEGMENT_MS = 60_000
-TIMEOUT_S = 30.0
 
 
 class Story:
@@ -64,7 +64,7 @@ class Story:
             for name, codec in (("ann", "none"), ("bob", "gzip"), ("cyd", "none"))
         }
         for producer in self._producers.values():
-            producer.init_transactions(TIMEOUT_S)
+            producer.init_transactions(DEADLINE_S)
         self._producers["plain"] = Producer(
             {"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 0}
         )
@@ -78,7 +78,7 @@ class Story:
             producer.produce(TOPIC, value, key, partition=0, timestamp=self._time_ms)
             self._number += 1
             self._time_ms += 1
-        assert producer.flush(TIMEOUT_S) == 0
+        assert producer.flush(DEADLINE_S) == 0
 
     def begin(self, *names: str) -> None:
         """Begin transactions."""
@@ -87,11 +87,11 @@ class Story:
 
     def commit(self, name: str) -> None:
         """Commit the transaction of a producer."""
-        self._producers[name].commit_transaction(TIMEOUT_S)
+        self._producers[name].commit_transaction(DEADLINE_S)
 
     def abort(self, name: str) -> None:
         """Abort the transaction of a producer."""
-        self._producers[name].abort_transaction(TIMEOUT_S)
+        self._producers[name].abort_transaction(DEADLINE_S)
 
     def roll(self) -> None:
         """Let the next batch begin a new segment."""
@@ -144,7 +144,7 @@ def consume(bootstrap: str, level: str) -> list[dict[str, Any]]:
     consumer.assign([TopicPartition(TOPIC, 0, OFFSET_BEGINNING)])
     records: list[dict[str, Any]] = []
     while True:
-        message = consumer.poll(TIMEOUT_S)
+        message = consumer.poll(DEADLINE_S)
         assert message is not None
         if message.error():
             break  # The end of the partition.

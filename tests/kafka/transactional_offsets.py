@@ -30,7 +30,7 @@ from minikafka.protocol.api.offset_fetch import (
 )
 
 from ..broker.in_process import RawClient
-from ..waiting import until_complete
+from ..waiting import DEADLINE_S, until_complete
 from .apache_kafka import ApacheKafka
 
 FOLDER = Path(__file__).with_name("transactional_offsets")
@@ -38,7 +38,6 @@ TOPIC = "orders"
 GROUP = "billing"
 LOG = "__consumer_offsets-0"
 KEPT = ("*.log", "*.index", "*.timeindex", "*.txnindex", "*.snapshot", "leader-epoch-checkpoint")
-TIMEOUT_S = 30.0
 
 STORY = """
 plain=1
@@ -84,7 +83,7 @@ class Story:
             transactional_id = f"{name[:-1]}-{partition}"
             producer = self._producers.pop(transactional_id)
             end = producer.commit_transaction if name[-1] == "+" else producer.abort_transaction
-            end(TIMEOUT_S)
+            end(DEADLINE_S)
             until_complete(self._admin, transactional_id)
         else:
             offsets = [TopicPartition(TOPIC, partition, int(offset))]
@@ -93,7 +92,7 @@ class Story:
             else:
                 producer = self._producer(f"{name}-{partition}")
                 group = self._consumer.consumer_group_metadata()
-                producer.send_offsets_to_transaction(offsets, group, TIMEOUT_S)
+                producer.send_offsets_to_transaction(offsets, group, DEADLINE_S)
 
     def _producer(self, transactional_id: str) -> Producer:
         """Return a producer with an open transaction."""
@@ -106,7 +105,7 @@ class Story:
                     "transaction.timeout.ms": 900_000,
                 }
             )
-            producer.init_transactions(TIMEOUT_S)
+            producer.init_transactions(DEADLINE_S)
             producer.begin_transaction()
             self._producers[transactional_id] = producer
         return producer

@@ -9,11 +9,12 @@ from contextlib import closing
 from importlib import import_module
 from typing import Any
 
+from ..waiting import DEADLINE_S
+
 # The types that it comes with leave most things unknown.
 confluent: Any = import_module("confluent_kafka")
 admin: Any = import_module("confluent_kafka.admin")
 
-TIMEOUT_S = 30.0
 SET_BY = {
     admin.ResourceType.TOPIC: {admin.ConfigSource.DYNAMIC_TOPIC_CONFIG: "topic"},
     admin.ResourceType.BROKER: {
@@ -27,7 +28,7 @@ SET_BY = {
 def read_content(bootstrap: str, groups: list[str]) -> dict[str, Any]:
     """Topics with their options and records, brokers' options, and offsets of `groups`."""
     client = admin.AdminClient({"bootstrap.servers": bootstrap})
-    seen = client.list_topics(timeout=TIMEOUT_S)
+    seen = client.list_topics(timeout=DEADLINE_S)
     names = sorted(name for name in seen.topics if not name.startswith("__"))
     described = client.describe_topics(confluent.TopicCollection(names))
     with ThreadPoolExecutor(len(names)) as pool:  # Most of the time, librdkafka waits.
@@ -67,7 +68,7 @@ def _read_topic(bootstrap: str, client: Any, topic: Any) -> dict[str, Any]:
 
 def _list_offsets(bootstrap: str, partitions: list[Any], spec: Any) -> dict[int, int]:
     """The offsets by partition. A client of librdkafka does not notice that a leader is new."""
-    deadline = time.monotonic() + TIMEOUT_S
+    deadline = time.monotonic() + DEADLINE_S
     while True:
         client = admin.AdminClient({"bootstrap.servers": bootstrap})
         found = client.list_offsets(dict.fromkeys(partitions, spec))
@@ -130,7 +131,7 @@ def read_records(bootstrap: str, topic: str, partition: int, start: int, end: in
     }
     with closing(confluent.Consumer(options)) as consumer:
         consumer.assign([confluent.TopicPartition(topic, partition, start)])
-        deadline = time.monotonic() + TIMEOUT_S
+        deadline = time.monotonic() + DEADLINE_S
         while time.monotonic() < deadline:
             message = consumer.poll(1)
             if message is None:

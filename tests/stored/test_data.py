@@ -15,7 +15,8 @@ import pytest
 
 from minikafka.testing.cluster import Cluster
 
-from .content import TIMEOUT_S, confluent, read_content, read_records
+from ..waiting import DEADLINE_S
+from .content import confluent, read_content, read_records
 
 RELEASES = Path(__file__).parent
 MANIFESTS = {
@@ -83,7 +84,7 @@ def check_new_records(bootstrap: str, topics: dict[str, Any]) -> None:
 
     for topic, partition in offsets:
         producer.produce(topic, b"new", b"new", partition, on_delivery=on_delivery)
-    producer.flush(TIMEOUT_S)
+    producer.flush(DEADLINE_S)
     assert delivered == offsets
 
     def read_new(name: tuple[str, int]) -> list[bytes]:
@@ -107,7 +108,7 @@ def produce(bootstrap: str, topic: str, partition: int, batch: bytes) -> tuple[i
     body += struct.pack(">ih", 1, len(name)) + name
     body += struct.pack(">iii", 1, partition, len(batch)) + batch
     host, _, port = bootstrap.rpartition(":")
-    with socket.create_connection((host, int(port)), TIMEOUT_S) as connection:
+    with socket.create_connection((host, int(port)), DEADLINE_S) as connection:
         connection.sendall(struct.pack(">i", len(body)) + body)
         response = connection.makefile("rb")
         (size,) = struct.unpack(">i", response.read(4))

@@ -15,7 +15,7 @@ from ..broker.metrics.pages import Samples
 from ..broker.test_node import listing
 from ..cli.conftest import run_process
 from ..ui.conftest import open_page
-from ..waiting import until
+from ..waiting import block_until
 from .test_upgrade import unpack
 
 LAST_RELEASE_OF_FORMAT_1 = "e687fdc"
@@ -56,12 +56,12 @@ def test_the_vote_returns_and_the_way_back_ends_with_the_last_upgrade(tmp_path):
         three.stop()
         shutil.rmtree(three.data_dir)
         three.start()
-        until(lambda: missing_votes(cluster) == (1, 1))
+        block_until(lambda: missing_votes(cluster) == (1, 1))
         assert "node 3 has no vote" in run_process("doctor", "-b", one.bootstrap_servers).out
         assert asyncio.run(shown_in_the_ui(cluster)) == [3]
 
         restart(observer, {})
-        until(lambda: missing_votes(cluster) == (0, 0))
+        block_until(lambda: missing_votes(cluster) == (0, 0))
         assert one.stop() == 0
         cluster.create_topic("with-the-vote-of-node-3", 1, replicas=2)
         before = listing(Path(one.data_dir))

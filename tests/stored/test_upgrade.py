@@ -18,10 +18,9 @@ from ..broker.clusters import Cluster
 from ..broker.test_listeners import NO_LISTEN, advertised
 from ..chaos.cluster_trial import ClusterTrial
 from ..chaos.transaction_trial import TransactionTrial
-from ..waiting import carry_out
+from ..waiting import DEADLINE_S, carry_out
 
 ROOT = Path(__file__).parent.parent.parent
-TRANSACTIONS_DEADLINE_S = 30.0
 RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/surface.json"))
 WITHOUT_TRANSACTIONS = "1618d42"
 
@@ -44,7 +43,7 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_transactions(re
         for node_id in trial.cluster.brokers:
             assert not has_transactions(trial)
             trial.suffer(partial(upgrade, node_id))
-        trial.load.wait(lambda: has_transactions(trial), TRANSACTIONS_DEADLINE_S)
+        trial.load.wait(lambda: has_transactions(trial), DEADLINE_S)
         assert not trial.finish()
 
 

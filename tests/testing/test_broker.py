@@ -5,7 +5,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from unittest.mock import Mock, patch
 
 import pytest
@@ -14,7 +13,7 @@ from minikafka import KafkaTimeout
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker, BrokerFailed
 
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_S, block_until
 
 
 def test_a_broker_keeps_its_port_and_its_temporary_data_until_it_is_closed():
@@ -134,7 +133,4 @@ def test_a_broker_stops_when_its_parent_is_killed(tmp_path):
         pid = int(parent.stdout.readline())
         os.kill(pid, 0)
         parent.send_signal(signal.SIGKILL)
-    deadline_s = time.monotonic() + DEADLINE_S
-    while (tmp_path / "node-1" / ".kafka_cleanshutdown").exists() is False:
-        assert time.monotonic() < deadline_s
-        time.sleep(0.01)
+    block_until((tmp_path / "node-1" / ".kafka_cleanshutdown").exists)

@@ -12,7 +12,7 @@ from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ..waiting import until
+from ..waiting import block_until
 
 
 def test_reserved_ports_are_all_different():
@@ -64,7 +64,7 @@ def test_brokers_start_join_and_stop():
     with Cluster(nodes=2) as cluster:
         joined = cluster.join()
         with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
-            until(lambda: {each.id for each in admin.describe_cluster().brokers} == {1, 2, 3})
+            block_until(lambda: {each.id for each in admin.describe_cluster().brokers} == {1, 2, 3})
         assert joined.node_id == 3
         assert cluster.stop() == [0, 0, 0]
         assert "--- node 3\n" in cluster.log
@@ -103,14 +103,14 @@ def test_a_cut_link_separates_two_nodes_until_it_is_healed():
             assert cluster.cut_links == [(min(leader, follower), max(leader, follower))]
             cluster.produce("orders", b"v", partition=index)
             # Any of the nodes may answer, and learns of the change a little later.
-            until(lambda: {*partitions()[index].in_sync_replicas} == {leader, controller})
+            block_until(lambda: {*partitions()[index].in_sync_replicas} == {leader, controller})
             cluster.brokers[follower].kill()
             cluster.brokers[follower].start()  # It is disconnected again when it is ready.
             cluster.produce("orders", b"w", partition=index)
-            until(lambda: {*partitions()[index].in_sync_replicas} == {leader, controller})
+            block_until(lambda: {*partitions()[index].in_sync_replicas} == {leader, controller})
             cluster.heal_link(follower, leader)
             assert cluster.cut_links == []
-            until(lambda: {*partitions()[index].in_sync_replicas} == {1, 2, 3})
+            block_until(lambda: {*partitions()[index].in_sync_replicas} == {1, 2, 3})
 
 
 def test_a_link_needs_two_nodes_that_respond():

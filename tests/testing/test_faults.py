@@ -12,7 +12,7 @@ from minikafka.sync import Consumer, Producer
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.node.system_calls import ReplaceableCalls
 
-DEADLINE_S = 30.0
+from ..waiting import DEADLINE_S
 
 
 @pytest.fixture(scope="module")

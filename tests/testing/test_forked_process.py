@@ -6,7 +6,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,7 +16,8 @@ import pytest
 from minikafka.testing import Broker, BrokerFailed
 from minikafka.testing.forked_process import ForkServer, fork_server
 
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_S, block_until
+
 PARENT = """
 import os, signal, sys
 from minikafka.testing import Broker
@@ -58,18 +58,14 @@ def test_a_broker_that_was_not_closed_ends_with_the_tests(tmp_path: Path):
 
 def test_killed_tests_leave_neither_processes_nor_files(tmp_path: Path):
     pids = [run_parent(how, tmp_path) for how in ("killed", "paused")]
-    deadline_s = time.monotonic() + DEADLINE_S
-    while any(map(is_running, pids)) or list(tmp_path.iterdir()):
-        assert time.monotonic() < deadline_s
-        time.sleep(0.01)
+    block_until(lambda: not (any(map(is_running, pids)) or list(tmp_path.iterdir())))
 
 
 def test_a_killed_fork_server_is_replaced():
     with Broker() as broker:
         server = fork_server()
         os.kill(server.pid, signal.SIGKILL)
-        while server.is_running:
-            time.sleep(0.01)
+        block_until(lambda: not server.is_running)
         broker.kill()
         broker.start()
         broker.produce("orders", b"1")
@@ -106,8 +102,7 @@ def test_a_broker_ends_after_an_interrupted_request_for_its_status():
         os.kill(broker.pid, signal.SIGTERM)
         os.kill(server.pid, signal.SIGSTOP)  # So that both requests arrive at once.
         with interrupted():
-            while broker.is_running:
-                time.sleep(0.001)
+            block_until(lambda: not broker.is_running)
         threading.Timer(0.1, os.kill, (server.pid, signal.SIGCONT)).start()
         assert broker.stop() == 0
 

@@ -12,7 +12,8 @@ from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.sync import Producer
 from minikafka.testing import Broker, Cluster
 
-DEADLINE_S = 30.0
+from ..waiting import DEADLINE_S
+
 UNKNOWN_TOPIC_GRACE_MS = "minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS"
 """How long a client waits for a topic that may be new."""
 

@@ -11,7 +11,8 @@ import pytest
 from minikafka.testing import Broker
 from minikafka.testing.pytest_plugin import EXTERNAL
 
-DEADLINE_S = 120.0
+from ..waiting import DEADLINE_S
+
 WITHOUT = ("-p", "no:cacheprovider", "-p", "no:hypothesispytest")
 """Plugins that the programs do not need; the import of Hypothesis takes most of the time."""
 PYTEST_INI = """

@@ -14,7 +14,8 @@ from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.faults import Stage
 
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_MS, DEADLINE_S
+
 ORDERS = TopicPartition("orders", 0)
 
 
@@ -87,7 +88,7 @@ def test_a_group_that_began_at_the_end_goes_back_to_there_on_all_leaders(kafka_c
         for partition in range(3):
             kafka_cluster.produce("orders", b"%d" % partition, partition=partition)
         for _ in range(3):
-            consumer.getone(timeout_ms=int(DEADLINE_S * 1000))
+            consumer.getone(timeout_ms=DEADLINE_MS)
         consumer.commit()
         assert sorted(read([consumer], lambda _: fault.fired)) == [b"0", b"1", b"2"]
     assert fault.groups == {"billing": Stage.REPEATED}
@@ -109,7 +110,7 @@ def test_all_members_of_a_group_go_back(kafka_broker: Broker, strategy: str):
         for partition in range(2):
             kafka_broker.produce("orders", b"%d" % partition, partition=partition)
         for consumer in both:
-            consumer.getone(timeout_ms=int(DEADLINE_S * 1000))
+            consumer.getone(timeout_ms=DEADLINE_MS)
         for consumer in both:
             consumer.commit()
         assert sorted(read(both, lambda _: fault.fired)) == [b"0", b"1"]
@@ -151,7 +152,7 @@ def test_commits_without_a_subscription_and_in_transactions_are_stored(shop: Bro
         member(shop, "orders") as consumer,
         Producer(bootstrap_servers=shop.bootstrap_servers, transactional_id="billing") as producer,
     ):
-        consumer.getone(timeout_ms=int(DEADLINE_S * 1000))
+        consumer.getone(timeout_ms=DEADLINE_MS)
         with producer.transaction():
             producer.send_offsets_to_transaction({ORDERS: 1}, consumer.group_metadata())
         read([consumer], lambda _: consumer.committed(ORDERS) == 1)

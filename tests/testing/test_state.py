@@ -10,9 +10,10 @@ from minikafka import KafkaError
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
 
+from ..waiting import DEADLINE_S
+
 TOPIC = "orders"
 HOUR_MS = 3_600_000
-DEADLINE_S = 60.0
 
 
 @pytest.fixture(scope="module")

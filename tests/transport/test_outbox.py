@@ -22,7 +22,8 @@ from minikafka.transport.outbox import (
     join_neighbours,
 )
 
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_S
+
 FILE_BYTES = 3 << 20
 SMALL_BUFFER_BYTES = 32 << 10
 LOOPS: dict[str, Callable[[], asyncio.AbstractEventLoop]] = {

@@ -20,7 +20,7 @@ from minikafka.tutorials.checks.missing import Missing
 from minikafka.tutorials.stages import CHAPTERS, stage
 from minikafka.tutorials.workshop import begin_chapter, disk_directory, finish_chapter
 
-PATIENCE_S = 60.0
+from ..waiting import DEADLINE_S
 
 
 class AtTheEnd(NamedTuple):
@@ -56,9 +56,9 @@ def file(tmp_path: Path) -> Path:
 @pytest.fixture(autouse=True)
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the checks wait longer than on a reader's machine, which does less at the same time."""
-    monkeypatch.setattr(functions, "TIMEOUT_S", PATIENCE_S)
+    monkeypatch.setattr(functions, "TIMEOUT_S", DEADLINE_S)
     for name in ("START_DEADLINE_S", "DEADLINE_S", "COPY_DEADLINE_S"):
-        monkeypatch.setattr(programs, name, PATIENCE_S)
+        monkeypatch.setattr(programs, name, DEADLINE_S)
 
 
 def check_finds(expected: str | AtTheEnd, chapter: int, file: Path) -> None:
@@ -230,7 +230,7 @@ def test_a_broker_ends_with_the_process_that_started_it(file: Path):
     with subprocess.Popen([sys.executable, "-c", PARENT, file], stdout=subprocess.PIPE) as parent:
         address = ("127.0.0.1", int(parent.stdout.readline()))
         parent.kill()
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + DEADLINE_S
     with contextlib.suppress(ConnectionError):
         while time.monotonic() < deadline:
             socket.create_connection(address).close()

@@ -10,8 +10,9 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
+from ..waiting import DEADLINE_S
+
 DEMOS = Path(__file__).parent.parent.parent / "tutorials/demos"
-DEADLINE_S = 120.0
 
 
 def start(servers: str, name: str, *arguments: str) -> subprocess.CompletedProcess[str]:

@@ -6,7 +6,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 import tokenize
 import types
 from collections.abc import Callable, Iterator
@@ -25,8 +24,8 @@ from ..compat.confluent_client import ConfluentClient
 from ..compat.kafka_python_client import KafkaPythonClient
 from ..compat.kcat_client import PROGRAM, KcatClient
 from ..compat.team import team
+from ..waiting import DEADLINE_S, block_until
 
-DEADLINE_S = 60.0
 CLIENTS = (ConfluentClient, KafkaPythonClient, AiokafkaClient, KcatClient, MinikafkaClient)
 GROUP_CLIENTS = ("confluent", "kafka-python", "aiokafka")
 NO_CODE = {
@@ -55,7 +54,7 @@ class Process:
         """Start it, and wait until it listens."""
         command = [sys.executable, self.file, str(self.port), *self.options]
         self.process = subprocess.Popen(command, cwd=self.directory)
-        wait_until(self._listens)
+        block_until(self._listens)
 
     def _listens(self) -> bool:
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port)):
@@ -72,14 +71,6 @@ class Process:
     def log(self, partition: str) -> Path:
         """The file of a partition."""
         return self.data_dir / partition / "00000000000000000000.log"
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    """Wait until it holds."""
-    deadline = time.monotonic() + DEADLINE_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def test_it_has_at_most_400_lines_of_code():
@@ -215,7 +206,7 @@ def test_a_follower_has_the_same_files_and_can_replace_the_leader(
         copy = follower.log("orders-0")
         return copy.exists() and copy.read_bytes() == leader.log("orders-0").read_bytes()
 
-    wait_until(is_complete)
+    block_until(is_complete)
     leader.kill()
     follower.kill()
     follower.options = ()

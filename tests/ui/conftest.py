@@ -15,7 +15,7 @@ from minikafka.ui.guard import TOKEN_HEADER
 from minikafka.ui.listener import Listener
 from minikafka.ui.server import Settings, serve
 
-DEADLINE_S = 60.0
+from ..waiting import DEADLINE_MS, DEADLINE_S
 
 
 class Answer(NamedTuple):
@@ -99,7 +99,7 @@ async def open_ui() -> AsyncIterator[Callable[[str], Any]]:
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the server wait for busy nodes; users see a page without their values earlier."""
     for module in (reading, records):
-        monkeypatch.setattr(module, "REQUEST_TIMEOUT_MS", int(DEADLINE_S * 1000))
+        monkeypatch.setattr(module, "REQUEST_TIMEOUT_MS", DEADLINE_MS)
     for module, name in (
         (reading, "PART_TIMEOUT_S"),
         (reading, "SHORT_TIMEOUT_S"),

@@ -13,18 +13,18 @@ from minikafka import NewTopic
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.cluster import Cluster
 
+from ..waiting import DEADLINE_MS
 from .browser import Ui, start_ui
 
 PICTURES = Path(__file__).parents[2] / "docs" / "pictures"
 MAX_BYTES = 200_000
 SIZE = {"width": 1120, "height": 800}
-TIMEOUT_MS = 60_000
 CUSTOMERS = ("alice", "bob", "carol")
 
 
 def main() -> None:
     """Start a cluster, and write the pictures."""
-    expect.set_options(timeout=TIMEOUT_MS)
+    expect.set_options(timeout=DEADLINE_MS)
     PICTURES.mkdir(exist_ok=True)
     with Cluster(nodes=3) as cluster:
         fill(cluster)

@@ -14,7 +14,8 @@ from minikafka.ui.live import LiveReader
 from minikafka.ui.reading import ClusterReader
 from minikafka.ui.source import find_source, url_of
 
-from .conftest import DEADLINE_S, values_of
+from ..waiting import DEADLINE_MS, DEADLINE_S
+from .conftest import values_of
 
 
 async def test_a_decision_is_an_event_with_its_source(page, shared_broker):
@@ -121,7 +122,7 @@ async def test_a_topic_that_is_created_again_does_not_lose_records(monkeypatch):
 
 async def test_one_node_is_enough_for_the_page(monkeypatch):
     monkeypatch.setattr(reading, "MAX_AGE_S", 0)
-    monkeypatch.setattr(reading, "REQUEST_TIMEOUT_MS", int(DEADLINE_S * 1000))
+    monkeypatch.setattr(reading, "REQUEST_TIMEOUT_MS", DEADLINE_MS)
     async with Cluster(nodes=3) as cluster:
         cluster.create_topic("orders", 1, replicas=3)
         reader = ClusterReader(cluster.bootstrap_servers)

@@ -12,6 +12,7 @@ from minikafka.testing.cluster import Cluster
 from minikafka.ui.content import MAX_HEADERS, describe_record
 
 from ..client.test_dead_letters import new_shop
+from ..waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, start_ui
 
 pytestmark = pytest.mark.skipif(
@@ -21,7 +22,6 @@ pytestmark = pytest.mark.skipif(
 
 HTML = "<img src=x onerror=document.title='hacked'>"
 FORMULA = "=1+1"
-TIMEOUT_MS = 60_000
 LAPTOP = {"width": 1366, "height": 768}
 MAX_BROWSER_CONNECTIONS = 6
 """To one server with HTTP/1.1."""
@@ -43,7 +43,7 @@ VIEWS = {
     "nodes/1": "Node 1",
 }
 
-expect.set_options(timeout=TIMEOUT_MS)
+expect.set_options(timeout=DEADLINE_MS)
 
 
 def controller_last(admin: AdminClient) -> list[int]:

@@ -13,9 +13,9 @@ from aiohttp import ClientConnectionError, ClientSession
 from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.testing.ports import ReservedPorts
 
+from ..waiting import DEADLINE_S
 from .conftest import Page
 
-DEADLINE_S = 60.0
 URL = re.compile(r"web UI.*: (http://127\.0\.0\.1:\d+)/#token=(\S+)$")
 
 

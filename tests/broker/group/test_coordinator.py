@@ -20,8 +20,9 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...waiting import until
 from ..handlers.group_member import GROUP, RawMember, committed
-from ..in_process import ServedNode, SetClock, SteppedLoop, run_stepped, serving, until
+from ..in_process import ServedNode, SetClock, SteppedLoop, run_stepped, serving
 from ..replica.unreliable_files import FULL, UnreliableFiles
 
 DAY_MS = 24 * 3_600_000

@@ -24,16 +24,10 @@ from minikafka.protocol.batch import HEADER_BYTES
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
+from ...waiting import until
 from ..handlers.group_member import GROUP, RawMember, committed
 from ..handlers.other_brokers import OTHER, change, register
-from ..in_process import (
-    ServedNode,
-    SteppedLoop,
-    as_after_kill,
-    run_stepped,
-    serving,
-    until,
-)
+from ..in_process import ServedNode, SteppedLoop, as_after_kill, run_stepped, serving
 
 OFFSETS_TOPIC = "__consumer_offsets"
 INDEX = partition_of(GROUP, 8)

@@ -24,8 +24,9 @@ from minikafka.protocol.api.offset_fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
+from ...waiting import until
 from ..handlers.group_member import GROUP, RawMember
-from ..in_process import ServedNode, SetClock, serving, until
+from ..in_process import ServedNode, SetClock, serving
 from ..log.compacting import records_in
 from ..replica.test_transaction_compaction import compact_once
 from ..transactions import install

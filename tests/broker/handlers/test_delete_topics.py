@@ -13,7 +13,8 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
-from ..in_process import ServedNode, as_after_kill, batch_of, serving, until
+from ...waiting import until
+from ..in_process import ServedNode, as_after_kill, batch_of, serving
 from .group_member import GROUP, RawMember, committed
 from .other_brokers import OTHER, change, register
 

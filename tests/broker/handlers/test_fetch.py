@@ -14,6 +14,7 @@ from minikafka.protocol.api.fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches
 
+from ...waiting import until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,
@@ -25,7 +26,6 @@ from ..in_process import (
     produce_request,
     records_of,
     serving,
-    until,
 )
 
 BATCH_BYTES = len(batch_of())

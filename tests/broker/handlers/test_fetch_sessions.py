@@ -18,7 +18,8 @@ from minikafka.protocol.api.fetch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of, records_of, serving, until
+from ...waiting import until
+from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of, records_of, serving
 
 BATCH_BYTES = len(batch_of())
 MANY = 100

@@ -12,7 +12,8 @@ from minikafka.protocol.consumer_protocol import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import ServedNode, until
+from ...waiting import until
+from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
 
 

@@ -7,7 +7,8 @@ import pytest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest, LeaveGroupRequestMember
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import ServedNode, until
+from ...waiting import until
+from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
 
 

@@ -16,7 +16,8 @@ from minikafka.protocol.api.produce import ProduceRequest, ProduceResponsePartit
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
-from ..in_process import RawClient, ServedNode, batch_of, produce_request, serving, until
+from ...waiting import until
+from ..in_process import RawClient, ServedNode, batch_of, produce_request, serving
 
 VERIFIES, ADDS = 11, 12
 """Versions of Produce."""

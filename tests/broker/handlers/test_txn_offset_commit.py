@@ -23,7 +23,8 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 from minikafka.protocol.primitives import ZERO_UUID
 
-from ..in_process import ServedNode, until
+from ...waiting import until
+from ..in_process import ServedNode
 from ..transaction.raw_producer import RawProducer
 from .group_member import GROUP, RawMember, committed
 

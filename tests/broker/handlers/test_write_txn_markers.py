@@ -12,7 +12,8 @@ from minikafka.protocol.api.write_txn_markers import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import ServedNode, serving, until
+from ...waiting import until
+from ..in_process import ServedNode, serving
 from ..replica.unreliable_files import UnreliableFiles
 from ..transactions import TOPIC
 from .test_transactions import END_OFFSET, STABLE_OFFSET, fetch, serving_transactions

@@ -13,7 +13,8 @@ from minikafka.protocol.api.offset_commit import (
     OffsetCommitRequestTopic,
 )
 
-from ..in_process import DEADLINE_S, ServedNode
+from ...waiting import DEADLINE_S
+from ..in_process import ServedNode
 
 
 class Samples:

@@ -10,8 +10,9 @@ from minikafka.broker.replica import deleting
 from minikafka.protocol.records import iterate, read_header
 from minikafka.protocol.rewrite import rewrite
 
+from ...waiting import until
 from ..clusters import Cluster
-from ..in_process import ServedNode, SetClock, batch_of, serving, until
+from ..in_process import ServedNode, SetClock, batch_of, serving
 from .pages import commit, samples_of
 
 RECORDS, SECONDS = "kafka_consumergroup_lag", "kafka_consumergroup_lag_seconds"

@@ -12,8 +12,9 @@ from minikafka.broker.options import ConfigError
 from minikafka.testing.cluster import Cluster
 from minikafka.testing.ports import ReservedPorts
 
+from ...waiting import DEADLINE_S
 from ..in_process import busy_port, serving
-from .pages import DEADLINE_S, Samples, get
+from .pages import Samples, get
 
 MANAGER = "kafka_server_replicamanager"
 CONTROLLER = "kafka_controller_kafkacontroller"

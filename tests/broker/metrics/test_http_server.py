@@ -10,7 +10,8 @@ import pytest_asyncio
 from minikafka.broker.metrics import http_server
 from minikafka.broker.metrics.http_server import HttpServer, Response
 
-from .pages import DEADLINE_S, exchange, get
+from ...waiting import DEADLINE_S
+from .pages import exchange, get
 
 Address = tuple[str, int]
 

@@ -38,8 +38,9 @@ from minikafka.protocol.control import (
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 
+from ...waiting import until
 from ..controller.quorum_cluster import cluster
-from ..in_process import ServedNode, serving, until
+from ..in_process import ServedNode, serving
 from .peer import Peer
 
 SECRET = b"correct horse battery staple"

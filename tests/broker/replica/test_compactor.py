@@ -19,6 +19,7 @@ from minikafka.protocol.api.list_offsets import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder, Record, iterate_batches, read_header
 
+from ...waiting import until
 from ..in_process import (
     ServedNode,
     SetClock,
@@ -28,7 +29,6 @@ from ..in_process import (
     records_of,
     run_stepped,
     serving,
-    until,
 )
 
 DAY_MS = 86_400_000

@@ -22,7 +22,8 @@ from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
-from ..in_process import DEADLINE_S, ServedNode, SetClock, batch_of, serving, until
+from ...waiting import DEADLINE_S, until
+from ..in_process import ServedNode, SetClock, batch_of, serving
 from .unreliable_files import FULL
 
 FOLLOWER = 2

@@ -9,6 +9,7 @@ import pytest
 from minikafka.broker.log.files import File, Files, StorageFailed
 from minikafka.protocol.errors import ErrorCode
 
+from ...waiting import until
 from ..in_process import (
     ServedNode,
     SetClock,
@@ -17,7 +18,6 @@ from ..in_process import (
     batch_of,
     run_stepped,
     serving,
-    until,
 )
 from .unreliable_files import FULL, UnreliableFiles
 

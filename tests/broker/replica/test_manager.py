@@ -15,7 +15,8 @@ from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import AppendResult, Partition
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import SteppedLoop, batch_of, run_stepped, until
+from ...waiting import until
+from ..in_process import SteppedLoop, batch_of, run_stepped
 from .unreliable_files import BROKEN, FULL, SHORTAGE, UnreliableFiles, open_partition
 
 NOW_MS = 1_700_000_000_000

@@ -14,7 +14,7 @@ from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import Producers
 from minikafka.protocol.primitives import Buffer
 
-DEADLINE_S = 60.0
+from ...waiting import DEADLINE_S
 
 
 class UnreliableFile(File):

@@ -16,7 +16,7 @@ from minikafka.protocol.api.write_txn_markers import (
 )
 
 from ...transport.scripted_broker import API_VERSIONS, HANG_UP, SILENCE, ScriptedBroker
-from ..in_process import until
+from ...waiting import until
 
 ADD_PARTITIONS, WRITE_MARKERS = 24, 27
 

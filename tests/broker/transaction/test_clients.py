@@ -8,7 +8,7 @@ from confluent_kafka import Producer as ConfluentProducer
 from minikafka import TopicPartition, sync
 from minikafka.testing.broker import Broker
 
-TIMEOUT_S = 30.0
+from ...waiting import DEADLINE_S
 
 
 @pytest.fixture(scope="module")
@@ -55,14 +55,14 @@ def test_confluent_kafka_commits_and_aborts(broker: Broker) -> None:
     producer = ConfluentProducer(
         {"bootstrap.servers": broker.bootstrap_servers, "transactional.id": "confluent"}
     )
-    producer.init_transactions(TIMEOUT_S)
+    producer.init_transactions(DEADLINE_S)
     for number in range(4):
         producer.begin_transaction()
         for partition in (0, 1):
             producer.produce("theirs", b"%d" % number, partition=partition)
         if number % 2:
-            producer.flush(TIMEOUT_S)
-            producer.abort_transaction(TIMEOUT_S)
+            producer.flush(DEADLINE_S)
+            producer.abort_transaction(DEADLINE_S)
         else:
-            producer.commit_transaction(TIMEOUT_S)
+            producer.commit_transaction(DEADLINE_S)
     assert committed(broker, "theirs") == [b"0", b"0", b"2", b"2", b"end", b"end"]

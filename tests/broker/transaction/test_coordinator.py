@@ -16,16 +16,9 @@ from minikafka.protocol.api.add_partitions_to_txn import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches, read_header
 
+from ...waiting import until
 from ..handlers.group_member import GROUP, RawMember
-from ..in_process import (
-    ServedNode,
-    SetClock,
-    SteppedLoop,
-    as_after_kill,
-    run_stepped,
-    serving,
-    until,
-)
+from ..in_process import ServedNode, SetClock, SteppedLoop, as_after_kill, run_stepped, serving
 from ..replica.unreliable_files import FULL, UnreliableFiles
 from .held_markers import HeldMarkers
 from .raw_producer import PRODUCER, RawProducer

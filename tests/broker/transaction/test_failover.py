@@ -9,13 +9,13 @@ from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.node import Node
 from minikafka.client.administration.transactions import TransactionDescription
 
+from ...waiting import DEADLINE_S
 from ..clusters import Cluster
 from .held_markers import HeldMarkers
 
 ID = "payments"
 TOPIC = "orders"
 PARTITIONS = range(6)
-DEADLINE_S = 60.0
 
 
 async def coordinator_of(cluster: Cluster) -> Node:

@@ -16,8 +16,9 @@ from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate_batches, read_header
 
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
+from ...waiting import until
 from ..handlers.other_brokers import OTHER, change
-from ..in_process import ServedNode, serving, until
+from ..in_process import ServedNode, serving
 
 COORDINATOR_EPOCH = 4
 WRITE_MARKERS = 27

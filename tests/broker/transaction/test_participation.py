@@ -22,7 +22,7 @@ from minikafka.protocol.api.add_partitions_to_txn import (
 from minikafka.protocol.errors import ErrorCode
 
 from ...transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker
-from ..in_process import until
+from ...waiting import until
 
 ADD_PARTITIONS = 24
 HERE, ELSEWHERE = 1, 2

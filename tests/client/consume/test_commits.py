@@ -16,11 +16,11 @@ from minikafka.client.network.metadata import TopicPartition
 from minikafka.protocol.api.offset_commit import OffsetCommitResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ...broker.in_process import until
 from ...transport.scripted_broker import SILENCE, ScriptedBroker, response_to
+from ...waiting import DEADLINE_MS, until
 from ..cluster import Cluster
 from ..coordination import FIND_COORDINATOR, coordinated_by, network_at, serve_up_to
-from ..scripted_group import DEADLINE_MS, OFFSET_COMMIT, ScriptedGroup, member_at, take
+from ..scripted_group import OFFSET_COMMIT, ScriptedGroup, member_at, take
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 MEMBER = GroupMetadata("g", 1, "m-1")

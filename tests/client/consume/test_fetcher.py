@@ -28,6 +28,7 @@ from ...transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
+from ...waiting import until
 from ..cluster import Cluster
 
 
@@ -282,8 +283,9 @@ async def test_an_error_is_logged_once_while_other_records_come_first(caplog):
     async with ScriptedBroker({LIST_OFFSETS: offsets_from, FETCH: handle}) as broker:
         Cluster(broker).leaders = {0: 1, 1: 1}
         async with consumer_of(broker) as consumer, asyncio.timeout(10):
-            while consumer._subscription.partitions[TopicPartition("t", 0)].error is None:
-                await asyncio.sleep(0)
+            await until(
+                lambda: consumer._subscription.partitions[TopicPartition("t", 0)].error is not None
+            )
             for _ in range(10):
                 with contextlib.suppress(KafkaError):
                     await consumer.getone()
@@ -410,8 +412,7 @@ async def test_a_paused_partition_keeps_its_records_if_the_next_offset_is_gone(s
 
     scripted.handlers[FETCH] = answer_once
     async with consumer_of(scripted) as consumer:
-        while not consumer.paused():
-            await asyncio.sleep(0)
+        await until(consumer.paused)
         assert await consumer.getmany(timeout_ms=100) == {}
         consumer.resume(("t", 0))
         assert await values(consumer, 2) == [b"8", b"9"]

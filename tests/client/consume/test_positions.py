@@ -13,7 +13,8 @@ from minikafka.protocol.api.offset_fetch import OffsetFetchRequest
 from minikafka.protocol.errors import ErrorCode
 
 from ...transport.scripted_broker import FETCH, LIST_OFFSETS, ScriptedBroker
-from ..scripted_group import DEADLINE_MS, OFFSET_FETCH, member_at, take
+from ...waiting import DEADLINE_MS, until
+from ..scripted_group import OFFSET_FETCH, member_at, take
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 
@@ -67,8 +68,7 @@ async def test_an_assigned_partition_that_is_missing_in_the_metadata_is_read_lat
 ):
     group.committed = {T0: 6}
     async with assigned(scripted, T0, T1) as consumer:
-        while not scripted.requests_of(OFFSET_FETCH):
-            await asyncio.sleep(0)
+        await until(lambda: scripted.requests_of(OFFSET_FETCH))
         assert await take(consumer, 1) == [6]
         cluster.leaders = {0: 1, 1: 1}
         assert sorted(await take(consumer, 13)) == sorted([7, 8, 9, *range(10)])

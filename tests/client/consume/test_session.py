@@ -16,10 +16,9 @@ from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from ...broker.in_process import until
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
+from ...waiting import DEADLINE_MS, DEADLINE_S, until
 from ..scripted_group import (
-    DEADLINE_MS,
     HEARTBEAT,
     JOIN_GROUP,
     LEAVE_GROUP,
@@ -65,7 +64,7 @@ def partitions(name: str, count: int) -> set[TopicPartition]:
 async def until_assigned(consumer: Consumer, wanted: set[TopicPartition]) -> int:
     """Read until exactly these partitions are assigned; return the number of records."""
     count = 0
-    async with asyncio.timeout(DEADLINE_MS / 1000):
+    async with asyncio.timeout(DEADLINE_S):
         while consumer.assignment() != wanted:
             batches = await consumer.getmany(timeout_ms=20)
             count += sum(map(len, batches.values()))
@@ -219,7 +218,7 @@ async def test_close_raises_in_waiting_tasks_and_later_calls(shared_broker):
     await create(shared_broker, "closed", count=0)
     consumer = await consumer_of(shared_broker, "closed", group_id="closed").start()
     waiting = asyncio.create_task(consumer.getone(timeout_ms=DEADLINE_MS))
-    async with asyncio.timeout(DEADLINE_MS / 1000):
+    async with asyncio.timeout(DEADLINE_S):
         while not consumer.assignment():
             await asyncio.sleep(0)
             assert not waiting.done()
@@ -257,7 +256,7 @@ async def test_members_share_the_partitions_and_read_each_record_once(
 ):
     numbers: list[int] = []
     options = {"partition_assignment_strategy": strategy}
-    async with asyncio.timeout(30), reader_of(shared_broker, topic, **options) as first:
+    async with asyncio.timeout(DEADLINE_S), reader_of(shared_broker, topic, **options) as first:
         await read(first, numbers, lambda: len(first.assignment()) == 4)
         async with reader_of(shared_broker, topic, **options) as second:
 
@@ -432,7 +431,7 @@ async def test_cancelling_a_waiting_loop_commits_its_records(shared_broker, topi
 
     all_read = asyncio.Event()
     reader = asyncio.create_task(read_on())
-    await asyncio.wait_for(all_read.wait(), DEADLINE_MS / 1000)
+    await asyncio.wait_for(all_read.wait(), DEADLINE_S)
     await asyncio.sleep(0)  # lets the loop wait for the next record
     reader.cancel()
     with pytest.raises(asyncio.CancelledError):
@@ -502,7 +501,7 @@ async def test_close_waits_for_a_running_rebalance(scripted, group):
     closing = asyncio.create_task(consumer.close())
     await asyncio.sleep(0)
     listener.may_end.set()
-    async with asyncio.timeout(DEADLINE_MS / 1000):
+    async with asyncio.timeout(DEADLINE_S):
         await closing
     assert listener.ended == 1
     assert not group.is_known
@@ -516,7 +515,7 @@ async def test_close_cancels_a_listener_after_the_timeout(scripted, group, caplo
     while not listener.begun:
         await consumer.getmany(timeout_ms=20)
     with caplog.at_level(logging.WARNING):
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             await consumer.close()
     assert "the last rebalance did not finish" in caplog.text
 
@@ -781,7 +780,7 @@ async def test_a_listener_can_unsubscribe(scripted, group):
 
     consumer = listening(scripted, Leaving())
     async with consumer:
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             while not scripted.requests_of(LEAVE_GROUP):
                 assert await consumer.getmany(timeout_ms=20) == {}
         assert await consumer.getmany(timeout_ms=20) == {}
@@ -797,7 +796,7 @@ async def test_a_listener_can_unsubscribe_when_its_partitions_are_revoked(script
     async with consumer:
         await take(consumer, 1)
         consumer.subscribe(["t", "u"], listener=Leaving())
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             while not scripted.requests_of(LEAVE_GROUP):
                 assert await consumer.getmany(timeout_ms=20) == {}
         assert await consumer.getmany(timeout_ms=20) == {}
@@ -815,7 +814,7 @@ async def test_a_listener_that_unsubscribes_is_called_once(scripted, group):
     async with consumer:
         await take(consumer, 1)
         consumer.subscribe(["t", "u"], listener=listener)
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             while not scripted.requests_of(LEAVE_GROUP):
                 assert await consumer.getmany(timeout_ms=20) == {}
     assert listener.calls == [("assigned", {T0}), ("revoked", {T0})]

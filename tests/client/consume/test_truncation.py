@@ -18,6 +18,7 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 from minikafka.protocol.errors import ErrorCode
 
 from ...transport.scripted_broker import FETCH, LIST_OFFSETS, METADATA, ScriptedBroker
+from ...waiting import until
 from ..cluster import Cluster
 from .test_fetcher import asked_offsets, batch_at, consumer_of, fetch_with, offsets_from, values
 
@@ -120,9 +121,7 @@ async def test_a_leader_that_changes_before_the_first_record_is_read_is_checked(
     async with consumer_of(scripted) as consumer:
         consumer.seek(T0, 7)
         metadata = consumer._require_running().network.metadata
-        async with asyncio.timeout(10):
-            while metadata.partition("t", 0).leader_epoch != NEW_EPOCH:
-                await asyncio.sleep(0.001)
+        await until(lambda: metadata.partition("t", 0).leader_epoch == NEW_EPOCH)
         await asyncio.sleep(0.1)  # The consumer does not fetch before the records are read.
         assert await read_on(consumer, scripted) == 8
 

@@ -13,15 +13,9 @@ from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
 from ...transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker
+from ...waiting import DEADLINE_MS
 from ..cluster import Cluster
-from ..coordination import (
-    DEADLINE_MS,
-    FIND_COORDINATOR,
-    coordinated_by,
-    coordinator_at,
-    network_at,
-    serve_up_to,
-)
+from ..coordination import FIND_COORDINATOR, coordinated_by, coordinator_at, network_at, serve_up_to
 from ..scripted_group import HEARTBEAT
 
 TWO_GIB = b"\x7f\xff\xff\xff"

@@ -16,7 +16,6 @@ from minikafka.protocol.api.metadata import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...broker.in_process import until
 from ...transport.scripted_broker import (
     FETCH,
     HANG_UP,
@@ -25,10 +24,10 @@ from ...transport.scripted_broker import (
     SILENCE,
     ScriptedBroker,
 )
+from ...waiting import DEADLINE_MS, DEADLINE_S, until
 from ..cluster import Cluster
 from ..coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
 from ..scripted_group import (
-    DEADLINE_MS,
     HEARTBEAT,
     JOIN_GROUP,
     LEAVE_GROUP,
@@ -84,7 +83,7 @@ async def test_a_member_gives_up_the_partitions_of_a_deleted_topic(scripted, clu
     async with member_at(scripted, metadata_max_age_ms=20) as consumer:
         assert await take(consumer, 10) == list(range(10))
         cluster.topic_error = int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             while consumer.assignment():
                 assert await consumer.getmany(timeout_ms=20) == {}
         await consumer.commit()
@@ -109,7 +108,7 @@ async def test_a_failed_coordinator_is_replaced_within_the_session(monkeypatch):
             assert await take(consumer, 1) == [0]
             await other.stop()
             leader.handlers[FIND_COORDINATOR] = coordinated_by(1)
-            async with asyncio.timeout(DEADLINE_MS / 1000):
+            async with asyncio.timeout(DEADLINE_S):
                 await until(lambda: leader.requests_of(HEARTBEAT))
             assert await take(consumer, 9) == list(range(1, 10))
         assert group.generation == 1
@@ -138,7 +137,7 @@ async def test_invalid_responses_are_retried_and_named_in_the_timeout(
     scripted.handlers[key] = lambda _: invalid
     async with member_at(scripted) as consumer:
         message = ""
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             while "not a member of group 'g' yet: connection to" not in message:
                 with pytest.raises(KafkaTimeout, match="no partitions assigned") as caught:
                     await consumer.getone(timeout_ms=50)
@@ -192,7 +191,7 @@ async def test_a_missing_topic_does_not_delay_the_group(scripted, cluster, group
         assert await take(consumer, 1) == [0]
         assert {name.topic for name in consumer.assignment()} == {"t"}
         is_there = True
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             while len(consumer.assignment()) < 2:
                 await consumer.getmany(timeout_ms=50)
 
@@ -209,7 +208,7 @@ async def test_a_topic_that_was_replaced_does_not_delay_a_group_with_a_pattern(
         consumer.subscribe(pattern=".*")
         await take(consumer, 1)
         existing = "new"
-        async with asyncio.timeout(DEADLINE_MS / 1000):
+        async with asyncio.timeout(DEADLINE_S):
             await consumer._running.group._driver._look_up_counts(("t", "new"))
 
 

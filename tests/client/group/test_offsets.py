@@ -25,14 +25,9 @@ from minikafka.protocol.errors import ErrorCode, KafkaError
 
 from ...broker.in_process import serving
 from ...transport.scripted_broker import HANG_UP, ScriptedBroker
+from ...waiting import DEADLINE_MS
 from ..cluster import Cluster, admin_at
-from ..coordination import (
-    DEADLINE_MS,
-    FIND_COORDINATOR,
-    coordinated_by,
-    coordinator_at,
-    serve_up_to,
-)
+from ..coordination import FIND_COORDINATOR, coordinated_by, coordinator_at, serve_up_to
 
 OFFSET_FETCH = 9
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)

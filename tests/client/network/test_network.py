@@ -22,6 +22,7 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
 from ...transport.scripted_broker import API_VERSIONS, METADATA, SILENCE, ScriptedBroker
+from ...waiting import until
 from ..cluster import Cluster
 
 NOBODY = ("127.0.0.1", 1)
@@ -288,9 +289,7 @@ async def test_a_broken_connection_is_reported():
         channel = channel_of(changes)
         await channel.open("127.0.0.1", broker.port, 5000)
         broker.hang_up()
-        async with asyncio.timeout(10):
-            while channel.connection is not None:
-                await asyncio.sleep(0)
+        await until(lambda: channel.connection is None)
         assert changes == [False, True]
         channel.close()
         await channel.wait_closed()

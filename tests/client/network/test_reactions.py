@@ -22,7 +22,6 @@ from minikafka.protocol.api.create_topics import (
 from minikafka.protocol.api.delete_groups import DeleteGroupsResponse, DeleteGroupsResponseResult
 from minikafka.protocol.errors import ErrorCode
 
-from ...broker.in_process import until
 from ...transport.scripted_broker import (
     FETCH,
     INIT_PRODUCER_ID,
@@ -31,10 +30,10 @@ from ...transport.scripted_broker import (
     PRODUCE,
     ScriptedBroker,
 )
+from ...waiting import DEADLINE_MS, until
 from ..cluster import Cluster, produce_with
 from ..coordination import FIND_COORDINATOR
 from ..scripted_group import (
-    DEADLINE_MS,
     HEARTBEAT,
     JOIN_GROUP,
     LEAVE_GROUP,

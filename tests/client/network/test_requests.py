@@ -15,6 +15,7 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
 from ...transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker, response_to
+from ...waiting import until
 from ..cluster import Cluster, admin_at
 from ..coordination import network_at
 
@@ -72,8 +73,7 @@ async def test_a_dead_leader_delays_no_request_after_it_is_replaced(monkeypatch)
             await network.topic("t", 5000)
             await second.stop()
             query = asyncio.create_task(list_offsets(network, {T0: EARLIEST}, 60_000))
-            while network.connection_error(2) is None:
-                await asyncio.sleep(0.01)
+            await until(lambda: network.connection_error(2) is not None)
             cluster.leaders, cluster.epoch = {0: 1}, 1
             async with asyncio.timeout(10):
                 assert (await query)[T0].offset == 102

@@ -14,7 +14,6 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.protocol.records import iterate, read_header
 
-from ...broker.in_process import until
 from ...transport.scripted_broker import (
     HANG_UP,
     INIT_PRODUCER_ID,
@@ -24,9 +23,8 @@ from ...transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
+from ...waiting import DEADLINE_S, until
 from ..cluster import Cluster, batches_of, produce_with
-
-DEADLINE_S = 10.0
 
 
 @pytest.fixture(autouse=True)

@@ -32,7 +32,6 @@ from minikafka.protocol.api.init_producer_id import InitProducerIdResponse
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.errors import ErrorCode
 
-from ...broker.in_process import until
 from ...transport.scripted_broker import (
     API_VERSIONS,
     HANG_UP,
@@ -42,12 +41,12 @@ from ...transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
+from ...waiting import DEADLINE_MS, DEADLINE_S, until
 from ..coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
 
 ADD_PARTITIONS, ADD_OFFSETS, END, OFFSET_COMMIT = 24, 25, 26, 28
 T0 = TopicPartition("t", 0)
 MEMBER = GroupMetadata("g", 7, "m-1")
-DEADLINE_MS = 30_000
 
 
 class ScriptedTransactions:
@@ -503,7 +502,7 @@ async def test_a_bug_in_the_sender_fails_all_records(cluster, transactions, monk
     await until(lambda: len(transactions.broker.requests_of(PRODUCE)) == 3)
     monkeypatch.setattr(Sender, "_send_ready", fault)
     deliveries += [await producer.send("t", b"v", partition=index) for index in (0, 1)]
-    async with asyncio.timeout(DEADLINE_MS / 1000):
+    async with asyncio.timeout(DEADLINE_S):
         for error in await asyncio.gather(*deliveries, return_exceptions=True):
             assert "ZeroDivisionError" in str(error)
     with pytest.raises(KafkaError, match="the producer has stopped"):

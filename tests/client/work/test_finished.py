@@ -21,7 +21,8 @@ from minikafka.client.work.finished import Finished, Span, decode, encode
 from minikafka.client.work.ledger import WorkLedger
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ..test_worker import DEADLINE_S, consumer_of
+from ...waiting import DEADLINE_S
+from ..test_worker import consumer_of
 from .test_results import Group, commits_of
 
 P0 = TopicPartition("t", 0)

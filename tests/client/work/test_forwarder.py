@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import json
 import uuid
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator
 from datetime import UTC, datetime
 from typing import Any
 
@@ -27,15 +27,10 @@ from minikafka.client.delay_steps import PARKED, PARTITION_COUNT, STEP_COUNT, de
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.testing.broker import Broker
 
-DEADLINE_S = 60.0
+from ...waiting import DEADLINE_S, block_until
+
 DAY_S = 24 * 3600
 DELAYS = delay_topic_of("t")
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(DEADLINE_S):
-        while not await asyncio.to_thread(condition):
-            await asyncio.sleep(0.02)
 
 
 def worker_of(broker: Broker, handler: Any, group_id: str = "g", **options: Any) -> Worker:
@@ -80,14 +75,14 @@ async def test_jobs_arrive_as_sent_once_for_all_groups_and_not_behind_later_ones
     ):
         await producer.send_later("t", 1, b"k", {"a": b"1", "b": None}, delay_s=21 * DAY_S)
         await producer.send_later("t", 2, b"k", partition=3, delay_s=0.3)
-        await until(lambda: first)
+        await asyncio.to_thread(block_until, lambda: first)
         await asyncio.to_thread(broker.clock.advance, days=20)
         await producer.send_later("t", 3, b"kk", delay_s=0.1)
-        await until(lambda: len(first) > 1)
+        await asyncio.to_thread(block_until, lambda: len(first) > 1)
         assert values(first) == [b"2", b"3"]
         await asyncio.to_thread(broker.clock.advance, days=1)
-        await until(lambda: len(first) > 2 and len(second) > 2)
-        await until(lambda: not broker.records(DELAYS))
+        await asyncio.to_thread(block_until, lambda: len(first) > 2 and len(second) > 2)
+        await asyncio.to_thread(block_until, lambda: not broker.records(DELAYS))
     assert [(r.partition, r.key, r.value, r.headers) for r in broker.records("t")] == [
         (1, b"k", b"1", (("a", b"1"), ("b", None))),
         (2, b"kk", b"3", ()),
@@ -103,7 +98,7 @@ async def test_a_worker_creates_nothing_without_delayed_jobs_and_a_past_time_mea
         await producer.send_later("t", b"now", at=datetime(2001, 1, 1, tzinfo=UTC))
         with pytest.raises(ValueError, match="366"):
             await producer.send_later("t", b"never", delay_s=400 * DAY_S)
-        await until(lambda: seen)
+        await asyncio.to_thread(block_until, lambda: seen)
     async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
         assert await admin.list_topics() == ["t"]
         assert [group.group_id for group in await admin.list_groups()] == ["g"]
@@ -115,14 +110,16 @@ async def test_weeks_without_a_worker_and_a_killed_broker_neither_lose_nor_repea
         producer.send_later("t", b"soon", delay_s=0.2).result()
         assert producer.send_later("t", b"late", delay_s=30 * DAY_S).result().topic == DELAYS
     async with working(worker_of(broker, lambda record: None)):
-        await until(lambda: broker.records("t") and len(broker.records(DELAYS)) == 1)
+        await asyncio.to_thread(
+            block_until, lambda: broker.records("t") and len(broker.records(DELAYS)) == 1
+        )
     broker.kill()
     broker.start()
     broker.clock.advance(days=60)
     async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
         assert await admin.list_groups() == []
     async with working(worker_of(broker, lambda record: None)):
-        await until(lambda: not broker.records(DELAYS))
+        await asyncio.to_thread(block_until, lambda: not broker.records(DELAYS))
     assert values(broker.records("t")) == [b"late", b"soon"]
 
 
@@ -143,7 +140,9 @@ async def test_only_committed_jobs_arrive_and_records_that_cannot_are_parked(bro
     broker.produce(DELAYS, b"foreign", partition=STEP_COUNT - 1)
     broker.clock.advance(minutes=1)
     async with working(worker_of(broker, lambda record: None)):
-        await until(lambda: {record.partition for record in broker.records(DELAYS)} == {PARKED})
+        await asyncio.to_thread(
+            block_until, lambda: {record.partition for record in broker.records(DELAYS)} == {PARKED}
+        )
     assert values(broker.records("t")) == [b"committed"]
     assert values(broker.records(DELAYS)) == [b"foreign", b"no key"]
 
@@ -183,11 +182,11 @@ async def test_an_advance_ends_backoff_and_the_worker_keeps_its_attempts(broker)
     hour_ms = 3_600_000
     options = {"retry_backoff_ms": hour_ms, "retry_backoff_max_ms": hour_ms, "max_attempts": 2}
     async with working(worker_of(broker, handle, dead_letter_topic="dead", **options)) as worker:
-        await until(lambda: worker.statistics.retried)
+        await asyncio.to_thread(block_until, lambda: worker.statistics.retried)
         await asyncio.to_thread(broker.clock.advance, hours=1)
-        await until(lambda: worker.is_paused)
+        await asyncio.to_thread(block_until, lambda: worker.is_paused)
         await asyncio.to_thread(broker.clock.advance, hours=1)
-        await until(lambda: worker.statistics.failed)
+        await asyncio.to_thread(block_until, lambda: worker.statistics.failed)
     assert dict(broker.records("dead")[0].headers)["dead-letter.attempts"] == b"2"
 
 
@@ -204,7 +203,9 @@ async def test_jobs_in_the_place_of_records_that_the_broker_has_lost_are_not_del
     await send(b"lost", 2 * DAY_S)
     async with working(worker_of(broker, seen.append)):
         await send(b"soon", 0.6)
-        await until(lambda: seen)  # The worker has also read the longest step.
+        await asyncio.to_thread(
+            block_until, lambda: seen
+        )  # The worker has also read the longest step.
         broker.kill()
         [segment] = broker.data_dir.glob(f"**/{DELAYS}-{STEP_COUNT - 1}/*.log")
         segment.write_bytes(b"")
@@ -213,10 +214,10 @@ async def test_jobs_in_the_place_of_records_that_the_broker_has_lost_are_not_del
         await send(b"new", 2 * DAY_S)
         await asyncio.to_thread(broker.clock.advance, days=1)
         await send(b"later", 0.6)
-        await until(lambda: b"later" in values(seen))
+        await asyncio.to_thread(block_until, lambda: b"later" in values(seen))
     async with working(worker_of(broker, seen.append)):
         await asyncio.to_thread(broker.clock.advance, days=2)
-        await until(lambda: not broker.records(DELAYS))
+        await asyncio.to_thread(block_until, lambda: not broker.records(DELAYS))
     assert b"new" in values(broker.records("t"))
 
 
@@ -243,7 +244,7 @@ async def test_jobs_and_dead_letters_arrive_after_the_bootstrap_server_has_gone(
         async with working(worker), producer_of(broker) as producer:
             bootstrap.close()
             await producer.send_later("t", b"job", delay_s=0.1)
-            await until(lambda: worker.statistics.failed)
+            await asyncio.to_thread(block_until, lambda: worker.statistics.failed)
     assert values(broker.records("dead")) == [b"job"]
 
 
@@ -268,7 +269,7 @@ async def test_a_committed_offset_skips_no_job_after_the_broker_has_lost_moved_r
             await producer.send_later("t", value, delay_s=2 * DAY_S)
         async with working(worker_of(broker, seen.append)):
             await asyncio.to_thread(broker.clock.advance, days=3)
-            await until(lambda: value in values(seen))
+            await asyncio.to_thread(block_until, lambda: value in values(seen))
 
     broker.faults.error("DeleteRecords", "NOT_LEADER_OR_FOLLOWER")
     await send_and_forward(b"moved, but not deleted")

@@ -7,7 +7,7 @@ from minikafka import ConsumerRecord, NewTopic, Producer, Tasks, TopicPartition,
 from minikafka.client.work.handovers import Handovers
 from minikafka.client.work.ledger import WorkLedger
 
-from ...broker.in_process import until
+from ...waiting import until
 from ..test_worker import consumer_of
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)

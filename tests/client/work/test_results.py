@@ -15,7 +15,7 @@ from minikafka.client.work.results import BUCKETS, MAX_ERROR_BYTES, Durations, W
 from minikafka.client.work.transactions import WorkTransactions
 from minikafka.protocol.errors import ErrorCode
 
-from ...broker.in_process import until
+from ...waiting import until
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
 

@@ -22,7 +22,7 @@ from minikafka.client.work.handler import CannotStartHandler, Handler, HandlerTi
 from minikafka.client.work.ledger import PartitionWork, Work
 from minikafka.client.work.runners import TURN_S, TaskRunner, ThreadRunner, slots_of
 
-from ...broker.in_process import until
+from ...waiting import DEADLINE_S, until
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,6 @@ def test_the_minimum_of_a_pool_must_not_exceed_its_maximum(concurrency):
         slots_of(concurrency)
 
 
-DEADLINE_S = 30.0
 PARTITION = PartitionWork(TopicPartition("t", 0), 0)
 
 

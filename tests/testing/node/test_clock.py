@@ -6,6 +6,8 @@ import pytest
 
 from minikafka.testing.node.clock import AdjustableClock, GroupTimers
 
+from ...waiting import DEADLINE_S
+
 HOUR_S = 3600.0
 
 
@@ -55,7 +57,7 @@ async def test_timers_run_in_time_after_the_clock_was_set(clock):
     timers.call_later(45, due.set).cancel()
     timers.set_ahead(HOUR_S)
     timers.call_later(0.01, due.set)
-    await asyncio.wait_for(due.wait(), 30)
+    await asyncio.wait_for(due.wait(), DEADLINE_S)
 
 
 def test_the_clock_keeps_its_time_for_the_next_start(clock, tmp_path):

@@ -13,6 +13,8 @@ from minikafka.tutorials.labs.http_service import (
     parse,
 )
 
+from ...waiting import DEADLINE_S, until
+
 REQUEST = b"POST /requests HTTP/1.1\r\nHost: lab\r\ncontent-length: 3\r\n\r\n042"
 
 
@@ -49,9 +51,8 @@ async def test_requests_sent_ahead_are_answered_one_after_the_other():
     writer.write(REQUEST + REQUEST.replace(b"042", b"043"))
     bodies: list[bytes] = []
     for status in (202, 503):
-        async with asyncio.timeout(20):
-            while len(waiting) == len(bodies):
-                await asyncio.sleep(0)
+        async with asyncio.timeout(DEADLINE_S):
+            await until(lambda: len(waiting) != len(bodies))
             bodies.append(waiting[-1].body)
             waiting[-1].respond(status)
             assert (await reader.readuntil(b"\r\n\r\n")).startswith(b"HTTP/1.1 %d " % status)
@@ -64,7 +65,7 @@ async def test_thousands_of_requests_at_once_are_answered_without_recursion():
     listener = Listener(lambda exchange: exchange.respond(202))
     reader, writer = await asyncio.open_connection("127.0.0.1", listener.port)
     writer.write(REQUEST * 5000)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(DEADLINE_S):
         for _ in range(5000):
             await reader.readuntil(b"\r\n\r\n")
     writer.close()
@@ -75,7 +76,7 @@ async def test_a_client_that_breaks_the_rules_is_told_and_hung_up_on():
     listener = Listener(lambda exchange: exchange.respond(202))
     reader, writer = await asyncio.open_connection("127.0.0.1", listener.port)
     writer.write(b"GET / HTTP/1.1\r\n\r\n")
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(DEADLINE_S):
         assert (await reader.read()).startswith(b"HTTP/1.1 405 ")
     writer.close()
     listener.close()

@@ -12,6 +12,8 @@ from minikafka.tutorials.labs.accounts import Report
 from minikafka.tutorials.labs.child import Child, ChildFailed
 from minikafka.tutorials.labs.load_levelling import Plan, Run
 
+from ...waiting import DEADLINE_S
+
 RATE = 200.0
 COUNT = 200
 
@@ -68,6 +70,7 @@ async def test_with_a_queue_each_request_is_finished_once(tmp_path: Path, broker
     assert not report.is_interrupted
 
 
+@pytest.mark.starts_process
 async def test_an_interrupted_run_keeps_what_was_measured(tmp_path: Path):
     some_are_finished = asyncio.Event()
 
@@ -77,7 +80,7 @@ async def test_an_interrupted_run_keeps_what_was_measured(tmp_path: Path):
 
     plan = Plan(rate=RATE, seconds=600, timeout_s=30, work_ms=10)
     run = asyncio.create_task(Run(plan, "direct", "", tmp_path, look).measure())
-    async with asyncio.timeout(60):
+    async with asyncio.timeout(DEADLINE_S):
         await some_are_finished.wait()
         run.cancel()
         report = await run
