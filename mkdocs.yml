@@ -19,6 +19,9 @@ theme:
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
 
+extra_css:
+  - site.css
+
 markdown_extensions:
   - attr_list
   - md_in_html
@@ -39,25 +42,6 @@ validation:
 
 nav:
   - minikafka: index.md
-  - 한국어:
-      - 소개: index.ko.md
-      - 열두 개 장: tutorials/ko/index.md
-      - 1 로그는 파일이다: tutorials/ko/01_a_log_is_a_file.md
-      - 2 세그먼트와 인덱스: tutorials/ko/02_segments_and_indexes.md
-      - 3 레코드 배치를 바이트 단위로 읽기: tutorials/ko/03_a_batch_byte_by_byte.md
-      - 4 네트워크로 오가는 Kafka 프로토콜: tutorials/ko/04_the_protocol_on_the_wire.md
-      - 5 레코드 쓰기: tutorials/ko/05_producing.md
-      - 6 레코드 읽기: tutorials/ko/06_consuming.md
-      - 7 컨슈머 그룹과 리밸런싱: tutorials/ko/07_groups.md
-      - 8 복제: tutorials/ko/08_replication.md
-      - 9 컨트롤러 선출: tutorials/ko/09_controller.md
-      - 10 페일오버: tutorials/ko/10_failover.md
-      - 11 큐와 스레드 풀: tutorials/ko/11_two_labs.md
-      - 12 트랜잭션: tutorials/ko/12_transactions.md
-      - 어떤 값을 고를까: tutorials/ko/choosing_values.md
-      - 실습 1, 부하 평준화: labs/load-levelling.ko.md
-      - 실습 2, 워커: labs/workers.ko.md
-      - 실습 3, 클러스터: labs/cluster.ko.md
   - Learn:
       - Twelve chapters: tutorials/index.md
       - 1 A log is a file: tutorials/01_a_log_is_a_file.md
@@ -72,6 +56,7 @@ nav:
       - 10 Failover: tutorials/10_failover.md
       - 11 Queues and thread pools: tutorials/11_two_labs.md
       - 12 Transactions: tutorials/12_transactions.md
+      - The small broker: tutorials/small_broker.md
       - Which value to choose: tutorials/choosing_values.md
       - Lab 1, load levelling: labs/load-levelling.md
       - Lab 2, workers: labs/workers.md
@@ -108,3 +93,22 @@ nav:
       - Checking histories: history.md
       - Benchmarks: benchmarks.md
       - Changes: changes.md
+  - 한국어:
+      - 소개: index.ko.md
+      - 열두 개 장: tutorials/ko/index.md
+      - 1 로그는 파일이다: tutorials/ko/01_a_log_is_a_file.md
+      - 2 세그먼트와 인덱스: tutorials/ko/02_segments_and_indexes.md
+      - 3 레코드 배치를 바이트 단위로 읽기: tutorials/ko/03_a_batch_byte_by_byte.md
+      - 4 네트워크로 오가는 Kafka 프로토콜: tutorials/ko/04_the_protocol_on_the_wire.md
+      - 5 레코드 쓰기: tutorials/ko/05_producing.md
+      - 6 레코드 읽기: tutorials/ko/06_consuming.md
+      - 7 컨슈머 그룹과 리밸런싱: tutorials/ko/07_groups.md
+      - 8 복제: tutorials/ko/08_replication.md
+      - 9 컨트롤러 선출: tutorials/ko/09_controller.md
+      - 10 페일오버: tutorials/ko/10_failover.md
+      - 11 큐와 스레드 풀: tutorials/ko/11_two_labs.md
+      - 12 트랜잭션: tutorials/ko/12_transactions.md
+      - 어떤 값을 고를까: tutorials/ko/choosing_values.md
+      - 실습 1, 부하 평준화: labs/load-levelling.ko.md
+      - 실습 2, 워커: labs/workers.ko.md
+      - 실습 3, 클러스터: labs/cluster.ko.md

@@ -31,10 +31,13 @@ FRONT: Final = {
     "docs/README.md": "documents.md",
     "tutorials/README.md": "tutorials/index.md",
     "tutorials/choosing_values.md": "tutorials/choosing_values.md",
+    "tutorials/small_broker.py": "tutorials/small_broker.md",
     "tutorials/ko/README.md": "tutorials/ko/index.md",
     "tutorials/ko/choosing_values.md": "tutorials/ko/choosing_values.md",
 }
 """Files with a page of another name."""
+COPIED: Final = (".md", ".png", ".svg", ".css")
+"""The kinds of files in docs/ that are on the site."""
 
 LINK: Final = re.compile(r"(!?)\[((?:[^\[\]]|\[[^\]]*\])*)\]\(([^)\s]+)\)")
 FENCE: Final = re.compile(r"(^```.*?^```$)", re.DOTALL | re.MULTILINE)
@@ -43,7 +46,7 @@ ANSI: Final = re.compile(r"\x1b\[[0-9;]*m")
 
 def places() -> dict[str, str]:
     """Each file of the project that is on the site, and its place there."""
-    files = [path for path in (ROOT / "docs").rglob("*") if path.suffix in (".md", ".png", ".svg")]
+    files = [path for path in (ROOT / "docs").rglob("*") if path.suffix in COPIED]
     names = [path.relative_to(ROOT).as_posix() for path in files]
     found = {name: name.removeprefix("docs/") for name in names}
     for notebook in sorted((ROOT / "tutorials").rglob("*.ipynb")):
@@ -63,6 +66,9 @@ def write_pages() -> None:
             target.write_text(moved((ROOT / name).read_text(), name, where))
         elif name.endswith(".ipynb"):
             target.write_text(moved(page_of(ROOT / name, target), name, where))
+        elif name.endswith(".py"):
+            program = (ROOT / name).read_text()
+            target.write_text(f"# {Path(name).name}\n\n```python\n{program}```\n")
         else:
             shutil.copyfile(ROOT / name, target)
 

@@ -35,6 +35,7 @@ def test_links_lead_to_pages_or_become_words(
     [
         ("[the log](log.md#recovery)", "[the log](log.md#recovery)"),
         ("[front](../README.md)", "[front](index.md)"),
+        ("[small](../tutorials/small_broker.py)", "[small](tutorials/small_broker.md)"),
         ("[a test](../tests/site.py)", "a test"),
         ("[there](https://example.org/)", "[there](https://example.org/)"),
         ("```\n[code](../tests/site.py)\n```", "```\n[code](../tests/site.py)\n```"),
