@@ -38,7 +38,7 @@ from .controller.brokers import leads_partitions
 from .controller.configs import LiveConfig
 from .controller.controller import Controller, ControllerUnavailable
 from .controller.features import ANNOUNCED_FEATURES, FORMAT_WITH_VOTER_CHANGES
-from .controller.image import Standing
+from .controller.records import BrokerState
 from .leaderless import LeaderlessPartitions
 from .process import WallClock
 from .raft.messages import NO_NODE
@@ -108,7 +108,7 @@ class BrokerSession:
         broker = self._controller.image.brokers.get(self._registration.broker_id)
         if broker is None or broker.epoch != self.epoch:
             return True
-        return broker.standing is Standing.FENCED
+        return broker.state is BrokerState.FENCED
 
     async def register(self) -> int:
         """Register this broker, start the heartbeats and return its epoch; raises BrokerIdTaken."""
@@ -132,11 +132,11 @@ class BrokerSession:
         """Return whether this broker may stop: the controller agrees, or no other can take over."""
         brokers = self._controller.image.brokers.values()
         own_id = self._registration.broker_id
-        others = [each.standing for each in brokers if each.broker_id != own_id]
-        if all(each is Standing.FENCED for each in others):
+        others = [each.state for each in brokers if each.broker_id != own_id]
+        if all(each is BrokerState.FENCED for each in others):
             return True
         return self._is_free_to_stop and not (
-            self._controller.is_active and Standing.LEAVING in others
+            self._controller.is_active and BrokerState.LEAVING in others
         )
 
     async def stop(self) -> None:

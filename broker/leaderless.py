@@ -17,8 +17,10 @@ from .controller.controller import Controller
 from .controller.image import Image, PartitionImage, TopicImage
 from .controller.log_ends import DAMAGED_END, can_report
 from .controller.partitions import all_partitions
+from .controller.records import BrokerChanged, PartitionChanged, PartitionCreated
 from .raft.link import ControllerUnavailable
-from .raft.messages import NO_NODE, Record
+from .raft.messages import NO_NODE
+from .raft.records import ControllerElected, MetadataRecord
 from .replica.manager import ReplicaManager
 from .replica.partition import Partition
 
@@ -73,10 +75,13 @@ class LeaderlessPartitions:
                     await self._has_changed.wait()
             await asyncio.sleep(PAUSE_S)
 
-    def _on_record(self, record: Record, offset: int) -> None:
+    def _on_record(self, record: MetadataRecord, offset: int) -> None:
         del offset
-        is_about_node = record["type"] in ("BrokerChanged", "ControllerElected")
-        if is_about_node or record.get("leader") == NO_NODE:
+        is_about_node = isinstance(record, BrokerChanged | ControllerElected)
+        has_no_leader = (
+            isinstance(record, PartitionCreated | PartitionChanged) and record.leader == NO_NODE
+        )
+        if is_about_node or has_no_leader:
             self._has_changed.set()
 
     def _find_waiting(self) -> list[tuple[TopicImage, PartitionImage]]:

@@ -53,8 +53,8 @@ from .controller.cluster_log import RULES, ClusterLog
 from .controller.configs import LiveConfig
 from .controller.controller import Controller
 from .controller.features import SUPPORTED_FEATURES
-from .controller.image import Standing
 from .controller.producer_ids import ProducerIds
+from .controller.records import BrokerConfigsChanged, BrokerState, FormatUpgraded
 from .controller.topics import TRANSACTIONS_TOPIC
 from .data_dir import DataDirIdentity
 from .events import DECIDED_BY, RecentEvents
@@ -73,10 +73,11 @@ from .network.server import Server
 from .options import ConfigError, warn_of_no_effect
 from .process import ExpirationClock, WallClock
 from .raft.cluster_secret import ClusterSecret, read_secret
-from .raft.messages import Record, UnknownRecord
+from .raft.messages import UnknownRecord
 from .raft.metadata_log import METADATA_LOG
 from .raft.peers import CannotJoinCluster, ForeignDirectory, QuorumConfig
 from .raft.raft_log import RaftError
+from .raft.records import MetadataRecord
 from .refusal_log import RefusalLog
 from .replica.fetch_sessions import FetchSessions
 from .replica.housekeeping import Housekeeping
@@ -530,19 +531,19 @@ class Node:
         if self._stopping.done():
             raise NodeError(f"data directory {data_dir}: {self._stopping.result()}")
 
-    def _reload_options(self, record: Record, offset: int) -> None:
+    def _reload_options(self, record: MetadataRecord, offset: int) -> None:
         """Apply changed dynamic options, also those that changed while this node was away."""
         del offset
-        if record["type"] == "BrokerConfigsChanged":
+        if isinstance(record, BrokerConfigsChanged):
             known = set(self._live.config.contradictions())
             self._live.reload()
             for warning in set(self._live.config.contradictions()) - known:
                 log.warning("options contradict each other: %s", warning)
 
-    def _checkpoint_new_format(self, record: Record, offset: int) -> None:
+    def _checkpoint_new_format(self, record: MetadataRecord, offset: int) -> None:
         """Save that a new format is committed, so that earlier releases refuse to start."""
         del offset
-        if record["type"] == "FormatUpgraded":
+        if isinstance(record, FormatUpgraded):
             self._checkpoint_is_due.set()
 
     def _log_cluster_changes(self) -> None:
@@ -550,10 +551,10 @@ class Node:
         controller = self._controller
         changes = ClusterLog(controller.image, self.config.node_id)
 
-        def log_change(record: Record, offset: int) -> None:
+        def log_change(record: MetadataRecord, offset: int) -> None:
             text = changes.describe(record, is_controller=controller.is_active)
             if text is not None and (self.config.is_clustered or controller.is_active):
-                extra = {DECIDED_BY: RULES.get(record["type"])}
+                extra = {DECIDED_BY: RULES.get(type(record))}
                 cluster_log.log(changes.level_of(record), "%s", text, extra=extra)
 
         controller.listeners.append(log_change)
@@ -578,7 +579,7 @@ class Node:
         )
         decision = await controller.submit(
             lambda image: register_broker(
-                image, self._live.config, registration, controller.end_offset, Standing.UNFENCED
+                image, self._live.config, registration, controller.end_offset, BrokerState.UNFENCED
             )
         )
         if decision.error_code:

@@ -15,6 +15,7 @@ from ..protocol.primitives import ProtocolError
 from .controller.controller import MAX_CHANGES_PER_BATCH
 from .controller.image import Image
 from .controller.partitions import all_partitions
+from .controller.records import decode
 from .controller.voters import recover_quorum
 from .data_dir import DIRECTORY_ID_BYTES
 from .log import checkpoints
@@ -24,7 +25,7 @@ from .log.offset_checkpoints import OffsetCheckpoints
 from .process import WallClock
 from .raft.driver import QUORUM_STATE, latest_vote
 from .raft.messages import Batch, ReplicaKey, UnknownRecord
-from .raft.metadata_log import METADATA_DIRECTORY, METADATA_LOG, MetadataLog, unpack
+from .raft.metadata_log import METADATA_DIRECTORY, METADATA_LOG, MetadataLog
 from .raft.peers import ForeignDirectory
 from .replica.store import STRAY_ENDING
 
@@ -103,9 +104,9 @@ class QuorumRecovery:
         try:
             for epoch, records in self._log.records(0, self._log.end_offset):
                 for record in records:
-                    self._image.apply(unpack(record))
+                    self._image.apply(decode(record.value))
                     self.last_epoch, self.last_change_ms = epoch, record.timestamp
-        except (ProtocolError, AttributeError, KeyError, TypeError, ValueError) as error:
+        except (ProtocolError, KeyError, TypeError, ValueError) as error:
             raise UnknownRecord(f"cannot read the metadata log: {error!r}") from error
 
 

@@ -25,13 +25,21 @@ from ..protocol.errors import ErrorCode
 from .config import TopicConfig
 from .controller.configs import LiveConfig
 from .controller.image import Image, PartitionImage, TopicImage
+from .controller.records import (
+    BrokerConfigsChanged,
+    PartitionChanged,
+    PartitionCreated,
+    TopicConfigsChanged,
+    TopicDeleted,
+)
 from .controller.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from .log.checkpoints import CorruptCheckpoint
 from .log.files import StorageError, StorageFailed
 from .log.offset_checkpoints import LogName, directory_name
 from .log.scan import CorruptLog
-from .raft.messages import NO_NODE, Record
+from .raft.messages import NO_NODE
 from .raft.metadata_log import METADATA_LOG
+from .raft.records import MetadataRecord
 from .replica.manager import ReplicaManager, Unserved
 from .replica.partition import Partition
 from .replica.store import PartitionIdentity, PartitionStore
@@ -136,7 +144,7 @@ class ReplicaHost:
         for partition in self._replicas.partitions.values():
             fetcher.assign(partition)
 
-    async def prepare(self, records: Sequence[Record]) -> None:
+    async def prepare(self, records: Sequence[MetadataRecord]) -> None:
         """Make directories for new partitions, and delete those that this node no longer has.
 
         Call this before `apply` with the same records. It does not block the event loop.
@@ -150,27 +158,27 @@ class ReplicaHost:
         except StorageError as error:
             log.error("cannot create or delete partition directories: %s", error)
 
-    async def _make_directories(self, records: Sequence[Record]) -> None:
+    async def _make_directories(self, records: Sequence[MetadataRecord]) -> None:
         """Create the directories of the partitions that these records place on this node."""
         image = self._image
         new: list[PartitionIdentity] = []
         for record in records:
-            if record["type"] in ("PartitionCreated", "PartitionChanged"):
-                topic = image.topics[image.topic_names[record["topic_id"]]]
-                identity = PartitionIdentity(topic.name, topic.topic_id, record["index"])
+            if isinstance(record, PartitionCreated | PartitionChanged):
+                topic = image.topics[image.topic_names[record.topic_id]]
+                identity = PartitionIdentity(topic.name, topic.topic_id, record.index)
                 name = identity.log_name
                 if self._is_placed_here(name) and not self._is_known(name):
                     new.append(identity)
         if new:
             await self._store.make_directories(new)
 
-    def _may_remove(self, record: Record) -> bool:
+    def _may_remove(self, record: MetadataRecord) -> bool:
         """Return whether a record deletes a topic, or places a partition on other nodes only."""
-        match record["type"]:
-            case "TopicDeleted":
+        match record:
+            case TopicDeleted():
                 return True
-            case "PartitionChanged":
-                return self._node_id not in record.get("replicas", [self._node_id])
+            case PartitionChanged():
+                return record.replicas is not None and self._node_id not in record.replicas
             case _:
                 return False
 
@@ -204,7 +212,7 @@ class ReplicaHost:
         partition = None if topic is None else topic.partitions.get(name[1])
         return partition is not None and self._node_id in partition.replicas
 
-    def apply(self, record: Record) -> None:
+    def apply(self, record: MetadataRecord) -> None:
         """Apply a committed metadata record. Errors are only logged: the change is in force."""
         try:
             self._apply_change(record)
@@ -212,18 +220,18 @@ class ReplicaHost:
             self._fail(error)
         except StorageError as error:
             message = "cannot update the files of a partition after the metadata record %s: %s"
-            log.error(message, record["type"], error)
+            log.error(message, type(record).__name__, error)
 
-    def _apply_change(self, record: Record) -> None:
+    def _apply_change(self, record: MetadataRecord) -> None:
         """Open, delete or configure the partitions that a metadata record changes."""
         image = self._image
-        match record["type"]:
-            case "PartitionCreated" | "PartitionChanged":
-                topic = image.topics[image.topic_names[record["topic_id"]]]
-                self._update_partition(topic, topic.partitions[record["index"]])
-            case "TopicConfigsChanged":
-                self._configure(image.topics[image.topic_names[record["topic_id"]]])
-            case "BrokerConfigsChanged":
+        match record:
+            case PartitionCreated() | PartitionChanged():
+                topic = image.topics[image.topic_names[record.topic_id]]
+                self._update_partition(topic, topic.partitions[record.index])
+            case TopicConfigsChanged():
+                self._configure(image.topics[image.topic_names[record.topic_id]])
+            case BrokerConfigsChanged():
                 for topic in image.topics.values():
                     self._configure(topic)
             case _:

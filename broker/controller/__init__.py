@@ -2,7 +2,8 @@
 
 controller         executes commands and applies committed records, on every node
 broker_lifecycle   serves the brokers, on the active controller
-image              the state of the cluster, and the types of records that change it
+image              the state of the cluster
+records            the types of records that change it
 
 command            what a command returns; the commands are in
   topics           create, extend and delete topics; placement of replicas

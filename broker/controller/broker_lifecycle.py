@@ -2,7 +2,7 @@
 
     request of a broker      command                                       response
     RegisterBroker           register_broker                               Registered
-    Heartbeat                if needed: change_standing,                   HeartbeatAnswer
+    Heartbeat                if needed: change_broker_state,                   HeartbeatAnswer
                              complete_registration, upgrade_format
     AlterPartition           alter_partition                               AlteredPartitions
     ReportLogEnds            elect_longest_logs                            Done
@@ -10,7 +10,7 @@
     CreateOffsetsTopic       create_offsets_topic, unless it exists        Done
     CreateTransactionsTopic  create_transactions_topic, unless it exists   Done
     AutoCreateTopics         create_topic for each that does not exist     Done
-    (session expired)        change_standing
+    (session expired)        change_broker_state
     (every five minutes)     balance
 
 This module runs `brokers.Liveness`. The sessions begin when this node becomes the active controller
@@ -40,11 +40,11 @@ from ...protocol.control import (
 )
 from ...protocol.errors import ErrorCode
 from ..config import format_address
-from ..raft.messages import Record
+from ..raft.records import MetadataRecord
 from .brokers import (
     Liveness,
-    StandingChange,
-    change_standing,
+    StateChange,
+    change_broker_state,
     check_broker_epoch,
     complete_registration,
     leads_partitions,
@@ -55,9 +55,10 @@ from .configs import LiveConfig
 from .controller import Command, Controller
 from .elections import balance, elect_longest_logs
 from .features import upgrade_format
-from .image import BrokerImage, Image, Standing
+from .image import BrokerImage, Image
 from .isr import alter_partition
 from .producer_ids import PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
+from .records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered, TopicDeleted
 from .topics import (
     OFFSETS_TOPIC,
     TRANSACTIONS_TOPIC,
@@ -68,7 +69,7 @@ from .topics import (
 )
 
 RETRY_S = 0.5
-"""Time after which a failed change of a broker's standing is requested again."""
+"""Time after which a failed change of a broker's state is requested again."""
 log = logging.getLogger("minikafka.controller")
 
 
@@ -128,8 +129,8 @@ class BrokerLifecycle:
             if not is_own and (refused := self._refuse_registration(request)) is not None:
                 return refused
             config, offset = self._live.config, self._controller.end_offset
-            standing = Standing.UNFENCED if is_own else Standing.FENCED
-            return register_broker(image, config, request, offset, standing)
+            state = BrokerState.UNFENCED if is_own else BrokerState.FENCED
+            return register_broker(image, config, request, offset, state)
 
         return await self._execute(command, Registered)
 
@@ -253,24 +254,23 @@ class BrokerLifecycle:
         """Return whether a broker that wants to leave still leads a partition."""
         return beat.wants_to_leave and leads_partitions(self._controller.image, beat.broker_id)
 
-    def _on_record(self, record: Record, offset: int) -> None:
+    def _on_record(self, record: MetadataRecord, offset: int) -> None:
         """Update the brokers' sessions after a metadata record was committed."""
-        if record["type"] == "TopicDeleted":
-            self._controller.log_ends.forget(record["topic_id"])
+        if isinstance(record, TopicDeleted):
+            self._controller.log_ends.forget(record.topic_id)
         if self._liveness is None:
             return
-        match record["type"]:
-            case "BrokerRegistered":
-                broker = self._controller.image.brokers.get(record["broker_id"])
-                if broker is not None and broker.epoch == record["epoch"]:
+        match record:
+            case BrokerRegistered():
+                broker = self._controller.image.brokers.get(record.broker_id)
+                if broker is not None and broker.epoch == record.epoch:
                     self._open_session(self._liveness, broker, offset)
-            case "BrokerChanged":
-                standing = Standing(record["standing"])
+            case BrokerChanged():
                 self._liveness.change_committed(
-                    StandingChange(record["broker_id"], record["epoch"], standing), offset
+                    StateChange(record.broker_id, record.epoch, record.standing), offset
                 )
-            case "BrokerUnregistered":
-                self._liveness.forget(record["broker_id"])
+            case BrokerUnregistered():
+                self._liveness.forget(record.broker_id)
             case _:
                 return
         self._schedule_fencing()
@@ -304,16 +304,16 @@ class BrokerLifecycle:
             self._start_task(self._commit_change(change), f"fence broker {change.broker_id}")
         self._schedule_fencing()
 
-    async def _commit_change(self, change: StandingChange) -> None:
-        """Commit a change of a broker's standing, or report to `Liveness` that it failed."""
+    async def _commit_change(self, change: StateChange) -> None:
+        """Commit a change of a broker's state, or report to `Liveness` that it failed."""
         liveness = self._liveness
         result = await self._controller.submit(
-            lambda image: change_standing(
+            lambda image: change_broker_state(
                 image,
                 self._live.config,
                 change.broker_id,
                 change.epoch,
-                change.standing,
+                change.state,
                 change.reason,
             )
         )

@@ -14,8 +14,8 @@
     leaving              a heartbeat, and it leads nothing: it may go           fenced
     any                  another incarnation of it is registered                fenced
 
-`Liveness` is a state machine (see docs/architecture.md) with one effect: `StandingChange`, a change
-to be committed. The standing of a broker is part of the metadata and changes when the record is
+`Liveness` is a state machine (see docs/architecture.md) with one effect: `StateChange`, a change
+to be committed. The state of a broker is part of the metadata and changes when the record is
 committed, on every node. The sessions exist only in the active controller. A new controller does
 not know the times of earlier heartbeats, so it gives every broker a full session, except its
 predecessor: that has probably died, and gets the short session of a broker whose connection closed.
@@ -41,9 +41,10 @@ from typing import Any
 from ...protocol.control import Heartbeat, HeartbeatAnswer, RegisterBroker
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig
-from ..raft.messages import NO_NODE, Record
+from ..raft.messages import NO_NODE
+from ..raft.records import MetadataRecord
 from .command import CommandResult
-from .image import BrokerImage, Image, PartitionImage, Standing
+from .image import BrokerImage, Image, PartitionImage
 from .partitions import (
     PartitionRules,
     all_partitions,
@@ -51,6 +52,7 @@ from .partitions import (
     rules_of,
     update_partition,
 )
+from .records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered
 
 CLOSED_SESSION_MS = 1000
 """Time until a broker is fenced after the connection of its heartbeats has closed.
@@ -63,15 +65,15 @@ NEVER_MS = 1 << 62
 
 
 @dataclass(frozen=True, slots=True)
-class StandingChange:
-    """A change of a broker's standing (fenced, unfenced, leaving), to be committed.
+class StateChange:
+    """A change of a broker's state (fenced, unfenced, leaving), to be committed.
 
     `epoch` is that of the broker's registration.
     """
 
     broker_id: int
     epoch: int
-    standing: Standing
+    state: BrokerState
     reason: str = field(default="", compare=False)
     """The reason for the log, such as "has not sent a heartbeat for 6.0 s"."""
 
@@ -80,7 +82,7 @@ class StandingChange:
 class _Session:
     incarnation: str
     epoch: int
-    standing: Standing
+    state: BrokerState
     until_ms: int
     reserved_until_ms: int
     """No other process can register with this broker id before this time."""
@@ -88,8 +90,8 @@ class _Session:
     """The time of the last heartbeat, or of the start of the session."""
     connection: Any = None
     """The connection over which the broker's last heartbeat came."""
-    pending: Standing | None = None
-    """The new standing that is being committed, or None."""
+    pending: BrokerState | None = None
+    """The new state that is being committed, or None."""
     fenced_at: int = 0
     """The metadata offset that a fenced broker must have applied before it is unfenced.
 
@@ -104,9 +106,9 @@ class Liveness:
         self._session_timeout_ms = session_timeout_ms
         self._sessions: dict[int, _Session] = {}
 
-    def standing(self, broker_id: int) -> Standing:
+    def state(self, broker_id: int) -> BrokerState:
         """Return whether a registered broker is fenced, unfenced or leaving."""
-        return self._sessions[broker_id].standing
+        return self._sessions[broker_id].state
 
     def open_session(
         self,
@@ -128,7 +130,7 @@ class Liveness:
         self._sessions[broker.broker_id] = _Session(
             broker.incarnation,
             broker.epoch,
-            broker.standing,
+            broker.state,
             NEVER_MS if never_expires else now_ms + timeout_ms,
             NEVER_MS if never_expires else now_ms + min(timeout_ms, UNHEARD_SESSION_MS),
             heard_ms=now_ms,
@@ -154,15 +156,15 @@ class Liveness:
             return ErrorCode.NONE
         return ErrorCode.DUPLICATE_BROKER_REGISTRATION
 
-    def change_committed(self, change: StandingChange, offset: int) -> None:
-        """Update the broker's standing after a change was committed at this metadata offset."""
+    def change_committed(self, change: StateChange, offset: int) -> None:
+        """Update the broker's state after a change was committed at this metadata offset."""
         session = self._sessions.get(change.broker_id)
         if session is not None and session.epoch == change.epoch:
-            session.standing, session.pending = change.standing, None
-            if change.standing is Standing.FENCED:
+            session.state, session.pending = change.state, None
+            if change.state is BrokerState.FENCED:
                 session.fenced_at = offset
 
-    def change_failed(self, change: StandingChange) -> None:
+    def change_failed(self, change: StateChange) -> None:
         """Note that a change could not be committed; it is requested again if still necessary."""
         session = self._sessions.get(change.broker_id)
         if session is not None and session.epoch == change.epoch:
@@ -170,8 +172,8 @@ class Liveness:
 
     def heartbeat(
         self, beat: Heartbeat, connection: Any, *, leads: bool, now_ms: int
-    ) -> tuple[ErrorCode, list[StandingChange]]:
-        """Extend a broker's session; return the changes of its standing that must be committed.
+    ) -> tuple[ErrorCode, list[StateChange]]:
+        """Extend a broker's session; return the changes of its state that must be committed.
 
         `leads`: whether the broker leads a partition according to the metadata. The heartbeat's
         `metadata_offset` is the last one that the broker has applied.
@@ -183,9 +185,9 @@ class Liveness:
             return ErrorCode.STALE_BROKER_EPOCH, []
         session.until_ms = session.reserved_until_ms = now_ms + self._session_timeout_ms
         session.connection, session.heard_ms = connection, now_ms
-        standing = _next_standing(session, beat, leads=leads)
-        reason = "has handed over its partitions" if standing is Standing.FENCED else ""
-        changes = self._request_change(beat.broker_id, standing, reason)
+        state = _next_state(session, beat, leads=leads)
+        reason = "has handed over its partitions" if state is BrokerState.FENCED else ""
+        changes = self._request_change(beat.broker_id, state, reason)
         return ErrorCode.NONE, changes
 
     def heartbeat_response(self, beat: Heartbeat, *, leads: bool) -> HeartbeatAnswer:
@@ -194,7 +196,7 @@ class Liveness:
         From then on, the id of a broker that may stop is free for another process.
         """
         session = self._sessions[beat.broker_id]
-        is_fenced = session.standing is Standing.FENCED
+        is_fenced = session.state is BrokerState.FENCED
         may_stop = is_fenced and beat.wants_to_leave and not leads
         if may_stop:
             session.reserved_until_ms = 0
@@ -212,32 +214,30 @@ class Liveness:
         deadlines = (each.until_ms for each in self._sessions.values() if _can_expire(each))
         return min(deadlines, default=None)
 
-    def tick(self, now_ms: int) -> list[StandingChange]:
+    def tick(self, now_ms: int) -> list[StateChange]:
         """Return the changes that fence the brokers whose sessions have expired."""
         expired = [
             broker_id
             for broker_id, session in sorted(self._sessions.items())
             if _can_expire(session) and session.until_ms <= now_ms
         ]
-        changes: list[StandingChange] = []
+        changes: list[StateChange] = []
         for broker_id in expired:
             silent_s = (now_ms - self._sessions[broker_id].heard_ms) / 1000
             reason = f"has not sent a heartbeat for {silent_s:.1f} s"
-            changes += self._request_change(broker_id, Standing.FENCED, reason)
+            changes += self._request_change(broker_id, BrokerState.FENCED, reason)
         return changes
 
-    def _request_change(
-        self, broker_id: int, standing: Standing, reason: str
-    ) -> list[StandingChange]:
-        """Return the change of a broker's standing, to be committed.
+    def _request_change(self, broker_id: int, state: BrokerState, reason: str) -> list[StateChange]:
+        """Return the change of a broker's state, to be committed.
 
-        The list is empty if the broker already has this standing, or another change is pending.
+        The list is empty if the broker already has this state, or another change is pending.
         """
         session = self._sessions[broker_id]
-        if session.pending is not None or session.standing is standing:
+        if session.pending is not None or session.state is state:
             return []
-        session.pending = standing
-        return [StandingChange(broker_id, session.epoch, standing, reason)]
+        session.pending = state
+        return [StateChange(broker_id, session.epoch, state, reason)]
 
 
 PartitionUpdate = Callable[[PartitionImage, PartitionRules], PartitionImage]
@@ -248,7 +248,7 @@ def register_broker(
     config: BrokerConfig,
     registration: RegisterBroker,
     epoch: int,
-    standing: Standing,
+    state: BrokerState,
 ) -> CommandResult:
     """Register a broker that starts; `value` of the result is the broker's epoch.
 
@@ -266,7 +266,7 @@ def register_broker(
     previous = registration.previous_epoch
     is_outdated = known is not None and previous is not None and previous < known.epoch
     is_lossless = registration.is_lossless and not is_replaced and not is_outdated
-    is_unfenced = standing is Standing.UNFENCED
+    is_unfenced = state is BrokerState.UNFENCED
 
     def left(before: PartitionImage, rules: PartitionRules) -> PartitionImage:
         if is_unfenced and before.replicas == before.isr == (broker_id,):
@@ -276,56 +276,45 @@ def register_broker(
 
     # Two records: in a single one, an unclean election of this broker would look like a clean one.
     updates = (left, partial(_with_broker, broker_id)) if is_unfenced else (left,)
-    record: Record = {
-        "type": "BrokerRegistered",
-        "broker_id": broker_id,
-        "epoch": epoch,
-        "incarnation": registration.incarnation,
-        "host": registration.host,
-        "port": registration.port,
-        "standing": standing.value,
-    }
-    if registration.features:
-        record["features"] = dict(registration.features)
-    if registration.listeners:
-        record["listeners"] = {name: [host, port] for name, host, port in registration.listeners}
-    if registration.directory_id:
-        record["directory_id"] = registration.directory_id
+    record = BrokerRegistered(
+        broker_id=broker_id,
+        epoch=epoch,
+        incarnation=registration.incarnation,
+        host=registration.host,
+        port=registration.port,
+        standing=state,
+        features=dict(registration.features) or None,
+        listeners={name: (host, port) for name, host, port in registration.listeners} or None,
+        directory_id=registration.directory_id or None,
+    )
     changes = _partition_records(image, config, broker_id, *updates)
     return CommandResult([record, *changes], value=epoch, is_divisible=True)
 
 
-def change_standing(
+def change_broker_state(
     image: Image,
     config: BrokerConfig,
     broker_id: int,
     epoch: int,
-    standing: Standing,
+    state: BrokerState,
     reason: str = "",
 ) -> CommandResult:
     """Fence or unfence a broker, or let it hand over its partitions before it stops.
 
-    `reason` is for the log, as in StandingChange.
+    `reason` is for the log, as in StateChange.
     """
     error_code = check_broker_epoch(image, broker_id, epoch)
     if error_code:
         return CommandResult([], error_code)
-    if image.brokers[broker_id].standing is standing:
+    if image.brokers[broker_id].state is state:
         return CommandResult([])
 
     def updated(before: PartitionImage, rules: PartitionRules) -> PartitionImage:
-        if standing is Standing.UNFENCED:
+        if state is BrokerState.UNFENCED:
             return _with_broker(broker_id, before, rules)
         return _without_broker(broker_id, before, rules)
 
-    record = {
-        "type": "BrokerChanged",
-        "broker_id": broker_id,
-        "epoch": epoch,
-        "standing": standing.value,
-    }
-    if reason:
-        record["reason"] = reason
+    record = BrokerChanged(broker_id=broker_id, epoch=epoch, standing=state, reason=reason or None)
     changes = _partition_records(image, config, broker_id, updated)
     return CommandResult([record, *changes], is_divisible=True)
 
@@ -338,14 +327,13 @@ def complete_registration(image: Image, beat: Heartbeat) -> CommandResult:
     broker, features = image.brokers[beat.broker_id], dict(beat.features)
     if (broker.features, broker.directory_id) == (features, beat.directory_id):
         return CommandResult([])
-    record = {
-        "type": "BrokerChanged",
-        "broker_id": beat.broker_id,
-        "epoch": beat.epoch,
-        "standing": broker.standing.value,  # Earlier releases require it.
-        "features": features,
-        "directory_id": beat.directory_id,
-    }
+    record = BrokerChanged(
+        broker_id=beat.broker_id,
+        epoch=beat.epoch,
+        standing=broker.state,
+        features=features,
+        directory_id=beat.directory_id,
+    )
     return CommandResult([record])
 
 
@@ -357,7 +345,7 @@ def unregister_broker(image: Image, config: BrokerConfig, broker_id: int) -> Com
     if broker_id == config.node_id and not config.is_clustered:
         message = f"broker {broker_id} is the only node of its cluster and cannot be unregistered"
         return CommandResult([], ErrorCode.INVALID_REQUEST, message)
-    record = {"type": "BrokerUnregistered", "broker_id": broker_id}
+    record = BrokerUnregistered(broker_id=broker_id)
     changes = _partition_records(image, config, broker_id, partial(_without_broker, broker_id))
     return CommandResult([record, *changes], is_divisible=True)
 
@@ -378,27 +366,27 @@ def leads_partitions(image: Image, broker_id: int) -> bool:
 def _can_expire(session: _Session) -> bool:
     """Return whether a timeout of this session would fence the broker."""
     is_awaited = session.until_ms < NEVER_MS and session.pending is None
-    return is_awaited and session.standing is not Standing.FENCED
+    return is_awaited and session.state is not BrokerState.FENCED
 
 
-def _next_standing(session: _Session, beat: Heartbeat, *, leads: bool) -> Standing:
-    """Return the standing that a broker should have after this heartbeat."""
-    match session.standing:
-        case Standing.FENCED:
+def _next_state(session: _Session, beat: Heartbeat, *, leads: bool) -> BrokerState:
+    """Return the state that a broker should have after this heartbeat."""
+    match session.state:
+        case BrokerState.FENCED:
             is_caught_up = beat.metadata_offset >= session.fenced_at
             goes_on = is_caught_up and not beat.wants_to_leave
-            return Standing.UNFENCED if goes_on else Standing.FENCED
-        case Standing.UNFENCED:
-            return Standing.LEAVING if beat.wants_to_leave else Standing.UNFENCED
-        case Standing.LEAVING:
-            return Standing.LEAVING if leads else Standing.FENCED
+            return BrokerState.UNFENCED if goes_on else BrokerState.FENCED
+        case BrokerState.UNFENCED:
+            return BrokerState.LEAVING if beat.wants_to_leave else BrokerState.UNFENCED
+        case BrokerState.LEAVING:
+            return BrokerState.LEAVING if leads else BrokerState.FENCED
 
 
 def _partition_records(
     image: Image, config: BrokerConfig, broker_id: int, *updates: PartitionUpdate
-) -> list[Record]:
+) -> list[MetadataRecord]:
     """Return the records of the changes that `updates` make to the partitions on this broker."""
-    records: list[Record] = []
+    records: list[MetadataRecord] = []
     for _, topic in sorted(image.topics.items()):
         held = [each for _, each in sorted(topic.partitions.items()) if broker_id in each.replicas]
         if held:

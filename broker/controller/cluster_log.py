@@ -16,33 +16,47 @@ from collections.abc import Callable, Iterable, Mapping
 from logging import INFO, WARNING
 from typing import NamedTuple
 
-from ..raft.messages import NO_NODE, Record
+from ..raft.messages import NO_NODE
 from ..raft.raft import Raft
-from .brokers import change_standing, register_broker, unregister_broker
+from ..raft.records import ControllerElected, MetadataRecord, VoterPinned, VoterRemoved
+from .brokers import change_broker_state, register_broker, unregister_broker
 from .features import upgrade_format
-from .image import ALL_BROKERS, Image, PartitionImage, Standing
+from .image import ALL_BROKERS, Image, PartitionImage
 from .partitions import update_partition
+from .records import (
+    BrokerChanged,
+    BrokerConfigsChanged,
+    BrokerRegistered,
+    BrokerState,
+    BrokerUnregistered,
+    FormatUpgraded,
+    PartitionChanged,
+    PartitionCreated,
+    TopicConfigsChanged,
+    TopicCreated,
+    TopicDeleted,
+)
 from .topics import create_topic
 from .voters import admit_voter
 
-RULES: Mapping[str, Callable[..., object]] = {
-    "ControllerElected": Raft.tick,
-    "FormatUpgraded": upgrade_format,
-    "VoterPinned": admit_voter,
-    "VoterRemoved": admit_voter,
-    "BrokerRegistered": register_broker,
-    "BrokerChanged": change_standing,
-    "BrokerUnregistered": unregister_broker,
-    "TopicCreated": create_topic,
-    "PartitionChanged": update_partition,
+RULES: Mapping[type, Callable[..., object]] = {
+    ControllerElected: Raft.tick,
+    FormatUpgraded: upgrade_format,
+    VoterPinned: admit_voter,
+    VoterRemoved: admit_voter,
+    BrokerRegistered: register_broker,
+    BrokerChanged: change_broker_state,
+    BrokerUnregistered: unregister_broker,
+    TopicCreated: create_topic,
+    PartitionChanged: update_partition,
 }
 """The function with the rule behind each type of record, for readers who want to know more."""
 
 _MAY_BE_LOST = "acknowledged records may be lost"
-_STANDINGS = {
-    Standing.UNFENCED: "is unfenced: it can lead partitions",
-    Standing.FENCED: "is fenced{}: it leads no partitions and leaves the in-sync replicas",
-    Standing.LEAVING: "is shutting down: other brokers take over its partitions",
+_STATES = {
+    BrokerState.UNFENCED: "is unfenced: it can lead partitions",
+    BrokerState.FENCED: "is fenced{}: it leads no partitions and leaves the in-sync replicas",
+    BrokerState.LEAVING: "is shutting down: other brokers take over its partitions",
 }
 
 
@@ -74,92 +88,96 @@ class ClusterLog:
         self._loss = ""
         """What happened to this broker, as a sentence."""
 
-    def describe(self, record: Record, *, is_controller: bool) -> str | None:
+    def describe(self, record: MetadataRecord, *, is_controller: bool) -> str | None:
         """Return the log line for a committed record; None if this node logs nothing about it."""
-        match record["type"]:
-            case "ControllerElected":
+        match record:
+            case ControllerElected():
                 return self._describe_election(record)
-            case "PartitionChanged" | "PartitionCreated" | "TopicCreated" | "TopicDeleted":
+            case PartitionChanged() | PartitionCreated() | TopicCreated() | TopicDeleted():
                 return self._describe_topic_change(record, is_controller=is_controller)
-            case "TopicConfigsChanged" if is_controller:
-                name = self._topics[record["topic_id"]].name
-                return f"topic {name} has new options: {_options(record['changes'])}"
-            case "BrokerConfigsChanged" if is_controller:
-                broker = record["broker"]
+            case TopicConfigsChanged() if is_controller:
+                name = self._topics[record.topic_id].name
+                return f"topic {name} has new options: {_options(record.changes)}"
+            case BrokerConfigsChanged() if is_controller:
+                broker = record.broker
                 subject = "every broker" if broker == ALL_BROKERS else f"broker {broker}"
-                return f"{subject} has new options: {_options(record['changes'])}"
-            case "FormatUpgraded" if is_controller:
+                return f"{subject} has new options: {_options(record.changes)}"
+            case FormatUpgraded() if is_controller:
                 return (
-                    f"all nodes support storage format {record['format']}: from now on, earlier "
+                    f"all nodes support storage format {record.format}: from now on, earlier "
                     "releases refuse their data directories"
                 )
-            case "VoterRemoved" if is_controller:
-                return f"node {record['voter_id']} has a new directory: the old one has no vote"
-            case "VoterPinned" if is_controller:
-                return f"node {record['voter_id']} votes with directory {record['directory_id']}"
+            case VoterRemoved() if is_controller:
+                return f"node {record.voter_id} has a new directory: the old one has no vote"
+            case VoterPinned() if is_controller:
+                return f"node {record.voter_id} votes with directory {record.directory_id}"
             case _:
                 change = self._describe_broker_change(record)
                 return change if is_controller else None
 
-    def level_of(self, record: Record) -> int:
+    def level_of(self, record: MetadataRecord) -> int:
         """Return the `logging` level of a record's line: WARNING if records may be lost."""
-        topic = self._image.topic_by_id(record.get("topic_id", b""))
-        if topic is None or record["type"] != "PartitionChanged":
+        if not isinstance(record, PartitionChanged):
             return INFO
-        is_unclean = topic.partitions[record["index"]].unclean_epoch == record.get("leader_epoch")
+        topic = self._image.topic_by_id(record.topic_id)
+        is_unclean = topic and topic.partitions[record.index].unclean_epoch == record.leader_epoch
         return WARNING if is_unclean else INFO
 
-    def _describe_election(self, record: Record) -> str:
-        node_id, former_id = record["controller_id"], self._image.former_controller_id
+    def _describe_election(self, record: ControllerElected) -> str:
+        node_id, former_id = record.controller_id, self._image.former_controller_id
         before = "" if former_id in (NO_NODE, node_id) else f"; before, it was node {former_id}"
         return f"node {node_id} is the active controller{before}"
 
-    def _describe_broker_change(self, record: Record) -> str | None:
-        match record["type"]:
-            case "BrokerRegistered":
-                broker_id = record["broker_id"]
+    def _describe_broker_change(self, record: MetadataRecord) -> str | None:
+        match record:
+            case BrokerRegistered():
+                broker_id = record.broker_id
                 self._lost_broker_id = broker_id
                 self._loss = f"broker {broker_id} has started again"
-                if not record.get("host"):  # A node that was started alone registers itself.
+                if not record.host:  # A node that was started alone registers itself.
                     return None
-                return f"broker {broker_id} registered at {record['host']}:{record['port']}"
-            case "BrokerChanged" if "features" not in record:
-                return self._describe_standing(record)
-            case "BrokerUnregistered":
-                self._lost_broker_id = record["broker_id"]
-                self._loss = f"broker {record['broker_id']} was unregistered"
+                return f"broker {broker_id} registered at {record.host}:{record.port}"
+            case BrokerChanged(features=None):
+                return self._describe_state(record)
+            case BrokerUnregistered():
+                self._lost_broker_id = record.broker_id
+                self._loss = f"broker {record.broker_id} was unregistered"
                 return self._loss
             case _:
                 return None
 
-    def _describe_standing(self, record: Record) -> str:
-        broker_id, standing = record["broker_id"], Standing(record["standing"])
-        reason: str = record.get("reason", "")
-        if standing is Standing.UNFENCED:
+    def _describe_state(self, record: BrokerChanged) -> str:
+        broker_id, state, reason = record.broker_id, record.standing, record.reason
+        if state is BrokerState.UNFENCED:
             self._lost_broker_id = NO_NODE
         else:
             self._lost_broker_id = broker_id
-            is_leaving = standing is Standing.LEAVING
+            is_leaving = state is BrokerState.LEAVING
             self._loss = f"broker {broker_id} {reason or _default_reason(is_leaving=is_leaving)}"
         cause = f", because it {reason}" if reason else ""
-        return f"broker {broker_id} {_STANDINGS[standing].format(cause)}"
+        return f"broker {broker_id} {_STATES[state].format(cause)}"
 
-    def _describe_topic_change(self, record: Record, *, is_controller: bool) -> str | None:
-        topic_id, kind = record["topic_id"], record["type"]
-        if kind == "TopicDeleted":
+    def _describe_topic_change(
+        self,
+        record: TopicCreated | TopicDeleted | PartitionCreated | PartitionChanged,
+        *,
+        is_controller: bool,
+    ) -> str | None:
+        topic_id = record.topic_id
+        if isinstance(record, TopicDeleted):
             name = self._topics.pop(topic_id).name
             return f"topic {name} was deleted" if is_controller else None
         topic = self._image.topic_by_id(topic_id)
         if topic is None:  # A later record of the same command deletes it.
             return None
-        if kind == "TopicCreated":
+        if isinstance(record, TopicCreated):
             self._topics[topic_id] = _KnownTopic(topic.name, {})
             self._new_topic_id = topic_id
             if not is_controller:
                 return None
             options = f"; options: {_options(topic.configs)}" if topic.configs else ""
             return f"topic {topic.name} was created with {_size(topic.partitions)}{options}"
-        known, index = self._topics[topic_id].partitions, record["index"]
+        known, index = self._topics[topic_id].partitions, record.index
         before, after = known.get(index), topic.partitions[index]
         known[index] = after
         if before is None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ...protocol.errors import ErrorCode
-from ..raft.messages import Record
+from ..raft.records import ClusterCreated, MetadataRecord
 from .image import Image
 
 
@@ -21,7 +21,7 @@ class CommandResult:
     A result with an error has no records.
     """
 
-    records: list[Record]
+    records: list[MetadataRecord]
     error_code: ErrorCode = ErrorCode.NONE
     message: str | None = None
     value: Any = None
@@ -44,12 +44,9 @@ class CommandResult:
 
 def create_cluster(cluster_id: str, broker_id: int, voters: Iterable[int]) -> CommandResult:
     """Return the record that creates a cluster, the first one of its metadata log."""
-    record = {
-        "type": "ClusterCreated",
-        "cluster_id": cluster_id,
-        "broker_id": broker_id,
-        "voters": sorted(voters),
-    }
+    record = ClusterCreated(
+        cluster_id=cluster_id, broker_id=broker_id, voters=tuple(sorted(voters))
+    )
     return CommandResult([record])
 
 

@@ -18,8 +18,9 @@ line.
 """
 
 import dataclasses
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, NamedTuple
 
 from ...protocol.api.describe_configs import ConfigResourceType
@@ -44,10 +45,11 @@ from ..options import (
     shown,
     unknown_option,
 )
-from ..raft.messages import Record
+from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .image import ALL_BROKERS, Image, TopicImage
 from .partitions import all_partitions, change_records
+from .records import BrokerConfigsChanged, TopicConfigsChanged
 from .topics import MIN_INSYNC_REPLICAS, refuse_topic_name
 
 _OPERATIONS = frozenset(AlterConfigOperation)
@@ -79,11 +81,12 @@ class Alteration:
 
 
 class _Resource(NamedTuple):
-    """A topic or broker whose options change: their class, texts, and the start of the record."""
+    """A topic or broker whose options change: their class and their texts."""
 
     config_class: type
     texts: Mapping[str, str]
-    record: Record
+    record: Callable[..., MetadataRecord]
+    """Returns the record for the keyword argument `changes`."""
 
 
 def alter_configs(image: Image, config: BrokerConfig, alteration: Alteration) -> CommandResult:
@@ -114,7 +117,7 @@ def alter_configs(image: Image, config: BrokerConfig, alteration: Alteration) ->
         return CommandResult([], ErrorCode.INVALID_CONFIG, str(error))
     if not changed:
         return CommandResult([])
-    records: list[Record] = [{**resource.record, "changes": changed}]
+    records: list[MetadataRecord] = [resource.record(changes=changed)]
     if MIN_INSYNC_REPLICAS in changed:
         records += _clear_elrs(image, alteration)
     return CommandResult(records)
@@ -211,7 +214,7 @@ def _as_texts(arguments: Mapping[str, Any]) -> dict[str, str]:
     return {option_name(field): option_text(value) for field, value in arguments.items()}
 
 
-def _clear_elrs(image: Image, alteration: Alteration) -> list[Record]:
+def _clear_elrs(image: Image, alteration: Alteration) -> list[MetadataRecord]:
     """Return records that empty the ELRs after a change of `min.insync.replicas`, as in Kafka.
 
     With a lower value, a smaller ISR can acknowledge records, which the replicas in the ELR then
@@ -252,7 +255,7 @@ def _find_topic(image: Image, name: str) -> _Resource | CommandResult:
         return CommandResult([], ErrorCode.INVALID_REQUEST, message)
     topic = image.topics.get(name)
     if topic is not None:
-        record = {"type": "TopicConfigsChanged", "topic_id": topic.topic_id}
+        record = partial(TopicConfigsChanged, topic_id=topic.topic_id)
         return _Resource(TopicConfig, topic.configs, record)
     reason = refuse_topic_name(name)
     if reason is not None:
@@ -274,7 +277,7 @@ def _find_broker(image: Image, alteration: Alteration) -> _Resource | CommandRes
             message = f"option {change.name!r} cannot be changed while the broker runs"
     if message is not None:
         return CommandResult([], ErrorCode.INVALID_REQUEST, message)
-    record = {"type": "BrokerConfigsChanged", "broker": name}
+    record = partial(BrokerConfigsChanged, broker=name)
     return _Resource(BrokerConfig, image.broker_configs.get(name, {}), record)
 
 

@@ -38,18 +38,19 @@ from ..raft.messages import (
     NO_NODE,
     ProposalOutcome,
     RaftFetchRequest,
-    Record,
     ReplicaKey,
     Request,
     UnknownRecord,
     VoteRequest,
 )
-from ..raft.metadata_log import MetadataLog, is_too_large, unpack
+from ..raft.metadata_log import MetadataLog, is_too_large
 from ..raft.peers import CannotJoinCluster, ForeignDirectory, Peers, QuorumConfig
+from ..raft.records import ControllerElected, MetadataRecord, decode_only
 from ..raft.voters import voter_pinned
 from .command import Command, CommandResult, create_cluster
 from .image import Image
 from .log_ends import LogEnds
+from .records import TopicCreated, TopicDeleted, decode
 from .voters import admit_voter
 
 MAX_QUEUED_COMMANDS = 10_000
@@ -63,14 +64,14 @@ MAX_EPOCH = 2**31 - 2
 """The highest epoch accepted from another node. Batches store the epoch in 32 bits, and there must
 always be a next one."""
 log = logging.getLogger("minikafka.controller")
-Listener = Callable[[Record, int], None]
+Listener = Callable[[MetadataRecord, int], None]
 """Called with a committed record and its offset."""
 RequestHandler = Callable[[Any, Any], Awaitable[Any]]
 """Called with a request of `protocol.control` and its connection, which is None if the request is
 from this node. Returns the response."""
 
 
-async def _no_preparation(records: Sequence[Record]) -> None:
+async def _no_preparation(records: Sequence[MetadataRecord]) -> None:
     """Do nothing before the listeners are called: the default of `Controller.prepare`."""
 
 
@@ -94,7 +95,7 @@ class Controller:
         self.random = random
         self.log_ends = LogEnds()
         """What the brokers have reported to this node while it was the active controller."""
-        self.prepare: Callable[[Sequence[Record]], Awaitable[None]] = _no_preparation
+        self.prepare: Callable[[Sequence[MetadataRecord]], Awaitable[None]] = _no_preparation
         """Awaited with a few committed records, before the listeners are called for them."""
         self.listeners: list[Listener] = []
         """Called for each committed metadata record, in order, after the image has applied it."""
@@ -215,7 +216,7 @@ class Controller:
         return self._log.end_offset
 
     def committed(self, from_offset: int) -> Iterator[tuple[int, LogRecord]]:
-        """Yield (epoch, record) for each committed record from `from_offset` on; see `unpack`."""
+        """Yield (epoch, record) for each committed record from `from_offset` on; see `decode`."""
         for epoch, records in self._log.records(from_offset, self.committed_offset):
             for record in records:
                 if record.offset >= from_offset:
@@ -231,12 +232,13 @@ class Controller:
         for number, (_, record) in enumerate(self.committed(0)):
             if number % RECORDS_READ_AT_ONCE == 0:
                 await asyncio.sleep(0)
-            change = unpack(record)
-            if change.get("topic_id") in topic_ids:
-                if change["type"] == "TopicCreated":
-                    names[change["topic_id"]] = change["name"]
-                elif change["type"] == "TopicDeleted":
-                    deleted.add((names[change["topic_id"]], change["topic_id"]))
+            match decode_only(record.value, TopicCreated, TopicDeleted):
+                case TopicCreated(topic_id=topic_id, name=name) if topic_id in topic_ids:
+                    names[topic_id] = name
+                case TopicDeleted(topic_id=topic_id) if topic_id in topic_ids:
+                    deleted.add((names[topic_id], topic_id))
+                case _:
+                    pass
         return deleted
 
     async def submit(self, command: Command) -> CommandResult:
@@ -519,17 +521,17 @@ class Controller:
                 await asyncio.sleep(0)
         self._applied_offset = self.committed_offset
         self._applied_epoch = epoch
-        is_elected = changes[0][1]["type"] == "ControllerElected"
+        is_elected = isinstance(changes[0][1], ControllerElected)
         if is_elected and self.quorum.is_leader and self.epoch == epoch:
             self._activate()
         self._notify_waiters()
 
-    def _apply_record(self, record: LogRecord) -> Record:
+    def _apply_record(self, record: LogRecord) -> MetadataRecord:
         """Apply a metadata record to the image; return it decoded. Raises UnknownRecord."""
         try:
-            change = unpack(record)
+            change = decode(record.value)
             self.image.apply(change)
-        except (ProtocolError, AttributeError, KeyError, TypeError, ValueError) as error:
+        except (KeyError, TypeError, ValueError) as error:
             message = f"cannot apply the metadata record at offset {record.offset}: {error!r}"
             raise UnknownRecord(message) from error
         if record.offset == 0:

@@ -17,7 +17,8 @@ from itertools import islice
 from ...protocol.control import LogEnd
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig
-from ..raft.messages import NO_NODE, Record
+from ..raft.messages import NO_NODE
+from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .image import Image, PartitionImage, TopicImage
 from .log_ends import LogEnds
@@ -42,7 +43,7 @@ def elect_leaders(
     If `partitions` is None, this applies to all partitions, and `value` omits those that need no
     election.
     """
-    records: list[Record] = []
+    records: list[MetadataRecord] = []
     outcomes: dict[TopicPartition, ErrorCode] = {}
     for name, index in (
         _all_partition_names(image) if partitions is None else dict.fromkeys(partitions)
@@ -65,7 +66,7 @@ def elect_longest_logs(
     image: Image, config: BrokerConfig, reported: Iterable[LogEnd], log_ends: LogEnds
 ) -> CommandResult:
     """Elect leaders for the partitions in a report, if the ends of their logs are known now."""
-    records: list[Record] = []
+    records: list[MetadataRecord] = []
     for topic_id, index in dict.fromkeys((each.topic_id, each.partition) for each in reported):
         topic = image.topic_by_id(topic_id)
         before = topic.partitions.get(index) if topic else None
@@ -118,7 +119,7 @@ def _election_records(
     before: PartitionImage,
     election: Election | None,
     log_ends: LogEnds,
-) -> list[Record]:
+) -> list[MetadataRecord]:
     rules = rules_of(image, config, topic, election)
     rules = replace(rules, log_ends=log_ends.of(image, topic.topic_id, before))
     after = update_partition(before, before, rules)

@@ -18,9 +18,9 @@ With a single voter, format 2 is of no use, and the data stays readable for earl
 
 from collections.abc import Collection, Mapping
 
-from ..raft.messages import Record
 from .command import CommandResult
 from .image import LATEST_FORMAT, Image
+from .records import FormatUpgraded
 
 TRANSACTION_VERSION = "transaction.version"
 SUPPORTED_FEATURES: Mapping[str, int] = {TRANSACTION_VERSION: 2}
@@ -41,18 +41,13 @@ def finalized_features(image: Image) -> dict[str, int]:
     return {name: version for name, version in versions.items() if version}
 
 
-def format_upgraded(storage_format: int) -> Record:
-    """Return the record after which releases that lack this storage format refuse the log."""
-    return {"type": "FormatUpgraded", "format": storage_format}
-
-
 def upgrade_format(image: Image, voter_ids: Collection[int]) -> CommandResult:
     """Raise the storage format to the highest that all voters and registered brokers support."""
     if len(voter_ids) < 2 or not image.brokers.keys() >= set(voter_ids):
         return CommandResult([])
     supported = (each.features.get(STORAGE_FORMAT, 1) for each in image.brokers.values())
     new_format = min(LATEST_FORMAT, *supported)
-    return CommandResult([format_upgraded(new_format)] if new_format > image.format else [])
+    return CommandResult([FormatUpgraded(format=new_format)] if new_format > image.format else [])
 
 
 def refuse_transactions(image: Image) -> str | None:

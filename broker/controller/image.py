@@ -1,88 +1,43 @@
 """The image of the cluster: its topics, partitions, brokers and options. PURE.
 
-The image is the result of all records of the metadata log. Each record is a msgpack map with a
-`type`, and only `apply` changes the image. All nodes that have applied the same records have the
-same image.
-
-    ClusterCreated       cluster_id, broker_id (of the creator), voters (their ids never change)
-    FormatUpgraded       format: the storage format from here on (see `features`)
-    VoterPinned          voter_id, directory_id: the disk to which this voter's vote belongs
-    VoterRemoved         voter_id: its disk has no vote any more (format 2)
-    ControllerElected    controller_id: the first record of each quorum leader
-    BrokerRegistered     broker_id, epoch (the end of this log before the registration),
-                         incarnation, host, port, standing, listeners (name: [host, port]),
-                         features (name: highest supported version), directory_id
-    BrokerChanged        broker_id, epoch, standing, reason (only for the log), features,
-                         directory_id
-    BrokerUnregistered   broker_id
-    TopicCreated         topic_id, name, configs
-    PartitionCreated     topic_id, index, replicas, isr, leader, leader_epoch, partition_epoch,
-                         elr, last_known_leader, adding, removing, replaced
-    PartitionChanged     topic_id, index, and the changed fields of the above
-    TopicDeleted         topic_id
-    TopicConfigsChanged  topic_id, changes: the new value of each option, or nil for the default
-    BrokerConfigsChanged broker (its id as text, empty for all brokers), changes: the same
-    ProducerIdsReserved  broker_id, next_producer_id
-
-Unknown keys are skipped. Keys that earlier releases did not write have defaults: a broker without a
-standing is unfenced, because those releases fenced no brokers.
+The image is the result of all records of the metadata log. Only `apply` changes the image, so all
+nodes that have applied the same records have the same image.
 
 A topic's options are deleted with it; a new topic with the same name starts without options.
 """
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields, replace
-from enum import Enum
-from typing import Any, cast
 
 from ..config import Address
-from ..raft.messages import NO_NODE, Record, UnknownRecord
+from ..raft.messages import NO_NODE, UnknownRecord
+from ..raft.records import (
+    ClusterCreated,
+    ControllerElected,
+    MetadataRecord,
+    VoterPinned,
+    VoterRemoved,
+)
+from .records import (
+    BrokerChanged,
+    BrokerConfigsChanged,
+    BrokerRegistered,
+    BrokerState,
+    BrokerUnregistered,
+    FormatUpgraded,
+    PartitionChanged,
+    PartitionCreated,
+    ProducerIdsReserved,
+    TopicConfigsChanged,
+    TopicCreated,
+    TopicDeleted,
+)
 
 ALL_BROKERS = ""
 """The key in `Image.broker_configs` for options that apply to every broker."""
 
 LATEST_FORMAT = 2
 """The highest storage format that this release reads."""
-
-_FIELD_TYPES: Mapping[str, type] = {
-    "adding": list,
-    "broker_id": int,
-    "cluster_id": str,
-    "configs": dict,
-    "controller_id": int,
-    "directory_id": str,
-    "elr": list,
-    "epoch": int,
-    "features": dict,
-    "format": int,
-    "host": str,
-    "incarnation": str,
-    "index": int,
-    "isr": list,
-    "last_known_leader": int,
-    "leader": int,
-    "leader_epoch": int,
-    "listeners": dict,
-    "name": str,
-    "next_producer_id": int,
-    "partition_epoch": int,
-    "port": int,
-    "removing": list,
-    "replaced": list,
-    "replicas": list,
-    "standing": str,
-    "topic_id": bytes,
-    "voter_id": int,
-    "voters": list,
-}
-
-
-class Standing(Enum):
-    """The state of a registered broker: fenced, unfenced or leaving. See `brokers`."""
-
-    FENCED = "fenced"
-    UNFENCED = "unfenced"
-    LEAVING = "leaving"
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +55,7 @@ class BrokerImage:
     incarnation: str = ""
     host: str = ""
     port: int = 0
-    standing: Standing = Standing.UNFENCED
+    state: BrokerState = BrokerState.UNFENCED
     listeners: Mapping[str, Address] = field(default_factory=dict[str, Address])
     features: Mapping[str, int] = field(default_factory=dict[str, int])
     directory_id: str = ""
@@ -141,7 +96,6 @@ class PartitionImage:
     replaced: tuple[int, ...] = ()
 
 
-_BROKER_FIELDS = frozenset(each.name for each in fields(BrokerImage))
 _PARTITION_FIELDS = frozenset(each.name for each in fields(PartitionImage))
 
 
@@ -184,62 +138,52 @@ class Image:
     def is_alive(self, broker_id: int) -> bool:
         """Return whether a broker is registered and not fenced."""
         broker = self.brokers.get(broker_id)
-        return broker is not None and broker.standing is not Standing.FENCED
+        return broker is not None and broker.state is not BrokerState.FENCED
 
     def can_lead(self, broker_id: int) -> bool:
         """Return whether a broker is registered, not fenced, and not about to leave."""
         broker = self.brokers.get(broker_id)
-        return broker is not None and broker.standing is Standing.UNFENCED
+        return broker is not None and broker.state is BrokerState.UNFENCED
 
-    def apply(self, record: Record) -> None:
-        """Apply one committed record.
+    def apply(self, record: MetadataRecord) -> None:
+        """Apply one committed record; raises KeyError, TypeError or ValueError if it does not fit.
 
-        Raises UnknownRecord for an unknown type; KeyError, TypeError or ValueError for an invalid
-        record.
+        Raises UnknownRecord for a storage format that this release does not read.
         """
-        for name, value in record.items():
-            if not isinstance(value, _FIELD_TYPES.get(name, object)):
-                raise TypeError(
-                    f"invalid {name} {value!r} in a metadata record of type {record['type']!r}"
-                )
-        match record["type"]:
-            case "ClusterCreated":
-                self.cluster_id = record["cluster_id"]
-            case "FormatUpgraded":
-                self._upgrade(record["format"])
-            case "VoterPinned":
-                self.voters[record["voter_id"]] = record["directory_id"]
-            case "VoterRemoved":
-                self.voters.pop(record["voter_id"], None)
-            case "ControllerElected":
-                self.former_controller_id = self.controller_id
-                self.controller_id = record["controller_id"]
-            case "BrokerRegistered":
-                self.brokers[record["broker_id"]] = BrokerImage(
-                    **_fields_of(record, _BROKER_FIELDS)
-                )
-            case "BrokerChanged":
-                self._change_broker(record)
-            case "BrokerUnregistered":
-                del self.brokers[record["broker_id"]]
-            case "TopicCreated":
-                self._create_topic(record)
-            case "PartitionCreated" | "PartitionChanged":
+        match record:
+            case PartitionCreated() | PartitionChanged():
                 self._set_partition(record)
-            case "TopicDeleted":
-                deleted = self.topics.pop(self.topic_names.pop(record["topic_id"]))
+            case ClusterCreated():
+                self.cluster_id = record.cluster_id
+            case FormatUpgraded():
+                self._upgrade(record.format)
+            case VoterPinned():
+                self.voters[record.voter_id] = record.directory_id
+            case VoterRemoved():
+                self.voters.pop(record.voter_id, None)
+            case ControllerElected():
+                self.former_controller_id = self.controller_id
+                self.controller_id = record.controller_id
+            case BrokerRegistered():
+                self.brokers[record.broker_id] = _registered(record)
+            case BrokerChanged():
+                self._change_broker(record)
+            case BrokerUnregistered():
+                del self.brokers[record.broker_id]
+            case TopicCreated():
+                self._create_topic(record)
+            case TopicDeleted():
+                deleted = self.topics.pop(self.topic_names.pop(record.topic_id))
                 self.deleted_names.add(deleted.name)
-            case "TopicConfigsChanged":
-                _change_options(self.topics[self.topic_names[record["topic_id"]]].configs, record)
-            case "BrokerConfigsChanged":
-                _change_options(self.broker_configs.setdefault(record["broker"], {}), record)
-            case "ProducerIdsReserved":
-                self.next_producer_id = record["next_producer_id"]
-            case unknown:
-                raise UnknownRecord(
-                    f"the metadata log has a record of unknown type {unknown!r}, probably from a "
-                    "newer version: upgrade this node"
-                )
+            case TopicConfigsChanged():
+                topic = self.topics[self.topic_names[record.topic_id]]
+                _change_options(topic.configs, record.changes)
+            case BrokerConfigsChanged():
+                _change_options(self.broker_configs.setdefault(record.broker, {}), record.changes)
+            case ProducerIdsReserved():
+                self.next_producer_id = record.next_producer_id
+            case _:
+                raise TypeError(f"the image has no rule for {type(record).__name__}")
 
     def _upgrade(self, new_format: int) -> None:
         if new_format > LATEST_FORMAT:
@@ -249,31 +193,52 @@ class Image:
             )
         self.format = new_format
 
-    def _change_broker(self, record: Record) -> None:
-        broker = self.brokers[record["broker_id"]]
-        if broker.epoch != record["epoch"]:
+    def _change_broker(self, record: BrokerChanged) -> None:
+        broker = self.brokers[record.broker_id]
+        if broker.epoch != record.epoch:
             raise ValueError(
                 f"a metadata record for broker {broker.broker_id} has broker epoch "
-                f"{record['epoch']}, expected {broker.epoch}"
+                f"{record.epoch}, expected {broker.epoch}"
             )
-        self.brokers[broker.broker_id] = replace(broker, **_fields_of(record, _BROKER_FIELDS))
+        self.brokers[broker.broker_id] = replace(
+            broker,
+            state=record.standing,
+            features=broker.features if record.features is None else record.features,
+            directory_id=broker.directory_id
+            if record.directory_id is None
+            else record.directory_id,
+        )
 
-    def _create_topic(self, record: Record) -> None:
-        topic = TopicImage(record["name"], record["topic_id"], dict(record["configs"]))
+    def _create_topic(self, record: TopicCreated) -> None:
+        topic = TopicImage(record.name, record.topic_id, dict(record.configs))
         if topic.name in self.topics or topic.topic_id in self.topic_names:
             raise ValueError(f"topic {topic.name!r} is created twice")
         self.topics[topic.name] = topic
         self.topic_names[topic.topic_id] = topic.name
 
-    def _set_partition(self, record: Record) -> None:
-        partitions = self.topics[self.topic_names[record["topic_id"]]].partitions
-        index = record["index"]
-        changes = _fields_of(record, _PARTITION_FIELDS)
+    def _set_partition(self, record: PartitionCreated | PartitionChanged) -> None:
+        partitions = self.topics[self.topic_names[record.topic_id]].partitions
+        index = record.index
+        changes = {name: value for name, value in vars(record).items() if name in _PARTITION_FIELDS}
         before = partitions.get(index)
         after = replace(before, **changes) if before else PartitionImage(**changes)
         if before and _is_unclean(before, after):
             after = replace(after, unclean_epoch=after.leader_epoch)
         partitions[index] = after
+
+
+def _registered(record: BrokerRegistered) -> BrokerImage:
+    return BrokerImage(
+        record.broker_id,
+        record.epoch,
+        record.incarnation,
+        record.host,
+        record.port,
+        record.standing,
+        record.listeners or {},
+        record.features or {},
+        record.directory_id or "",
+    )
 
 
 def _is_unclean(before: PartitionImage, after: PartitionImage) -> bool:
@@ -285,24 +250,9 @@ def _is_unclean(before: PartitionImage, after: PartitionImage) -> bool:
     return is_sole and after.leader not in before.isr + before.elr
 
 
-def _change_options(configs: dict[str, str], record: Record) -> None:
-    changes: Mapping[str, str | None] = record["changes"]
+def _change_options(configs: dict[str, str], changes: Mapping[str, str | None]) -> None:
     for name, text in changes.items():
         if text is None:
             configs.pop(name, None)
         else:
             configs[name] = text
-
-
-def _fields_of(record: Record, names: frozenset[str]) -> dict[str, Any]:
-    """Return the values in a record for the fields `names`, converted to the types of the image."""
-    return {name: _as_field(name, value) for name, value in record.items() if name in names}
-
-
-def _as_field(name: str, value: Any) -> Any:
-    if isinstance(value, list):
-        return tuple(cast(list[int], value))
-    if name == "listeners":
-        listeners = cast(dict[str, tuple[str, int]], value)
-        return {listener: (host, port) for listener, (host, port) in listeners.items()}
-    return Standing(value) if name == "standing" else value

@@ -35,7 +35,8 @@ from ...protocol.control import (
 )
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig
-from ..raft.messages import NO_NODE, Record
+from ..raft.messages import NO_NODE
+from ..raft.records import MetadataRecord
 from .brokers import check_broker_epoch
 from .command import CommandResult
 from .image import Image, PartitionImage, TopicImage
@@ -50,7 +51,7 @@ def alter_partition(image: Image, config: BrokerConfig, request: AlterPartition)
     error_code = check_broker_epoch(image, request.broker_id, request.broker_epoch)
     if error_code:
         return CommandResult([], error_code)
-    records: list[Record] = []
+    records: list[MetadataRecord] = []
     responses: list[AlteredPartition] = []
     seen: set[tuple[bytes, int]] = set()
     for proposal in request.partitions:

@@ -39,8 +39,10 @@ from enum import Enum
 
 from ..config import BrokerConfig, TopicConfig
 from ..options import read_valid_options
-from ..raft.messages import NO_NODE, EpochAndOffset, Record
+from ..raft.messages import NO_NODE, EpochAndOffset
+from ..raft.records import MetadataRecord
 from .image import Image, PartitionImage, TopicImage
+from .records import PartitionChanged
 
 _NO_LOG = EpochAndOffset(-1, 0)
 
@@ -106,17 +108,16 @@ def update_partition(
 
 def change_records(
     topic: TopicImage, before: PartitionImage, after: PartitionImage
-) -> list[Record]:
+) -> list[MetadataRecord]:
     """Return a record with the differences between two states of a partition; none if equal."""
     if after == before:
         return []
     changes = {
-        each.name: _as_stored(getattr(after, each.name))
+        each.name: getattr(after, each.name)
         for each in fields(PartitionImage)
         if getattr(after, each.name) != getattr(before, each.name)
     }
-    record = {"type": "PartitionChanged", "topic_id": topic.topic_id, "index": before.index}
-    return [{**record, **changes}]
+    return [PartitionChanged(topic_id=topic.topic_id, index=before.index, **changes)]
 
 
 def all_partitions(image: Image) -> Iterator[tuple[TopicImage, PartitionImage]]:
@@ -130,10 +131,6 @@ def is_reassignment_complete(partition: PartitionImage) -> bool:
     """Return whether all replicas that a reassignment keeps are in sync."""
     remaining = set(partition.replicas) - set(partition.removing)
     return remaining <= set(partition.isr)
-
-
-def _as_stored(value: int | tuple[int, ...]) -> int | list[int]:
-    return list(value) if isinstance(value, tuple) else value
 
 
 def _complete_reassignment(wanted: PartitionImage) -> PartitionImage:

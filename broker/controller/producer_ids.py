@@ -12,6 +12,7 @@ from ..raft.link import ControllerUnavailable
 from .command import CommandResult
 from .controller import Controller
 from .image import Image
+from .records import ProducerIdsReserved
 
 PRODUCER_IDS_PER_BLOCK = 1000
 TIMEOUT_MS = 5000
@@ -60,9 +61,7 @@ class ProducerIds:
 def reserve_producer_ids(image: Image, broker_id: int) -> CommandResult:
     """Reserve a block of producer ids for a broker; `value` is the first id."""
     first = image.next_producer_id
-    record = {
-        "type": "ProducerIdsReserved",
-        "broker_id": broker_id,
-        "next_producer_id": first + PRODUCER_IDS_PER_BLOCK,
-    }
+    record = ProducerIdsReserved(
+        broker_id=broker_id, next_producer_id=first + PRODUCER_IDS_PER_BLOCK
+    )
     return CommandResult([record], value=first)

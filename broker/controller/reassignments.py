@@ -19,7 +19,8 @@ from dataclasses import dataclass, replace
 
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig
-from ..raft.messages import NO_NODE, Record
+from ..raft.messages import NO_NODE
+from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .elections import TopicPartition
 from .image import Image, PartitionImage, TopicImage
@@ -49,7 +50,7 @@ def alter_reassignments(
 
     `value` has a Refusal for each partition, or None for success.
     """
-    records: list[Record] = []
+    records: list[MetadataRecord] = []
     outcomes: dict[TopicPartition, Refusal | None] = {}
     for (name, index), target in targets.items():
         topic = image.topics.get(name)

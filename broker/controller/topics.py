@@ -13,9 +13,11 @@ from typing import TYPE_CHECKING
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig, TopicConfig
 from ..options import ConfigError, canonical_texts
-from ..raft.messages import METADATA_TOPIC, Record
+from ..raft.messages import METADATA_TOPIC
+from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .image import ALL_BROKERS, Image, PartitionImage
+from .records import PartitionCreated, TopicCreated, TopicDeleted
 
 if TYPE_CHECKING:
     from random import Random
@@ -67,7 +69,7 @@ def create_topic(
     partitions = _new_partitions(image, topic_id, assignments)
     if isinstance(partitions, CommandResult):
         return partitions
-    created = {"type": "TopicCreated", "topic_id": topic_id, "name": topic.name, "configs": configs}
+    created = TopicCreated(topic_id=topic_id, name=topic.name, configs=configs)
     return CommandResult([created, *partitions], value=topic_id)
 
 
@@ -157,7 +159,7 @@ def delete_topic(image: Image, topic_id: bytes) -> CommandResult:
     if topic.name in INTERNAL_TOPICS:
         message = f"{topic.name} cannot be deleted: it stores the state of groups or transactions"
         return CommandResult([], ErrorCode.INVALID_TOPIC_EXCEPTION, message)
-    record = {"type": "TopicDeleted", "topic_id": topic_id}
+    record = TopicDeleted(topic_id=topic_id)
     return CommandResult([record], value=topic.name)
 
 
@@ -291,9 +293,9 @@ def _replication_factor(image: Image, config: BrokerConfig, topic: NewTopic) -> 
 
 def _new_partitions(
     image: Image, topic_id: bytes, assignments: Mapping[int, tuple[int, ...]]
-) -> list[Record] | CommandResult:
+) -> list[MetadataRecord] | CommandResult:
     """Return the records of new partitions, or the error if one cannot be created."""
-    records: list[Record] = []
+    records: list[MetadataRecord] = []
     for index, replicas in sorted(assignments.items()):
         record = new_partition(image, topic_id, index, replicas)
         if record is None:
@@ -378,21 +380,20 @@ def check_replicas(image: Image, assignments: Iterable[tuple[int, ...]]) -> str 
 
 def new_partition(
     image: Image, topic_id: bytes, index: int, replicas: tuple[int, ...]
-) -> Record | None:
+) -> PartitionCreated | None:
     """Return the record of a new partition, or None if none of its replicas can lead it."""
-    isr = [each for each in replicas if image.can_lead(each)]
+    isr = tuple(each for each in replicas if image.can_lead(each))
     if not isr:
         return None
-    return {
-        "type": "PartitionCreated",
-        "topic_id": topic_id,
-        "index": index,
-        "replicas": list(replicas),
-        "isr": isr,
-        "leader": isr[0],
-        "leader_epoch": 0,
-        "partition_epoch": 0,
-    }
+    return PartitionCreated(
+        topic_id=topic_id,
+        index=index,
+        replicas=replicas,
+        isr=isr,
+        leader=isr[0],
+        leader_epoch=0,
+        partition_epoch=0,
+    )
 
 
 def _replicas_of(brokers: Sequence[int], turn: int, count: int) -> tuple[int, ...]:

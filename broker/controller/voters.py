@@ -6,12 +6,14 @@
 from collections.abc import Collection
 from dataclasses import replace
 
-from ..raft.messages import NO_NODE, Record, ReplicaKey
-from ..raft.voters import majority_of, voter_pinned, voter_removed
+from ..raft.messages import NO_NODE, ReplicaKey
+from ..raft.records import MetadataRecord, VoterRemoved
+from ..raft.voters import majority_of, voter_pinned
 from .command import CommandResult
-from .features import FORMAT_WITH_VOTER_CHANGES, format_upgraded
+from .features import FORMAT_WITH_VOTER_CHANGES
 from .image import Image
 from .partitions import all_partitions, change_records
+from .records import FormatUpgraded, ProducerIdsReserved
 
 SKIPPED_PRODUCER_IDS = 1_000_000
 SKIPPED_PARTITION_EPOCHS = 10_000
@@ -33,17 +35,19 @@ def admit_voter(
         return CommandResult([voter_pinned(node)])
     is_dispensable = len(image.voters) > majority_of(len(voter_ids))
     if may_replace and is_dispensable and image.format >= FORMAT_WITH_VOTER_CHANGES:
-        return CommandResult([voter_removed(node.node_id)])
+        return CommandResult([VoterRemoved(voter_id=node.node_id)])
     return CommandResult([])
 
 
-def recover_quorum(image: Image, survivor: ReplicaKey) -> list[Record]:
+def recover_quorum(image: Image, survivor: ReplicaKey) -> list[MetadataRecord]:
     """Return the records that leave `survivor` as the only disk with a vote.
 
     Any disks of the other voters can then elect it. Its image may be outdated, so no replica counts
     as in sync any more, and each partition elects its longest log.
     """
-    records: list[Record] = [format_upgraded(max(image.format, FORMAT_WITH_VOTER_CHANGES))]
+    records: list[MetadataRecord] = [
+        FormatUpgraded(format=max(image.format, FORMAT_WITH_VOTER_CHANGES))
+    ]
     for topic, before in all_partitions(image):
         after = replace(
             before,
@@ -57,7 +61,7 @@ def recover_quorum(image: Image, survivor: ReplicaKey) -> list[Record]:
     next_id = image.next_producer_id + SKIPPED_PRODUCER_IDS
     return [
         *records,
-        {"type": "ProducerIdsReserved", "broker_id": survivor.node_id, "next_producer_id": next_id},
-        *(voter_removed(each) for each in sorted(image.voters) if each != survivor.node_id),
+        ProducerIdsReserved(broker_id=survivor.node_id, next_producer_id=next_id),
+        *(VoterRemoved(voter_id=each) for each in sorted(image.voters) if each != survivor.node_id),
         voter_pinned(survivor),
     ]

@@ -16,9 +16,10 @@ from ...protocol.primitives import ZERO_UUID
 from ..config import TopicConfig
 from ..controller.command import CommandResult
 from ..controller.image import Image, TopicImage
+from ..controller.records import PartitionCreated, TopicCreated
 from ..controller.topics import NewTopic, create_topic
 from ..options import shown, warn_of_no_effect
-from ..raft.messages import Record
+from ..raft.records import MetadataRecord
 from .context import Context
 from .exchange import Exchange
 from .shared.configs import ConfigEntry, topic_entries
@@ -76,15 +77,16 @@ def _new_topic(topic: CreateTopicsRequestTopic) -> NewTopic:
     )
 
 
-def _created(records: list[Record], context: Context) -> CreateTopicsResponseTopic:
-    created, *partitions = records
-    topic = TopicImage(created["name"], created["topic_id"], created["configs"])
+def _created(records: list[MetadataRecord], context: Context) -> CreateTopicsResponseTopic:
+    created = next(each for each in records if isinstance(each, TopicCreated))
+    partitions = [each for each in records if isinstance(each, PartitionCreated)]
+    topic = TopicImage(created.name, created.topic_id, dict(created.configs))
     return CreateTopicsResponseTopic(
         name=topic.name,
         topic_id=topic.topic_id,
         error_code=ErrorCode.NONE,
         num_partitions=len(partitions),
-        replication_factor=len(partitions[0]["replicas"]),
+        replication_factor=len(partitions[0].replicas),
         configs=[_answer(entry) for entry in topic_entries(context.live, topic)],
     )
 

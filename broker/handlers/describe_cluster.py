@@ -8,7 +8,7 @@ from ...protocol.api.describe_cluster import (
     DescribeClusterResponse,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Standing
+from ..controller.records import BrokerState
 from ..raft.messages import NO_NODE
 from .context import Context
 from .exchange import Exchange
@@ -34,7 +34,7 @@ def handle(
         brokers=[],
     )
     for _, broker in sorted(image.brokers.items()):
-        is_fenced = broker.standing is Standing.FENCED
+        is_fenced = broker.state is BrokerState.FENCED
         if is_fenced and not request.include_fenced_brokers:
             continue
         node_id, host, port = endpoint_of(broker, exchange, context)

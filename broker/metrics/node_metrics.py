@@ -9,10 +9,13 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Final
 
-from ..controller.image import Image, Standing
+from ...protocol.api.describe_quorum import missing_votes
+from ..controller.image import Image
+from ..controller.records import BrokerState
 from ..durations import Durations
 from ..network.server import Server
 from ..process import stopwatch_s, thread_cpu_s
+from ..raft.driver import RaftDriver
 from ..raft.messages import NO_NODE
 from ..replica.counters import PartitionCounters, add_up
 from ..replica.manager import ReplicaManager
@@ -58,7 +61,7 @@ class NodeMetrics:
         self._add_server(page, context.replicas)
         await _add_partitions(page, context.replicas)
         await _add_cluster(page, context.controller.image, context.controller.is_active)
-        page.add(families.MISSING_VOTES, len(context.controller.quorum.missing_votes))
+        page.add(families.MISSING_VOTES, _count_missing_votes(context.controller.quorum))
         coordinator = self._replica_host.groups
         groups = [] if coordinator is None else coordinator.loaded_groups()
         page.add(families.GROUPS, len(groups))
@@ -160,6 +163,14 @@ def _totals(named: Mapping[str, Family], counters: PartitionCounters) -> dict[Fa
     return {family: getattr(counters, name) for name, family in named.items()}
 
 
+def _count_missing_votes(quorum: RaftDriver) -> int:
+    fetches = [(node, progress.fetched_ms) for node, progress in quorum.progress()]
+    voters = dict.fromkeys(quorum.voters, -1)
+    voters |= {node.node_id: at_ms for node, at_ms in fetches if quorum.is_voter(node)}
+    observers = ((node.node_id, at_ms) for node, at_ms in fetches if not quorum.is_voter(node))
+    return len(missing_votes(voters, observers))
+
+
 async def _add_cluster(page: Page, image: Image, is_active: bool) -> None:
     """Add what the active controller counts; the other nodes report 0."""
     topics = list(image.topics.values()) if is_active else []
@@ -170,8 +181,8 @@ async def _add_cluster(page: Page, image: Image, is_active: bool) -> None:
             offline += partition.leader == NO_NODE
             imbalanced += partition.leader != partition.replicas[0]
         await page.pause()
-    brokers = [broker.standing for broker in image.brokers.values()] if is_active else []
-    fenced = brokers.count(Standing.FENCED)
+    brokers = [broker.state for broker in image.brokers.values()] if is_active else []
+    fenced = brokers.count(BrokerState.FENCED)
     page.add(families.ACTIVE_CONTROLLER, int(is_active))
     page.add(families.TOPICS, len(topics))
     page.add(families.PARTITIONS, partitions)

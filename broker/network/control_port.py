@@ -68,7 +68,7 @@ from ..process import first_refused_descriptor
 from ..raft.cluster_secret import CLIENT_ROLE, NONCE_BYTES, SERVER_ROLE, ClusterSecret, Handshake
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import RaftFetchRequest, VoteRequest
-from ..raft.metadata_log import unpack
+from ..raft.records import unpack
 from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
 from ..replica.partition import Partition
@@ -480,5 +480,5 @@ def read_events(request: ReadEvents, context: ControlContext) -> Events | Refuse
         size_bytes += len(record.value or b"")
         if events and (size_bytes > MAX_EVENT_BYTES or len(events) == MAX_ELEMENTS):
             break
-        events.append(Event(record.offset, record.timestamp, epoch, dict(unpack(record))))
+        events.append(Event(record.offset, record.timestamp, epoch, unpack(record.value)))
     return Events(end_offset, tuple(events))

@@ -3,7 +3,8 @@
 raft             state machine of one node: elections, following a leader
 leader           state machine of the leader: serving fetches, committing
 raft_log         epochs and offsets of the log, and where two logs diverge
-voters           which disks vote, and the records that change this
+voters           which disks vote
+records          how records are stored, and those about the quorum
 messages         messages between the nodes, and effects of the state machine
 
 driver           runs the state machine with timers, disk and network

@@ -43,7 +43,6 @@ from .messages import (
     ProposalOutcome,
     ProposalResult,
     RaftFetchResponse,
-    Record,
     ReplicaKey,
     Request,
     Response,
@@ -54,9 +53,10 @@ from .messages import (
     UnknownRecord,
     Vote,
 )
-from .metadata_log import MetadataLog, unpack
+from .metadata_log import MetadataLog
 from .raft import Raft, State
 from .raft_log import RaftError, RaftLog
+from .records import MetadataRecord, VoterPinned, VoterRemoved, decode_only
 from .voters import NO_DISK
 
 QUORUM_STATE = "quorum-state"
@@ -157,13 +157,6 @@ class RaftDriver:
         """Return the directory id of each voter, or NO_DISK, in the order of their ids."""
         return {} if self._raft is None else dict(sorted(self._raft.voters.items()))
 
-    @property
-    def missing_votes(self) -> list[int]:
-        """Return the voters whose node runs with a disk that has no vote; only a leader knows."""
-        by_time = sorted(self.progress(), key=lambda each: each[1].fetched_ms)
-        latest = {node.node_id: node for node, _ in by_time}
-        return [each for each in self.voters if each in latest and not self.is_voter(latest[each])]
-
     def is_voter(self, node: ReplicaKey) -> bool:
         """Return whether `node` is a voter, with the disk that is recorded for it."""
         return self._raft is not None and self._raft.has_vote(node)
@@ -184,7 +177,7 @@ class RaftDriver:
         self,
         voter_ids: Iterable[int],
         high_watermark: int,
-        initial_records: tuple[Record, ...],
+        initial_records: tuple[MetadataRecord, ...],
         send_to_node: SendToNode,
         *,
         cluster_exists: bool,
@@ -218,7 +211,7 @@ class RaftDriver:
         except TimeoutError:
             return None
 
-    async def propose(self, records: list[Record]) -> ProposalResult:
+    async def propose(self, records: list[MetadataRecord]) -> ProposalResult:
         """Append records to the metadata log; return when they are committed or have failed.
 
         Either all of them are committed or none. Raises StorageFailed if the disk fails.
@@ -364,14 +357,16 @@ class RaftDriver:
         self.on_failure(error)
 
 
-def _voter_records(batch: Batch) -> Iterable[Record]:
+def _voter_records(batch: Batch) -> Iterable[MetadataRecord]:
     """Return the records of a batch, but decode them only if they may change a voter."""
     if not isinstance(batch.data, bytes):
         return batch.data
     if b"Voter" not in batch.data:
         return ()
     try:
-        return [unpack(each) for each in iterate(batch.data, read_header(batch.data))]
+        records = iterate(batch.data, read_header(batch.data))
+        found = (decode_only(each.value, VoterPinned, VoterRemoved) for each in records)
+        return [each for each in found if each is not None]
     except (ProtocolError, ValueError) as error:
         message = f"cannot read the metadata batch at offset {batch.base_offset}: {error!r}"
         raise UnknownRecord(message) from error

@@ -33,6 +33,7 @@ from .messages import (
     SendResponse,
 )
 from .raft_log import RaftLog
+from .records import ControllerElected
 
 FETCH_WAIT_MS = 300
 """Maximum time that another node's fetch waits for new records."""
@@ -116,7 +117,7 @@ class Leader:
         The leader can commit records of earlier epochs only together with one of its own. One batch
         has all these records, so that every log has either all of them or none.
         """
-        elected = {"type": "ControllerElected", "controller_id": self._me.node_id}
+        elected = ControllerElected(controller_id=self._me.node_id)
         self.propose(None, (elected, *initial_records))
 
     @property

@@ -20,7 +20,7 @@ Raft paper).
 called, the state machine sends nothing. If the disk is full, call `Raft.write_failed` instead.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, ClassVar, NamedTuple, TypeAlias
@@ -30,7 +30,6 @@ METADATA_TOPIC = "__cluster_metadata"
 NO_NODE = -1
 """Stands for a missing node id, such as that of an unknown leader."""
 UNKNOWN_OFFSET = -1
-Record = Mapping[str, Any]
 
 
 class UnknownRecord(Exception):

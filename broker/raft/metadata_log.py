@@ -16,9 +16,6 @@ one, so no node has learned of them. Any other damage may be in an acknowledged 
 
 from collections.abc import Iterable, Iterator
 from functools import partial
-from typing import Any, cast
-
-import msgpack
 
 from ...protocol.batch import HEADER_BYTES, iterate_batches, read_header, validate_batch
 from ...protocol.primitives import Buffer, ProtocolError
@@ -30,7 +27,8 @@ from ..log.offset_checkpoints import directory_name
 from ..log.recovery import Confirmed
 from ..log.scan import CorruptLog, find_batch
 from ..process import WallClock
-from .messages import METADATA_TOPIC, Batch, Record, UnknownRecord
+from .messages import METADATA_TOPIC, Batch, UnknownRecord
+from .records import ClusterCreated, MetadataRecord, decode_only, encode
 
 METADATA_LOG = (METADATA_TOPIC, 0)
 METADATA_DIRECTORY = directory_name(METADATA_LOG)
@@ -155,7 +153,7 @@ class MetadataLog:
         if isinstance(batch.data, bytes):
             return batch.data
         now_ms = self._clock.now_ms()
-        records = [LogRecord(0, now_ms, None, pack(record)) for record in batch.data]
+        records = [LogRecord(0, now_ms, None, encode(record)) for record in batch.data]
         return build_batch(records, base_offset=batch.base_offset, leader_epoch=batch.epoch)
 
 
@@ -167,15 +165,14 @@ def initial_voters(data: Buffer) -> list[int]:
     """
     try:
         first = next(iterate_batches(data), b"")
-        changes = [unpack(record) for record in iterate(first, read_header(first))] if first else []
-        created = next((each for each in changes if each["type"] == "ClusterCreated"), None)
-        if created is None:
-            return []
-        # Earlier releases stored no voters for a node that was started alone.
-        return [int(each) for each in created.get("voters") or [created["broker_id"]]]
-    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        records = iterate(first, read_header(first)) if first else ()
+        for record in records:
+            if created := decode_only(record.value, ClusterCreated):
+                return list(created.voters) or [created.broker_id]
+    except ValueError as error:
         message = f"the metadata log has no valid ClusterCreated record: {error!r}"
         raise UnknownRecord(message) from error
+    return []
 
 
 def check_fetched(batches: Iterable[Batch]) -> None:
@@ -193,20 +190,10 @@ def check_fetched(batches: Iterable[Batch]) -> None:
             )
 
 
-def is_too_large(records: Iterable[Record]) -> bool:
+def is_too_large(records: Iterable[MetadataRecord]) -> bool:
     """Return whether a proposal of these records would not fit into a response to a follower."""
-    size_bytes = sum(len(pack(record)) + RECORD_OVERHEAD_BYTES for record in records)
+    size_bytes = sum(len(encode(record)) + RECORD_OVERHEAD_BYTES for record in records)
     return size_bytes > MAX_PROPOSAL_BYTES
-
-
-def pack(record: Record) -> bytes:
-    """Encode a change of the cluster as the value of a log record."""
-    return cast(bytes, cast(Any, msgpack).packb(dict(record)))
-
-
-def unpack(record: LogRecord) -> Record:
-    """Decode the change of the cluster that a log record contains."""
-    return cast(Record, cast(Any, msgpack).unpackb(record.value or b""))
 
 
 def _refuse_unless_torn(files: Files, damage: CorruptLog) -> None:

@@ -22,7 +22,8 @@ Difference from Kafka: there, the majority shrinks and grows with the set of vot
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from .messages import Record, ReplicaKey
+from .messages import ReplicaKey
+from .records import VoterPinned, VoterRemoved
 
 NO_DISK = ""
 """The directory id of a voter whose disk is not pinned."""
@@ -41,23 +42,18 @@ def has_vote(voters: Mapping[int, str], node: ReplicaKey) -> bool:
     return pinned == node.directory_id
 
 
-def voter_pinned(voter: ReplicaKey) -> Record:
+def voter_pinned(voter: ReplicaKey) -> VoterPinned:
     """Return the record that gives the vote of an id to a disk."""
-    return {"type": "VoterPinned", "voter_id": voter.node_id, "directory_id": voter.directory_id}
-
-
-def voter_removed(voter_id: int) -> Record:
-    """Return the record that takes the vote of an id from its disk. It needs storage format 2."""
-    return {"type": "VoterRemoved", "voter_id": voter_id}
+    return VoterPinned(voter_id=voter.node_id, directory_id=voter.directory_id)
 
 
 def voter_changes(records: Iterable[Any]) -> Iterator[ReplicaKey]:
     """Yield each voter that the records change, with its new disk or NO_DISK."""
     for record in records:
         match record:
-            case {"type": "VoterPinned", "voter_id": int(voter_id), "directory_id": str(disk)}:
-                yield ReplicaKey(voter_id, disk)
-            case {"type": "VoterRemoved", "voter_id": int(voter_id)}:
-                yield ReplicaKey(voter_id, NO_DISK)
+            case VoterPinned():
+                yield ReplicaKey(record.voter_id, record.directory_id)
+            case VoterRemoved():
+                yield ReplicaKey(record.voter_id, NO_DISK)
             case _:
                 pass

@@ -276,6 +276,6 @@ class InSync:
         broker = self._brokers.get(replica_id)
         return (
             broker is not None
-            and broker.standing.value == "unfenced"
+            and broker.state.value == "unfenced"
             and broker.epoch == follower.broker_epoch
         )

@@ -35,6 +35,7 @@ from ...protocol.api.describe_quorum import (
     ReplicaState,
     RequestPartitionData,
     RequestTopicData,
+    missing_votes,
 )
 from ...protocol.api.unregister_broker import UnregisterBrokerRequest, UnregisterBrokerResponse
 from ...protocol.errors import ErrorCode, KafkaError
@@ -83,13 +84,10 @@ class QuorumInfo:
     @property
     def missing_votes(self) -> tuple[int, ...]:
         """The ids of the voters that run with a new disk, which is only an observer (KIP-853)."""
-        fetched_ms = {each.id: each.last_fetch_ms or 0 for each in self.voters}
-        found = (
-            each.id
-            for each in self.observers
-            if each.id in fetched_ms and (each.last_fetch_ms or 0) > fetched_ms[each.id]
+        return missing_votes(
+            {each.id: each.last_fetch_ms or 0 for each in self.voters},
+            ((each.id, each.last_fetch_ms or 0) for each in self.observers),
         )
-        return tuple(dict.fromkeys(found))
 
 
 async def describe_cluster(network: Network, timeout_ms: int) -> DescribeClusterResponse:

@@ -8,6 +8,8 @@ partition is partition 0 of `__cluster_metadata`.
     v2   directory ids, addresses, and error messages (KIP-853)
 """
 
+from collections.abc import Iterable, Mapping
+
 from ..codec import array, field, message, struct
 from ..primitives import INT16, INT32, INT64, STRING, UINT16, UUID, ZERO_UUID
 
@@ -94,3 +96,15 @@ class DescribeQuorumResponse:
     error_message: str | None = field(STRING, "2+", nullable="2+", default=None, ignorable=True)
     topics: list[TopicData] = field(array(TopicData))
     nodes: list[Node] = field(array(Node), "2+", ignorable=True)
+
+
+def missing_votes(
+    voters: Mapping[int, int], observers: Iterable[tuple[int, int]]
+) -> tuple[int, ...]:
+    """Return the voters that run with a new disk, which is only an observer (KIP-853).
+
+    Such an observer has the id of a voter, and has fetched more recently. Both arguments give the
+    time of the last fetch for each id.
+    """
+    found = (each for each, fetched_ms in observers if fetched_ms > voters.get(each, fetched_ms))
+    return tuple(dict.fromkeys(found))

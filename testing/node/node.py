@@ -9,21 +9,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from ...broker import node
 from ...broker.config import BrokerConfig
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command, Controller
 from ...broker.controller.image import Image
+from ...broker.controller.records import PartitionCreated, TopicDeleted
 from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
 from ...broker.network.server import Server
-from ...broker.raft.messages import Record
+from ...broker.raft.records import MetadataRecord
 from ..json_server import JsonServer
 from .clock import AdjustableClock, GroupTimers, stamp_records
 from .port import answer
-from .saved_logs import FROM_SNAPSHOT, place_logs
+from .saved_logs import place_logs
 from .system_calls import ReplaceableCalls
 from .temporary_files import files_for
 
@@ -33,9 +34,6 @@ if TYPE_CHECKING:
     from .fault import Fault
     from .network_faults import OutgoingConnections
     from .request_faults import RequestFault
-
-RESET: Final = "reset"
-"""The key in a TopicDeleted record by which nodes know a reset."""
 
 
 class TestedNode(node.Node):
@@ -109,9 +107,9 @@ class TestedNode(node.Node):
         if self.clock.ahead_s:
             stamp_records(self._replicas, self.clock)
 
-    async def _prepare(self, records: Sequence[Record]) -> None:
+    async def _prepare(self, records: Sequence[MetadataRecord]) -> None:
         """Prepare for committed records like any node, and copy the logs of a snapshot."""
-        if any(RESET in record for record in records):
+        if any(isinstance(each, TopicDeleted) and each.reset for each in records):
             self.first_epoch = self._controller.committed_offset
         await self._replica_host.prepare(records)
         place_logs(self, records)
@@ -126,9 +124,12 @@ class TestedNode(node.Node):
 
         return await Controller.submit(self._controller, execute)
 
-    def _with_epoch(self, record: Record) -> Record:
-        is_new = record["type"] == "PartitionCreated" and FROM_SNAPSHOT not in record
-        return {**record, "leader_epoch": self.first_epoch} if is_new else record
+    def _with_epoch(self, record: MetadataRecord) -> MetadataRecord:
+        if isinstance(record, PartitionCreated) and record.snapshot is None:
+            fields = vars(record).copy()
+            fields["leader_epoch"] = self.first_epoch
+            return PartitionCreated(**fields)
+        return record
 
     @property
     def _group_loop(self) -> asyncio.AbstractEventLoop:

@@ -14,11 +14,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from ...broker.controller.records import PartitionCreated
 from ...broker.log import checkpoints
 from ...broker.log.offset_checkpoints import directory_name
 from ...broker.log.recovery import Confirmed
 from ...broker.log.segment import INDEX_SUFFIXES
-from ...broker.raft.messages import Record
+from ...broker.raft.records import MetadataRecord
 from ...broker.replica.producers import NO_TRANSACTION
 from ...broker.replica.store import to_entries
 
@@ -28,8 +29,6 @@ if TYPE_CHECKING:
 
 DIRECTORY: Final = "snapshots"
 DESCRIPTION: Final = "snapshot.json"
-FROM_SNAPSHOT: Final = "snapshot"
-"""The key in a PartitionCreated record that names the snapshot with the partition's log."""
 
 
 def save_log(partition: "Partition", snapshot: str) -> None:
@@ -71,18 +70,18 @@ def describe_offsets(partition: "Partition") -> Confirmed:
     )
 
 
-def place_logs(node: "TestedNode", records: Sequence[Record]) -> None:
+def place_logs(node: "TestedNode", records: Sequence[MetadataRecord]) -> None:
     """Place the logs of new partitions whose records name a snapshot."""
     context = node.server.context
+    restored = [each for each in records if isinstance(each, PartitionCreated) and each.snapshot]
     names = [
-        (context.controller.image.topic_names[record["topic_id"]], record["index"])
-        for record in records
-        if FROM_SNAPSHOT in record and node.config.node_id in record["replicas"]
+        (context.controller.image.topic_names[each.topic_id], each.index)
+        for each in restored
+        if node.config.node_id in each.replicas
     ]
     if not names:
         return
-    snapshot = next(record[FROM_SNAPSHOT] for record in records if FROM_SNAPSHOT in record)
-    root = f"{node.data_dir}/{DIRECTORY}/{snapshot}"
+    root = f"{node.data_dir}/{DIRECTORY}/{restored[0].snapshot}"
     description: dict[str, Any] = json.loads(Path(root, DESCRIPTION).read_text())
     rows = {name: Confirmed(*description["offsets"][directory_name(name)]) for name in names}
     for name, offsets in rows.items():

@@ -39,15 +39,21 @@ from typing import Any, Final
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command
 from ...broker.controller.image import Image
+from ...broker.controller.records import (
+    BrokerConfigsChanged,
+    PartitionCreated,
+    TopicCreated,
+    TopicDeleted,
+)
 from ...broker.controller.topics import TRANSACTIONS_TOPIC
 from ...broker.group.group import Identity
 from ...broker.log.offset_checkpoints import directory_name
-from ...broker.raft.messages import Record
+from ...broker.raft.records import MetadataRecord, from_map
 from ...protocol.errors import ErrorCode
 from ..json_server import BadInput, NotFound
 from .clock import stamp_records, wait_for_writes, wait_until
-from .node import RESET, TestedNode
-from .saved_logs import DESCRIPTION, DIRECTORY, FROM_SNAPSHOT, describe_offsets, save_log
+from .node import TestedNode
+from .saved_logs import DESCRIPTION, DIRECTORY, describe_offsets, save_log
 from .transactions import abort_open, list_open
 
 ID: Final = re.compile(r"\w{1,100}", re.ASCII)
@@ -152,39 +158,29 @@ async def _submit(node: TestedNode, command: Command) -> int:
 
 def _delete_all(image: Image, *, keeps_transactions: bool = True) -> CommandResult:
     """Delete all topics and dynamic options."""
-    records: list[Record] = [
-        {"type": "TopicDeleted", "topic_id": topic_id, RESET: True}
+    records: list[MetadataRecord] = [
+        TopicDeleted(topic_id=topic_id, reset=True)
         for topic_id, name in image.topic_names.items()
         if not (keeps_transactions and name == TRANSACTIONS_TOPIC)
     ]
     for broker, texts in image.broker_configs.items():
         if texts:
             changes = dict.fromkeys(texts)
-            records.append({"type": "BrokerConfigsChanged", "broker": broker, "changes": changes})
+            records.append(BrokerConfigsChanged(broker=broker, changes=changes))
     return CommandResult(records)
 
 
-def _restored_records(saved: dict[str, Any], name: str, epoch: int) -> Iterator[Record]:
+def _restored_records(saved: dict[str, Any], name: str, epoch: int) -> Iterator[MetadataRecord]:
     """Yield the records that create the topics and options of a snapshot."""
     for broker, changes in saved["broker_configs"].items():
-        yield {"type": "BrokerConfigsChanged", "broker": broker, "changes": changes}
+        yield BrokerConfigsChanged(broker=broker, changes=changes)
     for topic in saved["topics"]:
         topic_id = bytes.fromhex(topic["topic_id"])
-        yield {
-            "type": "TopicCreated",
-            "topic_id": topic_id,
-            "name": topic["name"],
-            "configs": topic["configs"],
-        }
+        yield TopicCreated(topic_id=topic_id, name=topic["name"], configs=topic["configs"])
         for partition in topic["partitions"]:
-            yield {
-                **partition,
-                "type": "PartitionCreated",
-                "topic_id": topic_id,
-                "leader_epoch": epoch,
-                "partition_epoch": epoch,
-                FROM_SNAPSHOT: name,
-            }
+            epochs = {"leader_epoch": epoch, "partition_epoch": epoch}
+            stored = {**partition, **epochs, "topic_id": topic_id, "snapshot": name}
+            yield from_map(PartitionCreated, stored)
 
 
 def _describe(node: TestedNode, has_transactions: bool) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from minikafka.broker.cluster_member import BrokerIdTaken, BrokerSession
 from minikafka.broker.config import BrokerConfig
 from minikafka.broker.controller import brokers
 from minikafka.broker.controller.brokers import unregister_broker
-from minikafka.broker.controller.image import Standing
+from minikafka.broker.controller.records import BrokerState
 from minikafka.protocol.control import Heartbeat, Refused, RegisterBroker, Registered
 from minikafka.protocol.errors import ErrorCode
 
@@ -154,7 +154,7 @@ async def test_leaving_hands_over_leadership(begin):
     await cluster.create("orders", 2, 1)
     assert await session.leave()
     assert cluster.partition("orders").leader == 1
-    assert cluster.standing(2) is Standing.FENCED
+    assert cluster.state(2) is BrokerState.FENCED
 
 
 async def test_a_leaving_broker_does_not_wait_for_the_next_heartbeat(begin):
@@ -192,12 +192,12 @@ async def test_the_controller_leaves_last(begin):
     await cluster.live(3)
     await cluster.beat(3, leave=True)
     leaving = asyncio.create_task(session.leave())
-    await until(lambda: cluster.standing(2) is Standing.FENCED)
+    await until(lambda: cluster.state(2) is BrokerState.FENCED)
     asked_count = len(member.asked)
     await until(lambda: len(member.asked) > asked_count + 2)
     assert not leaving.done()
     await cluster.beat(3, leave=True)
-    assert cluster.standing(3) is Standing.FENCED
+    assert cluster.state(3) is BrokerState.FENCED
     assert await leaving
 
 
@@ -207,7 +207,7 @@ async def test_the_last_broker_leaves_at_once(begin):
     session = await member.live(2)
     for _ in range(2):
         await cluster.beat(1, leave=True)
-    assert cluster.standing(1) is Standing.FENCED
+    assert cluster.state(1) is BrokerState.FENCED
     member.is_cut = True
     assert await session.leave()
 

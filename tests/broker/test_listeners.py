@@ -15,6 +15,7 @@ from minikafka.broker.addresses import (
 )
 from minikafka.broker.config import BrokerConfig
 from minikafka.broker.controller.image import Image
+from minikafka.broker.controller.records import BrokerRegistered
 from minikafka.broker.network.server import Server
 from minikafka.broker.options import ConfigError
 from minikafka.protocol.api.metadata import MetadataRequest
@@ -119,10 +120,10 @@ def test_a_registration_of_an_earlier_version_has_no_listeners() -> None:
 
 def test_a_broker_without_this_listener_has_its_only_address() -> None:
     image = Image()
-    record = {"type": "BrokerRegistered", "broker_id": 1, "epoch": 0, "host": "h", "port": 1}
+    record = BrokerRegistered(broker_id=1, epoch=0, host="h", port=1)
     image.apply(record)
     assert image.brokers[1].address_for("EXTERNAL") == ("h", 1)
-    image.apply(record | {"listeners": {"EXTERNAL": ["e", 2]}})
+    image.apply(BrokerRegistered(**vars(record), listeners={"EXTERNAL": ("e", 2)}))
     assert image.brokers[1].address_for("EXTERNAL") == ("e", 2)
     assert image.brokers[1].address_for("INTERNAL") == ("h", 1)
 

@@ -24,6 +24,7 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
+from .controller.test_controller import VoterAdded
 from .in_process import (
     RawClient,
     as_after_kill,
@@ -154,9 +155,7 @@ async def test_a_metadata_log_of_a_newer_version_is_reported(tmp_path):
     data_dir = tmp_path / "node"
     async with serving(data_dir) as node:
         with pytest.raises(UnknownRecord):
-            await node.node._controller.submit(
-                lambda image: CommandResult([{"type": "VoterAdded"}])
-            )
+            await node.node._controller.submit(lambda image: CommandResult([VoterAdded()]))
     message = await refused(BrokerConfig(listen="127.0.0.1:0", data_dir=str(data_dir)))
     assert "VoterAdded" in message
     assert "\n" not in message

@@ -24,7 +24,8 @@ from minikafka.broker.log.checkpoints import META_PROPERTIES, MetaProperties, en
 from minikafka.broker.log.files import Files
 from minikafka.broker.node import LOCK_FILE
 from minikafka.broker.raft.driver import QUORUM_STATE
-from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY, pack
+from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
+from minikafka.broker.raft.records import ClusterCreated, encode
 from minikafka.cli.cluster import (
     NodeLog,
     check_node_count,
@@ -312,9 +313,9 @@ def create_node_data(directory: Path, nodes: int, voters: int) -> None:
     for node_id in range(1, nodes + 1):
         (directory / f"node-{node_id}" / METADATA_DIRECTORY).mkdir(parents=True)
         (directory / f"node-{node_id}" / QUORUM_STATE).touch()
-    created = {"type": "ClusterCreated", "broker_id": 1, "voters": list(range(1, voters + 1))}
+    created = ClusterCreated(cluster_id="c", broker_id=1, voters=tuple(range(1, voters + 1)))
     log = directory / "node-1" / METADATA_DIRECTORY / "00000000000000000000.log"
-    log.write_bytes(build_batch([Record(0, 0, None, pack(created))]))
+    log.write_bytes(build_batch([Record(0, 0, None, encode(created))]))
 
 
 def test_the_voters_of_a_cluster_cannot_change(minikafka: Command, tmp_path: Path) -> None:

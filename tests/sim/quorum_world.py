@@ -12,7 +12,7 @@ from typing import Any
 
 from minikafka.broker.config import BrokerConfig
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.raft.metadata_log import unpack
+from minikafka.broker.controller.records import ProducerIdsReserved, decode
 
 from .loop import SimulatedLoop
 from .machine import Machine
@@ -128,7 +128,7 @@ class QuorumWorld:
                 machine.process.create_task(self._submit(machine.node, number))
 
     async def _submit(self, node: Any, number: int) -> None:
-        record = {"type": "ProducerIdsReserved", "broker_id": 1, "next_producer_id": number}
+        record = ProducerIdsReserved(broker_id=1, next_producer_id=number)
         submitted = Submitted(number, self.loop.now_s)
         self.submitted.append(submitted)
         decision = await node._controller.submit(lambda image: CommandResult([record]))
@@ -147,11 +147,11 @@ class QuorumWorld:
         for machine in self.machines:
             controller, at = machine.node._controller, dict[int, int]()
             for _, record in controller.committed(0):
-                change = unpack(record)
-                if change["type"] == "ProducerIdsReserved":
-                    if change["next_producer_id"] in at:
+                change = decode(record.value)
+                if isinstance(change, ProducerIdsReserved):
+                    if change.next_producer_id in at:
                         self.violations.append(f"twice: {change} on {machine.name}")
-                    at[change["next_producer_id"]] = record.offset
+                    at[change.next_producer_id] = record.offset
             done = [each for each in self.submitted if each.is_done]
             for each in done:
                 if each.number not in at:

@@ -32,6 +32,7 @@ from ...config import BrokerConfig, TopicConfig
 from ...controller.command import CommandResult
 from ...controller.configs import Alteration, ConfigLayers, LiveConfig, alter_configs
 from ...controller.image import Image, TopicImage
+from ...controller.records import BrokerConfigsChanged, TopicConfigsChanged
 from ...options import OptionRule, option_rules, option_text, option_texts, warn_of_no_effect
 from ..context import Context
 
@@ -158,8 +159,10 @@ async def _alter(alteration: Alteration, validate_only: bool, context: Context) 
 
     decision = await context.controller.submit(decide)
     is_topic = alteration.resource_type == ConfigResourceType.TOPIC
-    for record in decision.records:  # Records about partitions (an emptied ELR) have no changes.
-        changes = [name for name, text in record.get("changes", {}).items() if text is not None]
+    for record in decision.records:
+        if not isinstance(record, TopicConfigsChanged | BrokerConfigsChanged):
+            continue
+        changes = [name for name, text in record.changes.items() if text is not None]
         for warning in warn_of_no_effect(TopicConfig if is_topic else BrokerConfig, changes):
             log.warning("%s", warning)
     return decision

@@ -9,7 +9,8 @@ from minikafka.broker.config import BrokerConfig
 from minikafka.broker.controller.broker_lifecycle import BrokerLifecycle
 from minikafka.broker.controller.configs import LiveConfig
 from minikafka.broker.controller.controller import Controller, ControllerUnavailable
-from minikafka.broker.controller.image import Image, PartitionImage, Standing
+from minikafka.broker.controller.image import Image, PartitionImage
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.log.files import Files
 from minikafka.protocol.control import Heartbeat, RegisterBroker
@@ -81,11 +82,11 @@ class Cluster:
         for broker_id in broker_ids:
             await self.register(broker_id)
             await self.beat(broker_id)
-            assert self.standing(broker_id) is Standing.UNFENCED
+            assert self.state(broker_id) is BrokerState.UNFENCED
 
-    def standing(self, broker_id: int) -> Standing:
-        """Return the standing of a broker."""
-        return self.image.brokers[broker_id].standing
+    def state(self, broker_id: int) -> BrokerState:
+        """Return the state of a broker."""
+        return self.image.brokers[broker_id].state
 
     async def create(self, name: str, *replicas: int) -> None:
         """Create a topic with one partition."""

@@ -67,7 +67,9 @@ class ControllerNode:
             self.members,
         )
         self.heard = []
-        controller.listeners.append(lambda change, at: self.heard.append((at, change["type"])))
+        controller.listeners.append(
+            lambda change, at: self.heard.append((at, type(change).__name__))
+        )
         controller.on_activated.append(lambda: self.events.append("active"))
         controller.on_resigned.append(lambda: self.events.append("resigned"))
         controller.on_failure = self.failures.append

@@ -7,7 +7,7 @@
 reassignment adds has a +, one that it removes a -, and one that only an earlier reassignment wanted
 a ~. The epochs are the leader's and the partition's.
 
-    fence B, unfence B, leave B   the standing of a broker
+    fence B, unfence B, leave B   the state of a broker
     restart B                     another process registers, and has all that was on its disk
     crash B                       the same, and it may have lost records
     new disk B                    the same with another disk; it claims to have lost nothing
@@ -25,14 +25,19 @@ from dataclasses import replace
 from random import Random
 
 from minikafka.broker.config import BrokerConfig
-from minikafka.broker.controller.brokers import change_standing, register_broker, unregister_broker
+from minikafka.broker.controller.brokers import (
+    change_broker_state,
+    register_broker,
+    unregister_broker,
+)
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.elections import elect_leaders, elect_longest_logs
-from minikafka.broker.controller.image import Image, PartitionImage, Standing
+from minikafka.broker.controller.image import Image, PartitionImage
 from minikafka.broker.controller.isr import alter_partition
 from minikafka.broker.controller.log_ends import LogEnds
 from minikafka.broker.controller.partitions import Election
 from minikafka.broker.controller.reassignments import alter_reassignments
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.protocol.control import (
     AlterPartition,
@@ -45,9 +50,9 @@ from minikafka.protocol.control import (
 
 ORDERS = ("orders", 0)
 STANDINGS = {
-    "fence": Standing.FENCED,
-    "unfence": Standing.UNFENCED,
-    "leave": Standing.LEAVING,
+    "fence": BrokerState.FENCED,
+    "unfence": BrokerState.UNFENCED,
+    "leave": BrokerState.LEAVING,
 }
 SETUPS: dict[str, tuple[tuple[int, ...], int, bool]] = {
     "_": ((1, 2, 3), 2, False),
@@ -72,7 +77,7 @@ class Story:
         self.log_ends = LogEnds()
         self.disks = dict.fromkeys(range(1, 6), 0)
         for broker_id in range(1, 6):
-            self.register(broker_id, standing=Standing.UNFENCED)
+            self.register(broker_id, state=BrokerState.UNFENCED)
         options = {
             "min.insync.replicas": str(min_isr),
             "unclean.leader.election.enable": str(unclean).lower(),
@@ -92,19 +97,23 @@ class Story:
         return decision
 
     def register(
-        self, broker_id: int, *, is_lossless: bool = True, standing: Standing = Standing.FENCED
+        self,
+        broker_id: int,
+        *,
+        is_lossless: bool = True,
+        state: BrokerState = BrokerState.FENCED,
     ) -> CommandResult:
         """A process begins; each is another incarnation."""
         epoch = self.next_epoch
         self.next_epoch += 1
         registration = RegisterBroker(broker_id, f"i{epoch}", "h", 1, "h", 2, is_lossless)
         registration = replace(registration, directory_id=f"d{self.disks.get(broker_id)}")
-        return self.commit(register_broker(self.image, self.config, registration, epoch, standing))
+        return self.commit(register_broker(self.image, self.config, registration, epoch, state))
 
-    def stand(self, broker_id: int, standing: Standing) -> CommandResult:
+    def stand(self, broker_id: int, state: BrokerState) -> CommandResult:
         """A broker is what it is from now on."""
         epoch = self.image.brokers[broker_id].epoch
-        return self.commit(change_standing(self.image, self.config, broker_id, epoch, standing))
+        return self.commit(change_broker_state(self.image, self.config, broker_id, epoch, state))
 
     def report(self, broker_id: int, last_epoch: int = -1, end_offset: int = 0) -> None:
         """A broker reports the end of its log."""
@@ -142,8 +151,8 @@ class Story:
         if verb in STANDINGS:
             self.stand(numbers[0], STANDINGS[verb])
         elif verb in ("restart", "crash", "return"):
-            standing = Standing.UNFENCED if verb == "return" else Standing.FENCED
-            self.register(numbers[0], is_lossless=verb != "crash", standing=standing)
+            state = BrokerState.UNFENCED if verb == "return" else BrokerState.FENCED
+            self.register(numbers[0], is_lossless=verb != "crash", state=state)
         elif verb == "new":
             self.disks[numbers[0]] += 1
             self.register(numbers[0])

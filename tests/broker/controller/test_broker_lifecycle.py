@@ -8,7 +8,7 @@ import pytest
 from minikafka.broker.controller import brokers, controller
 from minikafka.broker.controller.brokers import unregister_broker
 from minikafka.broker.controller.features import finalized_features
-from minikafka.broker.controller.image import Standing
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.raft import metadata_log
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.control import (
@@ -43,8 +43,8 @@ async def test_a_broker_is_registered_in_an_epoch_that_is_an_offset(tmp_path: Pa
     offset = cluster.controller.end_offset
     assert await cluster.register(2) == Registered(offset)
     assert cluster.image.brokers[2].epoch == offset
-    assert cluster.standing(2) is Standing.FENCED
-    assert cluster.standing(1) is Standing.UNFENCED  # The active controller's own.
+    assert cluster.state(2) is BrokerState.FENCED
+    assert cluster.state(1) is BrokerState.UNFENCED  # The active controller's own.
 
 
 async def test_the_first_heartbeat_that_has_caught_up_unfences(tmp_path: Path) -> None:
@@ -105,7 +105,7 @@ def test_a_silent_broker_is_fenced_and_leads_no_more(tmp_path: Path) -> None:
         await cluster.live(2)
         await cluster.create("orders", 2, 1)
         loop.advance(SESSION_S)
-        await until(lambda: cluster.standing(2) is Standing.FENCED)
+        await until(lambda: cluster.state(2) is BrokerState.FENCED)
         assert 2 not in cluster.partition("orders").isr
         assert cluster.partition("orders").leader != 2
         cluster.duties.end()
@@ -120,7 +120,7 @@ async def test_a_broker_whose_connection_closes_is_fenced_soon(tmp_path: Path) -
     await cluster.create("orders", 2, 1)
     for call in cluster.controller.on_connection_closed:
         call("c")
-    await until(lambda: cluster.standing(2) is Standing.FENCED)
+    await until(lambda: cluster.state(2) is BrokerState.FENCED)
     assert cluster.partition("orders").leader == 1
     cluster.duties.end()
 
@@ -159,7 +159,7 @@ async def test_a_broker_with_very_many_partitions_is_fenced_and_returns(
     cluster, names = await with_very_many_partitions(tmp_path, monkeypatch)
     for call in cluster.controller.on_connection_closed:
         call("c")
-    await until(lambda: cluster.standing(2) is Standing.FENCED)
+    await until(lambda: cluster.state(2) is BrokerState.FENCED)
     assert [cluster.partition(name).isr for name in names] == [(1,)] * 5
     registration = cluster.registration(2, is_lossless=False)
     assert isinstance(await cluster.ask(registration), Registered)
@@ -251,7 +251,7 @@ def test_a_new_controller_starts_a_session_for_every_broker(tmp_path: Path) -> N
         cluster.duties.begin()
         assert await cluster.beat(2) == HeartbeatAnswer(is_fenced=False, may_leave=False)
         loop.advance(SESSION_S)
-        await until(lambda: cluster.standing(2) is Standing.FENCED)
+        await until(lambda: cluster.state(2) is BrokerState.FENCED)
         cluster.duties.end()
 
     run_stepped(test)
@@ -275,7 +275,7 @@ def test_only_a_standalone_node_needs_no_heartbeats(tmp_path: Path, *, is_cluste
         await cluster.create("orders", 1)
         await cluster.live(2)
         loop.advance(SESSION_S)
-        await until(lambda: cluster.standing(2) is Standing.FENCED)
+        await until(lambda: cluster.state(2) is BrokerState.FENCED)
         assert cluster.image.is_alive(1) is not is_clustered
         assert cluster.partition("orders").leader == (NO_NODE if is_clustered else 1)
         cluster.duties.end()

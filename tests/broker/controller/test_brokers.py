@@ -4,14 +4,15 @@ from minikafka.broker.controller.brokers import (
     CLOSED_SESSION_MS,
     UNHEARD_SESSION_MS,
     Liveness,
-    StandingChange,
+    StateChange,
 )
-from minikafka.broker.controller.image import BrokerImage, Standing
+from minikafka.broker.controller.image import BrokerImage
+from minikafka.broker.controller.records import BrokerState
 from minikafka.protocol.control import Heartbeat, HeartbeatAnswer
 from minikafka.protocol.errors import ErrorCode
 
 SESSION_MS = 6000
-FENCED, UNFENCED, LEAVING = Standing.FENCED, Standing.UNFENCED, Standing.LEAVING
+FENCED, UNFENCED, LEAVING = BrokerState.FENCED, BrokerState.UNFENCED, BrokerState.LEAVING
 
 
 class Scene:
@@ -33,8 +34,8 @@ class Scene:
             self.open_session(broker_id, incarnation, epoch, FENCED)
         return error
 
-    def open_session(self, broker_id, incarnation, epoch, standing):
-        broker = BrokerImage(broker_id, epoch, incarnation, standing=standing)
+    def open_session(self, broker_id, incarnation, epoch, state):
+        broker = BrokerImage(broker_id, epoch, incarnation, state=state)
         self.liveness.open_session(broker, epoch, self.now_ms)
 
     def commit(self, changes):
@@ -59,15 +60,15 @@ class Scene:
         """A broker that is registered and unfenced."""
         self.register(broker_id, **options)
         self.beat(broker_id, options.get("epoch", 10))
-        assert self.liveness.standing(broker_id) is UNFENCED
+        assert self.liveness.state(broker_id) is UNFENCED
 
 
 def test_a_broker_is_fenced_until_it_says_that_it_has_caught_up():
     scene = Scene()
     assert scene.register(1, epoch=10) is ErrorCode.NONE
-    assert scene.liveness.standing(1) is FENCED
+    assert scene.liveness.state(1) is FENCED
     assert scene.beat(1, offset=9) == HeartbeatAnswer(is_fenced=True, may_leave=False)
-    assert scene.liveness.standing(1) is FENCED
+    assert scene.liveness.state(1) is FENCED
     assert scene.beat(1, offset=10) == HeartbeatAnswer(is_fenced=False, may_leave=False)
 
 
@@ -78,7 +79,7 @@ def test_a_silent_broker_is_fenced_when_its_session_ends():
     scene.beat(1)
     assert scene.liveness.deadline_ms() == 1000 + SESSION_MS
     assert scene.at(999 + SESSION_MS) == []
-    assert scene.at(1000 + SESSION_MS) == [StandingChange(1, 10, FENCED)]
+    assert scene.at(1000 + SESSION_MS) == [StateChange(1, 10, FENCED)]
     assert scene.liveness.deadline_ms() is None
 
 
@@ -95,7 +96,7 @@ def test_a_broker_that_comes_back_is_unfenced():
     scene = Scene()
     scene.live()
     scene.at(SESSION_MS)
-    assert scene.liveness.standing(1) is FENCED
+    assert scene.liveness.state(1) is FENCED
     assert not scene.beat(1).is_fenced
 
 
@@ -105,7 +106,7 @@ def test_a_closed_connection_ends_a_session_soon():
     scene.at(500)
     scene.liveness.connection_closed("first", 500)
     assert scene.liveness.deadline_ms() == 500 + CLOSED_SESSION_MS
-    assert scene.at(500 + CLOSED_SESSION_MS) == [StandingChange(1, 10, FENCED)]
+    assert scene.at(500 + CLOSED_SESSION_MS) == [StateChange(1, 10, FENCED)]
 
 
 def test_a_broker_that_reconnects_in_time_lives_on():
@@ -116,7 +117,7 @@ def test_a_broker_that_reconnects_in_time_lives_on():
     scene.beat(1, over="second")
     scene.liveness.connection_closed("first", 950)
     assert scene.at(SESSION_MS) == []
-    assert scene.liveness.standing(1) is UNFENCED
+    assert scene.liveness.state(1) is UNFENCED
 
 
 def test_a_closed_connection_does_not_lengthen_a_session():
@@ -142,7 +143,7 @@ def test_a_broker_that_died_is_registered_again_a_second_later():
     assert scene.register(1, "two", 20) is ErrorCode.DUPLICATE_BROKER_REGISTRATION
     scene.now_ms = CLOSED_SESSION_MS
     assert scene.register(1, "two", 20) is ErrorCode.NONE
-    assert scene.liveness.standing(1) is FENCED
+    assert scene.liveness.state(1) is FENCED
 
 
 def test_a_broker_that_has_left_can_be_started_again_at_once():
@@ -159,7 +160,7 @@ def test_a_heartbeat_of_an_older_registration_changes_nothing():
     scene.live()
     scene.register(1, "one", 20)
     assert scene.beat(1, epoch=10) is ErrorCode.STALE_BROKER_EPOCH
-    assert scene.liveness.standing(1) is FENCED
+    assert scene.liveness.state(1) is FENCED
     assert scene.beat(9) is ErrorCode.BROKER_ID_NOT_REGISTERED
 
 
@@ -175,18 +176,18 @@ def test_a_broker_leaves_when_it_leads_nothing():
     scene = Scene()
     scene.live()
     assert not scene.beat(1, leave=True, leads=True).may_leave
-    assert scene.liveness.standing(1) is LEAVING
+    assert scene.liveness.state(1) is LEAVING
     assert not scene.beat(1, leave=True, leads=True).may_leave
-    assert scene.liveness.standing(1) is LEAVING
+    assert scene.liveness.state(1) is LEAVING
     assert scene.beat(1, leave=True, leads=False).may_leave
-    assert scene.liveness.standing(1) is FENCED
+    assert scene.liveness.state(1) is FENCED
 
 
 def test_a_broker_that_leaves_and_dies_is_fenced():
     scene = Scene()
     scene.live()
     scene.beat(1, leave=True, leads=True)
-    assert scene.at(SESSION_MS) == [StandingChange(1, 10, FENCED)]
+    assert scene.at(SESSION_MS) == [StateChange(1, 10, FENCED)]
 
 
 def test_a_fenced_broker_may_leave_at_once():
@@ -205,7 +206,7 @@ def test_a_pending_change_is_not_requested_again():
     assert not scene.beat(1).is_fenced
     scene.holds = False
     scene.commit([])
-    assert scene.liveness.standing(1) is FENCED
+    assert scene.liveness.state(1) is FENCED
     assert not scene.beat(1).is_fenced
 
 
@@ -215,7 +216,7 @@ def test_several_heartbeats_request_one_change():
     scene.holds = True
     scene.beat(1)
     scene.beat(1)
-    assert scene.held == [StandingChange(1, 10, UNFENCED)]
+    assert scene.held == [StateChange(1, 10, UNFENCED)]
 
 
 def test_a_failed_change_is_requested_again():
@@ -237,7 +238,7 @@ def test_a_change_of_an_older_registration_is_ignored():
     scene.beat(1, epoch=20)
     scene.liveness.change_committed(change, 30)
     scene.liveness.change_failed(change)
-    assert scene.liveness.standing(1) is UNFENCED
+    assert scene.liveness.state(1) is UNFENCED
 
 
 def test_a_new_controller_starts_a_session_for_every_broker():
@@ -246,17 +247,17 @@ def test_a_new_controller_starts_a_session_for_every_broker():
     scene.open_session(1, "one", 10, UNFENCED)
     scene.open_session(2, "one", 11, FENCED)
     assert scene.at(49_999 + SESSION_MS) == []
-    assert scene.at(50_000 + SESSION_MS) == [StandingChange(1, 10, FENCED)]
+    assert scene.at(50_000 + SESSION_MS) == [StateChange(1, 10, FENCED)]
 
 
 def test_the_previous_controller_gets_a_short_session():
     scene = Scene()
-    scene.liveness.open_session(BrokerImage(1, 10, "one", standing=UNFENCED), 11, 0, is_lost=True)
-    scene.liveness.open_session(BrokerImage(2, 11, "one", standing=UNFENCED), 11, 0, is_lost=True)
+    scene.liveness.open_session(BrokerImage(1, 10, "one", state=UNFENCED), 11, 0, is_lost=True)
+    scene.liveness.open_session(BrokerImage(2, 11, "one", state=UNFENCED), 11, 0, is_lost=True)
     scene.now_ms = CLOSED_SESSION_MS - 1
     scene.beat(2, 11)
-    assert scene.at(CLOSED_SESSION_MS) == [StandingChange(1, 10, FENCED)]
-    assert scene.liveness.standing(2) is UNFENCED
+    assert scene.at(CLOSED_SESSION_MS) == [StateChange(1, 10, FENCED)]
+    assert scene.liveness.state(2) is UNFENCED
 
 
 def test_a_process_without_heartbeats_delays_its_successor_only_briefly():
@@ -281,7 +282,7 @@ def test_the_successor_of_a_process_that_stopped_cleanly_is_registered_at_once()
 
 def test_a_standalone_node_is_never_fenced():
     scene = Scene()
-    broker = BrokerImage(1, 10, "one", standing=UNFENCED)
+    broker = BrokerImage(1, 10, "one", state=UNFENCED)
     scene.liveness.open_session(broker, 0, 0, never_expires=True)
     assert scene.liveness.deadline_ms() is None
     assert scene.at(100 * SESSION_MS) == []

@@ -1,4 +1,4 @@
-"""Commands that register brokers and change their standing.
+"""Commands that register brokers and change their state.
 
 Their effects on partitions are in test_partitions.
 """
@@ -6,13 +6,13 @@ Their effects on partitions are in test_partitions.
 import pytest
 
 from minikafka.broker.controller.brokers import (
-    change_standing,
+    change_broker_state,
     check_broker_epoch,
     leads_partitions,
     register_broker,
     unregister_broker,
 )
-from minikafka.broker.controller.image import Standing
+from minikafka.broker.controller.records import BrokerState
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
 
@@ -22,7 +22,7 @@ from .story import Story
 def test_a_repeated_registration_changes_nothing() -> None:
     story = Story()
     again = RegisterBroker(2, story.image.brokers[2].incarnation, "h", 1, "h", 2, is_lossless=False)
-    decision = register_broker(story.image, story.config, again, 99, Standing.FENCED)
+    decision = register_broker(story.image, story.config, again, 99, BrokerState.FENCED)
     assert (decision.records, decision.value) == ([], 2)
 
 
@@ -31,7 +31,7 @@ def test_a_registration_without_an_incarnation_is_always_new() -> None:
     nameless = RegisterBroker(1, "", "", 0, "", 0, is_lossless=True)
     for epoch in (99, 100):
         decision = story.commit(
-            register_broker(story.image, story.config, nameless, epoch, Standing.UNFENCED)
+            register_broker(story.image, story.config, nameless, epoch, BrokerState.UNFENCED)
         )
         assert (len(decision.records), decision.value) == (1, epoch)
 
@@ -47,14 +47,14 @@ def test_a_registration_without_an_incarnation_is_always_new() -> None:
 def test_a_broker_is_identified_by_its_epoch(broker_id: int, epoch: int, error: ErrorCode) -> None:
     story = Story()
     assert check_broker_epoch(story.image, broker_id, epoch) is error
-    decision = change_standing(story.image, story.config, broker_id, epoch, Standing.FENCED)
+    decision = change_broker_state(story.image, story.config, broker_id, epoch, BrokerState.FENCED)
     assert decision.error_code is error
     assert bool(decision.records) == (error is ErrorCode.NONE)
 
 
 def test_the_current_standing_is_not_committed_again() -> None:
     story = Story()
-    assert story.stand(2, Standing.UNFENCED).records == []
+    assert story.stand(2, BrokerState.UNFENCED).records == []
 
 
 def test_an_unknown_broker_cannot_be_unregistered() -> None:
@@ -78,7 +78,7 @@ def test_a_copy_from_before_the_last_registration_is_not_eligible() -> None:
         story.play(event)
     assert story.partition.elr == (2,)
     copy = RegisterBroker(2, "copy", "h", 1, "h", 2, is_lossless=True, previous_epoch=old_epoch)
-    story.commit(register_broker(story.image, story.config, copy, 99, Standing.FENCED))
+    story.commit(register_broker(story.image, story.config, copy, 99, BrokerState.FENCED))
     assert story.partition.elr == ()
 
 
@@ -88,5 +88,5 @@ def test_a_clean_shutdown_of_the_first_release_stays_eligible() -> None:
     for event in ("isr 1 2", "fence 2"):
         story.play(event)
     again = RegisterBroker(2, "again", "h", 1, "h", 2, is_lossless=True, previous_epoch=90)
-    story.commit(register_broker(story.image, story.config, again, 99, Standing.FENCED))
+    story.commit(register_broker(story.image, story.config, again, 99, BrokerState.FENCED))
     assert story.partition.elr == (2,)

@@ -9,7 +9,8 @@ from minikafka.broker.cluster_member import BrokerSession
 from minikafka.broker.config import BrokerConfig
 from minikafka.broker.controller.broker_lifecycle import BrokerLifecycle
 from minikafka.broker.controller.configs import LiveConfig
-from minikafka.broker.controller.image import Image, Standing
+from minikafka.broker.controller.image import Image
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.protocol.control import RegisterBroker
 
@@ -59,7 +60,7 @@ async def test_the_death_of_the_active_controller_moves_its_partitions(tmp_path:
         image = successor.controller.image
         await until(lambda: image.topics["orders"].partitions[0].leader == replicas[1])
         assert image.topics["orders"].partitions[0].isr == replicas[1:]
-        assert image.brokers[leader.id].standing is Standing.FENCED
+        assert image.brokers[leader.id].state is BrokerState.FENCED
 
         await leader.start()
         again = live(leader, life=2)

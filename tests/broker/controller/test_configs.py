@@ -8,6 +8,7 @@ from minikafka.broker.config import BrokerConfig
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.configs import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.image import BrokerImage, Image, TopicImage
+from minikafka.broker.controller.records import BrokerConfigsChanged, TopicConfigsChanged
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.api.incremental_alter_configs import AlterConfigOperation
 from minikafka.protocol.errors import ErrorCode
@@ -43,7 +44,7 @@ def changes_of(decision: CommandResult) -> dict[str, str | None]:
     """What the one record changes."""
     assert decision.error_code is ErrorCode.NONE, decision
     (record,) = decision.records
-    return record["changes"]
+    return record.changes
 
 
 def test_a_change_of_a_topic_is_one_record() -> None:
@@ -51,18 +52,14 @@ def test_a_change_of_a_topic_is_one_record() -> None:
     changes: list[Change] = [("retention.ms", SET, "7"), ("segment.bytes", DELETE, None)]
     decision = altered(image, TOPIC, "orders", *changes)
     expected = {"retention.ms": "7", "segment.bytes": None}
-    assert decision == CommandResult(
-        [{"type": "TopicConfigsChanged", "topic_id": ORDERS, "changes": expected}]
-    )
+    assert decision == CommandResult([TopicConfigsChanged(topic_id=ORDERS, changes=expected)])
 
 
 @pytest.mark.parametrize("name", ["", "1", "3"])
 def test_a_change_of_one_broker_or_all_is_one_record(name: str) -> None:
     decision = altered(image_of(), BROKER, name, ("log.retention.ms", SET, "7"))
     expected = {"log.retention.ms": "7"}
-    assert decision == CommandResult(
-        [{"type": "BrokerConfigsChanged", "broker": name, "changes": expected}]
-    )
+    assert decision == CommandResult([BrokerConfigsChanged(broker=name, changes=expected)])
 
 
 def test_a_change_without_effect_writes_no_record() -> None:

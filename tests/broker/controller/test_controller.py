@@ -13,13 +13,15 @@ from minikafka.broker.controller import controller as service_module
 from minikafka.broker.controller.brokers import register_broker
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.controller import Controller
-from minikafka.broker.controller.image import Image, Standing
+from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.producer_ids import reserve_producer_ids
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic, delete_topic
 from minikafka.broker.log.files import Files, StorageFailed
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.raft.messages import Record, UnknownRecord
+from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
+from minikafka.broker.raft.records import MetadataRecord
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
@@ -53,7 +55,7 @@ async def populated(data_dir: Path, files: Files | None = None) -> Controller:
     controller = await started(data_dir, files)
     registration = RegisterBroker(1, "", "", 0, "", 0, True)
     await controller.submit(
-        lambda image: register_broker(image, CONFIG, registration, 1, Standing.UNFENCED)
+        lambda image: register_broker(image, CONFIG, registration, 1, BrokerState.UNFENCED)
     )
     await controller.submit(creating("a", 3))
     await controller.submit(creating("b"))
@@ -112,8 +114,8 @@ async def test_listeners_hear_each_record_after_it_is_applied(tmp_path: Path) ->
     controller = await populated(tmp_path)
     heard: list[tuple[str, bool]] = []
 
-    def listen(record: Record, offset: int) -> None:
-        heard.append((record["type"], "c" in controller.image.topics))
+    def listen(record: MetadataRecord, offset: int) -> None:
+        heard.append((type(record).__name__, "c" in controller.image.topics))
 
     controller.listeners.append(listen)
     await controller.submit(creating("c", 2))
@@ -124,7 +126,7 @@ async def test_listeners_hear_each_record_after_it_is_applied(tmp_path: Path) ->
 async def test_other_tasks_run_while_partitions_are_created(tmp_path: Path) -> None:
     controller = await populated(tmp_path)
     made: list[int] = []
-    controller.listeners.append(lambda record, _: made.append(record.get("index", -1)))
+    controller.listeners.append(lambda record, _: made.append(getattr(record, "index", -1)))
     answer = asyncio.ensure_future(controller.submit(creating("c", 50)))
     seen: set[int] = set()
     while not answer.done():
@@ -181,9 +183,13 @@ async def test_a_command_that_raises_fails_alone(tmp_path: Path) -> None:
     assert "c" in controller.image.topics
 
 
+class VoterAdded(MetadataRecord):
+    """A record of a later release."""
+
+
 async def test_a_record_of_an_unknown_type_stops_the_start(tmp_path: Path) -> None:
     controller = await populated(tmp_path)
-    newer = CommandResult([{"type": "VoterAdded"}])
+    newer = CommandResult([VoterAdded()])
     with pytest.raises(UnknownRecord):
         await controller.submit(lambda image: newer)
     await controller.close()

@@ -7,6 +7,7 @@ import pytest
 from minikafka.broker.controller import elections
 from minikafka.broker.controller.elections import balance, elect_leaders
 from minikafka.broker.controller.partitions import Election
+from minikafka.broker.controller.records import PartitionChanged
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.errors import ErrorCode
@@ -71,7 +72,7 @@ def test_one_balance_moves_a_bounded_number(monkeypatch: pytest.MonkeyPatch) -> 
     for name in ("many", "orders"):
         for index, partition in story.image.topics[name].partitions.items():
             change = {"topic_id": story.image.topics[name].topic_id, "index": index}
-            record = {"type": "PartitionChanged", **change, "leader": partition.replicas[1]}
+            record = PartitionChanged(**change, leader=partition.replicas[1])
             story.image.apply(record)
     moved = [
         len(story.commit(balance(story.image, story.config, story.log_ends)).records)

@@ -25,9 +25,10 @@ from hypothesis.stateful import (
     rule,
 )
 
-from minikafka.broker.controller.image import PartitionImage, Standing
+from minikafka.broker.controller.image import PartitionImage
 from minikafka.broker.controller.isr import alter_partition
 from minikafka.broker.controller.partitions import effective_min_isr
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.control import AlterPartition, IsrMember, PartitionIsr
 
@@ -88,24 +89,24 @@ class ClusterMachine(RuleBasedStateMachine):
         view = self.brokers[broker_id].view
         return view is not None and view.leader == broker_id
 
-    @rule(broker=BROKERS, standing=st.sampled_from(Standing))
-    def change_standing(self, broker: int, standing: Standing) -> None:
+    @rule(broker=BROKERS, state=st.sampled_from(BrokerState))
+    def change_broker_state(self, broker: int, state: BrokerState) -> None:
         registered = self.story.image.brokers.get(broker)
         if registered is None:
             return
-        if standing is Standing.LEAVING and registered.standing is not Standing.UNFENCED:
+        if state is BrokerState.LEAVING and registered.state is not BrokerState.UNFENCED:
             return
-        if standing is Standing.UNFENCED and registered.epoch != self.brokers[broker].epoch:
+        if state is BrokerState.UNFENCED and registered.epoch != self.brokers[broker].epoch:
             return
-        self.story.stand(broker, standing)
+        self.story.stand(broker, state)
         self.settled()
 
     @rule(broker=BROKERS, is_lossless=st.booleans(), is_own=st.booleans())
     def restart(self, broker: int, *, is_lossless: bool, is_own: bool) -> None:
-        standing = Standing.UNFENCED if is_own else Standing.FENCED
+        state = BrokerState.UNFENCED if is_own else BrokerState.FENCED
         log = self.brokers[broker].log if is_lossless else set[int]()
         self.brokers[broker] = Broker(self.story.next_epoch, log=log)
-        self.story.register(broker, is_lossless=is_lossless, standing=standing)
+        self.story.register(broker, is_lossless=is_lossless, state=state)
         self.settled(lost=NO_NODE if is_lossless else broker)
 
     @rule(broker=BROKERS, is_own=st.booleans())
@@ -266,7 +267,7 @@ class ClusterMachine(RuleBasedStateMachine):
         at, brokers = self.partition, self.story.image.brokers
         assert at.leader == NO_NODE or at.leader in at.isr
         for each in at.isr:
-            assert brokers[each].standing is Standing.UNFENCED
+            assert brokers[each].state is BrokerState.UNFENCED
         assert NO_NODE in (at.leader, at.last_known_leader)
         assert not set(at.replaced) & {*at.isr, *at.elr, at.last_known_leader}
 
@@ -287,7 +288,7 @@ class ClusterMachine(RuleBasedStateMachine):
             return
         for each in range(1, 6):
             self.restart(each, is_lossless=True, is_own=False)
-            self.change_standing(each, Standing.UNFENCED)
+            self.change_broker_state(each, BrokerState.UNFENCED)
             self.report_log_end(each)
         leader = self.partition.leader
         assert leader != NO_NODE

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.broker.controller.image import Standing
 from minikafka.broker.controller.isr import ANY_EPOCH, alter_partition
+from minikafka.broker.controller.records import BrokerState
 from minikafka.protocol.control import AlterPartition, IsrMember, PartitionIsr
 
 from .story import Story
@@ -89,7 +89,7 @@ def test_a_fetch_before_a_restart_does_not_count_for_the_isr(how: str) -> None:
     story.play(how)
     members = (*story.isr(1, 2).isr, IsrMember(3, fetched_by))
     assert story.alter(replace(story.isr(), isr=members)) == "INELIGIBLE_REPLICA"
-    story.stand(3, Standing.UNFENCED)
+    story.stand(3, BrokerState.UNFENCED)
     assert story.alter(replace(story.isr(), isr=members)) == "INELIGIBLE_REPLICA"
     assert story.alter(story.isr(1, 2, 3)) == "NONE"
 
@@ -98,11 +98,11 @@ def test_a_refused_isr_is_refused_again_later() -> None:
     story = Story()
     story.play("isr 1 2")
     question = story.isr(1, 2, 3)
-    story.stand(3, Standing.FENCED)
+    story.stand(3, BrokerState.FENCED)
     before = story.partition
     assert story.alter(question) == "INELIGIBLE_REPLICA"
     assert story.partition == replace(before, partition_epoch=before.partition_epoch + 1)
-    story.stand(3, Standing.UNFENCED)
+    story.stand(3, BrokerState.UNFENCED)
     assert story.alter(question) == "INVALID_UPDATE_VERSION"
     assert story.alter(story.isr(1, 2, 3)) == "NONE"
 

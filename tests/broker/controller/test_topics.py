@@ -11,11 +11,12 @@ from hypothesis import strategies as st
 
 from minikafka.broker.config import BrokerConfig
 from minikafka.broker.controller import topics
-from minikafka.broker.controller.brokers import change_standing, register_broker
+from minikafka.broker.controller.brokers import change_broker_state, register_broker
 from minikafka.broker.controller.command import CommandResult, create_cluster
-from minikafka.broker.controller.image import Image, Standing
+from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.producer_ids import PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
 from minikafka.broker.controller.reassignments import alter_reassignments
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import (
     MAX_PARTITIONS_PER_TOPIC,
     MAX_TOPIC_NAME_LENGTH,
@@ -27,6 +28,7 @@ from minikafka.broker.controller.topics import (
     delete_topic,
     refuse_topic_name,
 )
+from minikafka.broker.raft.records import encode, unpack
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
 
@@ -47,13 +49,13 @@ def image_of(*topics: NewTopic, brokers: tuple[int, ...] = (1,)) -> Image:
 def registered(image: Image, broker_id: int, epoch: int, is_lossless: bool = True) -> CommandResult:
     """A broker that is alone, or the active controller's, starts."""
     registration = RegisterBroker(broker_id, "", "", 0, "", 0, is_lossless)
-    return register_broker(image, CONFIG, registration, epoch, Standing.UNFENCED)
+    return register_broker(image, CONFIG, registration, epoch, BrokerState.UNFENCED)
 
 
 def fence(image: Image, broker_id: int) -> None:
     """A broker is dead."""
     epoch = image.brokers[broker_id].epoch
-    commit(image, change_standing(image, CONFIG, broker_id, epoch, Standing.FENCED))
+    commit(image, change_broker_state(image, CONFIG, broker_id, epoch, BrokerState.FENCED))
 
 
 def commit(image: Image, decision: CommandResult) -> CommandResult:
@@ -88,10 +90,11 @@ def test_the_life_of_a_cluster_in_records() -> None:
     script: list[str] = []
     for command in commands:
         for record in commit(image, command()).records:
+            stored = unpack(encode(record))
             fields = {
-                key: value for key, value in record.items() if key not in ("type", "topic_id")
+                key: value for key, value in stored.items() if key not in ("type", "topic_id")
             }
-            script.append(f"{record['type']} {fields}")
+            script.append(f"{stored['type']} {fields}")
     broker = "'incarnation': '', 'host': '', 'port': 0"
     partition = "'replicas': [1], 'isr': [1], 'leader': 1, 'leader_epoch': 0, 'partition_epoch': 0"
     assert script == [
@@ -291,7 +294,7 @@ def test_given_assignments_are_kept() -> None:
 def test_an_auto_created_topic_has_no_more_replicas_than_there_are_brokers() -> None:
     config = BrokerConfig(default_replication_factor=3)
     decision = create_topic(image_of(brokers=(1, 2)), config, NewTopic("new"), Random(1))
-    assert sorted(decision.records[1]["replicas"]) == [1, 2]
+    assert sorted(decision.records[1].replicas) == [1, 2]
 
 
 def test_topic_ids_are_random_uuids_of_the_handed_in_chance() -> None:
@@ -354,13 +357,13 @@ def test_deleting_a_topic_returns_its_name() -> None:
 
 def test_a_start_that_lost_nothing_changes_no_leader_epoch() -> None:
     image = image_of(NewTopic("orders", 2))
-    assert [each["type"] for each in registered(image, 1, 9).records] == ["BrokerRegistered"]
+    assert [type(each).__name__ for each in registered(image, 1, 9).records] == ["BrokerRegistered"]
 
 
 def test_a_start_that_may_have_lost_something_changes_the_epochs_of_its_own_partitions() -> None:
     image = image_of(NewTopic("orders", -1, -1, {0: (1,), 1: (2,)}), brokers=(1, 2))
     changed = list(registered(image, 2, 9, False).records[1:])
-    assert [(each["index"], each["leader_epoch"]) for each in changed] == [(1, 1)]
+    assert [(each.index, each.leader_epoch) for each in changed] == [(1, 1)]
 
 
 def test_blocks_of_producer_ids_do_not_overlap() -> None:

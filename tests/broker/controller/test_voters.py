@@ -2,11 +2,13 @@
 
 import pytest
 
-from minikafka.broker.controller.features import STORAGE_FORMAT, format_upgraded, upgrade_format
+from minikafka.broker.controller.features import STORAGE_FORMAT, upgrade_format
 from minikafka.broker.controller.image import LATEST_FORMAT, BrokerImage, Image
+from minikafka.broker.controller.records import FormatUpgraded
 from minikafka.broker.controller.voters import admit_voter, recover_quorum
 from minikafka.broker.raft.messages import ReplicaKey, UnknownRecord
-from minikafka.broker.raft.voters import voter_pinned, voter_removed
+from minikafka.broker.raft.records import VoterRemoved
+from minikafka.broker.raft.voters import voter_pinned
 
 NEW = ReplicaKey(3, "new")
 PINNED = {1: "a", 2: "b", 3: "c"}
@@ -15,7 +17,7 @@ PINNED = {1: "a", 2: "b", 3: "c"}
 @pytest.mark.parametrize(
     ("voters", "storage_format", "may_replace", "records"),
     [
-        (PINNED, 2, True, [voter_removed(3)]),
+        (PINNED, 2, True, [VoterRemoved(voter_id=3)]),
         ({1: "a", 2: "b"}, 1, False, [voter_pinned(NEW)]),
         ({1: "a", 2: "b", 3: "new"}, 2, True, []),
         (PINNED, 1, True, []),
@@ -51,7 +53,7 @@ def test_the_format_is_upgraded_when_all_nodes_support_it(supported, voter_ids, 
         for each, version in supported.items()
     }
     records = upgrade_format(Image(brokers=brokers), voter_ids).records
-    assert records == ([format_upgraded(2)] if is_upgraded else [])
+    assert records == ([FormatUpgraded(format=2)] if is_upgraded else [])
 
 
 def test_the_format_is_never_taken_back():
@@ -61,7 +63,7 @@ def test_the_format_is_never_taken_back():
 
 def test_a_later_format_is_refused():
     with pytest.raises(UnknownRecord, match=str(LATEST_FORMAT + 1)):
-        Image().apply(format_upgraded(LATEST_FORMAT + 1))
+        Image().apply(FormatUpgraded(format=LATEST_FORMAT + 1))
 
 
 def test_a_recovered_quorum_has_one_disk_and_reuses_no_producer_id():

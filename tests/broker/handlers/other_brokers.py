@@ -9,7 +9,8 @@ from typing import Any
 
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.features import SUPPORTED_FEATURES
-from minikafka.broker.raft.messages import Record
+from minikafka.broker.controller.records import BrokerRegistered, BrokerState, PartitionChanged
+from minikafka.broker.raft.records import MetadataRecord
 
 from ..in_process import ServedNode
 
@@ -21,21 +22,20 @@ OTHER_ADDRESS = ("other.example", 9092)
 def register(
     node: ServedNode,
     broker_id: int = OTHER,
-    standing: str = "unfenced",
+    state: str = "unfenced",
     features: Mapping[str, int] = SUPPORTED_FEATURES,
 ) -> None:
     """Register another broker."""
     host, port = OTHER_ADDRESS
-    record = {
-        "type": "BrokerRegistered",
-        "broker_id": broker_id,
-        "epoch": 1000 + broker_id,
-        "incarnation": "",
-        "host": host,
-        "port": port,
-        "standing": standing,
-        "features": dict(features),
-    }
+    record = BrokerRegistered(
+        broker_id=broker_id,
+        epoch=1000 + broker_id,
+        incarnation="",
+        host=host,
+        port=port,
+        standing=BrokerState(state),
+        features=dict(features),
+    )
     node.node._controller.image.apply(record)
 
 
@@ -48,21 +48,23 @@ def change(node: ServedNode, topic: str, index: int = 0, **changes: Any) -> None
         listen(record, controller.end_offset)
 
 
-async def commit(node: ServedNode, *records: Record) -> None:
+async def commit(node: ServedNode, *records: MetadataRecord) -> None:
     """Commit records together; unlike `change`, this prepares the node for them."""
     await node.node._controller.submit(lambda _: CommandResult([*records]))
 
 
-def changed(node: ServedNode, topic: str, index: int = 0, **changes: Any) -> Record:
+def changed(node: ServedNode, topic: str, index: int = 0, **changes: Any) -> MetadataRecord:
     """Return the record of a change of a partition."""
     found = node.node._controller.image.topics[topic]
     partition = found.partitions[index]
+    changes = {
+        name: tuple(each) if isinstance(each, list) else each for name, each in changes.items()
+    }
     if "leader" in changes:
         changes.setdefault("leader_epoch", partition.leader_epoch + 1)
-    return {
-        "type": "PartitionChanged",
-        "topic_id": found.topic_id,
-        "index": index,
-        "partition_epoch": partition.partition_epoch + 1,
+    return PartitionChanged(
+        topic_id=found.topic_id,
+        index=index,
+        partition_epoch=partition.partition_epoch + 1,
         **changes,
-    }
+    )

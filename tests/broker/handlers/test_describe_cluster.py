@@ -46,7 +46,7 @@ async def test_only_brokers_can_be_described(
 
 
 async def test_fenced_brokers_are_returned_on_request(node: ServedNode) -> None:
-    register(node, OTHER, standing="fenced")
+    register(node, OTHER, state="fenced")
     usual = await node.call(DescribeClusterRequest(), 2)
     assert [each.broker_id for each in usual.brokers] == [1]
     everybody = await node.call(DescribeClusterRequest(include_fenced_brokers=True), 2)

@@ -20,6 +20,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from minikafka.broker.config import BrokerConfig, TopicConfig
 from minikafka.broker.controller.image import Image, PartitionImage
+from minikafka.broker.controller.records import TopicCreated, TopicDeleted
 from minikafka.broker.handlers import fetch
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.log import Log, LogOptions
@@ -82,9 +83,7 @@ class Broker:
         """Create a topic; each call returns a new one."""
         self._topics += 1
         topic_id = self._topics.to_bytes(16, "big")
-        self.image.apply(
-            {"type": "TopicCreated", "topic_id": topic_id, "name": name, "configs": {}}
-        )
+        self.image.apply(TopicCreated(topic_id=topic_id, name=name, configs={}))
         for index in range(PARTITIONS):
             directory = self._data_dir / f"{name}-{index}-{self._topics}"
             log = Log.open(self.files, str(directory), LogOptions(flush_mode="os"))
@@ -98,7 +97,7 @@ class Broker:
 
     def delete(self, name: str) -> None:
         """Delete the topic, and end its waiting requests."""
-        self.image.apply({"type": "TopicDeleted", "topic_id": self.image.topics[name].topic_id})
+        self.image.apply(TopicDeleted(topic_id=self.image.topics[name].topic_id))
         for index in range(PARTITIONS):
             self.replicas.remove(name, index)
             del self.truth[name, index]

@@ -86,7 +86,7 @@ async def test_the_leader_of_its_partition_coordinates_a_group(
     change(node, "__consumer_offsets", index, leader=OTHER, replicas=[OTHER], isr=[OTHER])
     assert await found("a") == (0, OTHER, *OTHER_ADDRESS)
     assert await found("b") == (0, 1, *node.address)
-    register(node, OTHER, standing="fenced")
+    register(node, OTHER, state="fenced")
     error, node_id, _, _ = await found("a")
     assert (error, node_id) == (ErrorCode.COORDINATOR_NOT_AVAILABLE, -1)
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.controller.command import CommandResult
+from minikafka.broker.controller.records import TopicConfigsChanged
 from minikafka.protocol.api.create_partitions import (
     CreatePartitionsRequest,
     CreatePartitionsTopic,
@@ -238,7 +239,7 @@ async def test_an_option_that_this_version_refuses_does_not_stop_the_start(
         await node.create("orders", retention_ms="7")
         topic_id = node.node._controller.image.topics["orders"].topic_id
         changes = {"segment.bytes": "1", "colour": "red"}
-        newer = {"type": "TopicConfigsChanged", "topic_id": topic_id, "changes": changes}
+        newer = TopicConfigsChanged(topic_id=topic_id, changes=changes)
         await node.node._controller.submit(lambda image: CommandResult([newer]))
     with caplog.at_level(logging.WARNING):
         async with serving(tmp_path) as node:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from minikafka.broker.controller.records import PartitionCreated
 from minikafka.broker.replica import leading
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
@@ -91,7 +92,7 @@ async def test_a_consumer_gets_the_current_leader(node: ServedNode, version: int
 
 async def test_a_fenced_leader_has_no_address(node: ServedNode) -> None:
     topic_id = await led_elsewhere(node)
-    register(node, standing="fenced")
+    register(node, state="fenced")
     answer = await node.call(fetch_request("orders", 0, topic_id=topic_id), 18)
     (partition,) = answer.responses[0].partitions
     assert partition.current_leader.leader_id == OTHER
@@ -102,16 +103,15 @@ async def test_a_partition_without_a_replica_here_has_another_leader(node: Serve
     await node.create("orders")
     register(node)
     image = node.node._controller.image
-    record = {
-        "type": "PartitionCreated",
-        "topic_id": image.topics["orders"].topic_id,
-        "index": 1,
-        "replicas": [OTHER],
-        "isr": [OTHER],
-        "leader": OTHER,
-        "leader_epoch": 3,
-        "partition_epoch": 0,
-    }
+    record = PartitionCreated(
+        topic_id=image.topics["orders"].topic_id,
+        index=1,
+        replicas=(OTHER,),
+        isr=(OTHER,),
+        leader=OTHER,
+        leader_epoch=3,
+        partition_epoch=0,
+    )
     image.apply(record)
     assert (await node.produce("orders", batch_of(), index=1)).error_code == NOT_LED
     assert (await node.fetch("orders", 0, index=1)).error_code == NOT_LED

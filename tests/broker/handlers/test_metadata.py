@@ -8,6 +8,7 @@ import pytest
 from minikafka.broker.handlers import metadata
 from minikafka.broker.handlers.metadata import MAX_CREATED, MAX_NAMED
 from minikafka.broker.raft.raft import State
+from minikafka.broker.raft.records import ControllerElected
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.errors import ErrorCode
@@ -224,8 +225,8 @@ async def test_creation_stops_when_the_client_disconnects(node: ServedNode) -> N
 
 async def test_unfenced_brokers_are_returned_with_their_addresses(node: ServedNode) -> None:
     register(node, OTHER)
-    register(node, 3, standing="leaving")
-    register(node, 4, standing="fenced")
+    register(node, 3, state="leaving")
+    register(node, 4, state="fenced")
     answer = await node.call(MetadataRequest(topics=[]), 9)
     assert [(each.node_id, each.host, each.port) for each in answer.brokers] == [
         (1, *node.address),
@@ -238,8 +239,8 @@ async def test_another_broker_is_named_while_the_controller_is_away(
     node: ServedNode,
 ) -> None:
     image = node.node._controller.image
-    register(node, OTHER, standing="fenced")
-    image.apply({"type": "ControllerElected", "controller_id": OTHER})
+    register(node, OTHER, state="fenced")
+    image.apply(ControllerElected(controller_id=OTHER))
     assert (await node.call(MetadataRequest(topics=[]), 9)).controller_id == 1
     register(node, OTHER)
     assert (await node.call(MetadataRequest(topics=[]), 9)).controller_id == OTHER

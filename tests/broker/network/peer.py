@@ -4,6 +4,7 @@ import asyncio
 from typing import Any
 
 from minikafka.broker.controller.command import CommandResult
+from minikafka.broker.controller.records import ProducerIdsReserved
 from minikafka.protocol.control import ANSWERS, NODE_ANSWERS, DescribeSegments, Segments
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode, payload_size
 
@@ -51,6 +52,5 @@ class Peer(Connection):
 
 async def happen(node: ServedNode, count: int, size_bytes: int = 0) -> None:
     """Write `count` events to the metadata log with one command, each of at least this size."""
-    reserved: dict[str, Any] = {"type": "ProducerIdsReserved", "broker_id": 1}
-    reserved |= {"next_producer_id": 5, "note": "x" * size_bytes}
+    reserved = ProducerIdsReserved(broker_id=1, next_producer_id=5, note="x" * size_bytes)
     await node.node._controller.submit(lambda image: CommandResult([reserved] * count))

@@ -4,6 +4,7 @@ import msgpack
 import pytest
 
 from minikafka.broker.controller.image import Image
+from minikafka.broker.controller.records import decode
 from minikafka.protocol.control import MAX_ELEMENTS, MAX_EVENT_BYTES, Events, ReadEvents, Refused
 
 from ..in_process import ServedNode
@@ -21,7 +22,7 @@ async def test_the_events_reproduce_the_metadata_of_the_node(node: ServedNode, p
     assert {event.epoch for event in answer.events} == {1}
     image = Image()
     for event in answer.events:
-        image.apply(event.record)
+        image.apply(decode(msgpack.packb(event.record)))
     assert image == node.node._controller.image
 
 

@@ -23,6 +23,7 @@ from minikafka.broker.raft.messages import (
 )
 from minikafka.broker.raft.raft import Raft, State
 from minikafka.broker.raft.raft_log import RaftLog
+from minikafka.broker.raft.records import MetadataRecord
 from minikafka.broker.raft.voters import voter_pinned
 
 
@@ -421,10 +422,10 @@ def image_of(values):
     """Return the image of a cluster in format 2 after these values of records."""
     image = Image(format=2)
     for value in values:
-        if isinstance(value, dict):
+        if isinstance(value, MetadataRecord):
             image.apply(value)
     return image
 
 
 def is_proposed(record):
-    return not isinstance(record.value, dict)
+    return not isinstance(record.value, MetadataRecord)

@@ -8,6 +8,7 @@ import pytest
 
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.image import Image
+from minikafka.broker.controller.records import ProducerIdsReserved
 from minikafka.broker.log.checkpoints import CorruptCheckpoint
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.log.scan import CorruptLog
@@ -340,8 +341,8 @@ async def test_voters_with_different_configurations_refuse_each_other(
 
 async def test_too_many_changes_at_once_are_refused(tmp_path: Path) -> None:
     async with cluster(tmp_path, count=1) as nodes:
-        record = {"type": "ProducerIdsReserved", "broker_id": 1, "next_producer_id": 5}
-        large = CommandResult([record | {"note": "x" * 1000}] * 2000)
+        record = ProducerIdsReserved(broker_id=1, next_producer_id=5, note="x" * 1000)
+        large = CommandResult([record] * 2000)
         decision = await nodes[1].controller.submit(lambda image: large)
         assert decision.error_code is ErrorCode.POLICY_VIOLATION
 
@@ -353,8 +354,8 @@ async def test_a_long_log_is_fetched_in_several_responses(
     async with cluster(tmp_path) as nodes:
         leader, (follower, _) = await nodes.leader(), await others(nodes)
         await follower.kill()
-        record = {"type": "ProducerIdsReserved", "broker_id": 1, "next_producer_id": 5}
-        large = CommandResult([record | {"note": "x" * 1000}] * 700)
+        record = ProducerIdsReserved(broker_id=1, next_producer_id=5, note="x" * 1000)
+        large = CommandResult([record] * 700)
         for _ in range(4):
             assert (await leader.controller.submit(lambda image: large)).error_code == 0
         for _ in range(60):

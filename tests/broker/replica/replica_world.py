@@ -18,17 +18,25 @@ from types import SimpleNamespace
 from typing import Any
 
 from minikafka.broker.config import BrokerConfig, TopicConfig
-from minikafka.broker.controller.brokers import change_standing, register_broker
+from minikafka.broker.controller.brokers import change_broker_state, register_broker
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.configs import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.elections import elect_leaders
-from minikafka.broker.controller.image import Image, PartitionImage, Standing
+from minikafka.broker.controller.image import Image, PartitionImage
 from minikafka.broker.controller.isr import alter_partition
 from minikafka.broker.controller.log_ends import LogEnds
 from minikafka.broker.controller.partitions import Election
+from minikafka.broker.controller.records import (
+    BrokerRegistered,
+    BrokerState,
+    PartitionChanged,
+    PartitionCreated,
+    TopicConfigsChanged,
+    TopicCreated,
+)
 from minikafka.broker.handlers.fetch import PartitionReader
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
-from minikafka.broker.raft.messages import Record
+from minikafka.broker.raft.records import MetadataRecord
 from minikafka.broker.replica import appending, leading
 from minikafka.broker.replica.fetch_sessions import FetchSession
 from minikafka.broker.replica.fetcher import RequestedPartition, apply_response
@@ -134,21 +142,20 @@ class Broker:
         self.partition = None
         self.is_running = True
 
-    def apply(self, record: Record) -> None:
+    def apply(self, record: MetadataRecord) -> None:
         """Apply one record of the metadata log, like the replica host."""
         self.image.apply(record)
         self.applied += 1
-        kind = record["type"]
-        if kind in ("PartitionCreated", "PartitionChanged"):
+        if isinstance(record, PartitionCreated | PartitionChanged):
             self.take_role()
-        elif kind == "TopicConfigsChanged" and self.partition is not None:
-            min_isr = int(record["changes"]["min.insync.replicas"])
+        elif isinstance(record, TopicConfigsChanged) and self.partition is not None:
+            min_isr = int(record.changes["min.insync.replicas"])
             self.partition.configure(TopicConfig(min_insync_replicas=min_isr))
-        elif kind == "BrokerRegistered" and record["broker_id"] == self.id:
-            self.epoch = record["epoch"]
-        standing = self.image.brokers.get(self.id)
-        if standing is not None and self.partition is not None:
-            is_fenced = standing.standing is Standing.FENCED or standing.epoch != self.epoch
+        elif isinstance(record, BrokerRegistered) and record.broker_id == self.id:
+            self.epoch = record.epoch
+        broker = self.image.brokers.get(self.id)
+        if broker is not None and self.partition is not None:
+            is_fenced = broker.state is BrokerState.FENCED or broker.epoch != self.epoch
             self.partition.suspend(is_fenced)
 
     def take_role(self) -> None:
@@ -189,7 +196,7 @@ class World:
         self.wall = SetClock(WALL_MS)
         self.config = BrokerConfig()
         self.topic_config = TopicConfig(min_insync_replicas=min_isr)
-        self.log: list[Record] = []
+        self.log: list[MetadataRecord] = []
         self.image = Image()
         self.acked: list[Acked] = []
         self.proposals: list[tuple[int, IsrProposal]] = []
@@ -200,19 +207,18 @@ class World:
             self._listen(broker)
         for each in BROKERS:
             self._decide(self._registration(each, "first", is_lossless=True))
-            self.stand(each, Standing.UNFENCED)
+            self.stand(each, BrokerState.UNFENCED)
         configs = {"min.insync.replicas": str(min_isr)}
-        topic = {"type": "TopicCreated", "topic_id": TOPIC_ID, "name": "orders", "configs": configs}
-        partition = {
-            "type": "PartitionCreated",
-            "topic_id": TOPIC_ID,
-            "index": 0,
-            "replicas": list(BROKERS),
-            "isr": list(BROKERS),
-            "leader": leader,
-            "leader_epoch": 0,
-            "partition_epoch": 0,
-        }
+        topic = TopicCreated(topic_id=TOPIC_ID, name="orders", configs=configs)
+        partition = PartitionCreated(
+            topic_id=TOPIC_ID,
+            index=0,
+            replicas=tuple(BROKERS),
+            isr=tuple(BROKERS),
+            leader=leader,
+            leader_epoch=0,
+            partition_epoch=0,
+        )
         self._decide(CommandResult([topic, partition]))
         self.settled()
 
@@ -242,10 +248,10 @@ class World:
         self.collect(broker_id)
         return True
 
-    def stand(self, broker_id: int, standing: Standing) -> None:
+    def stand(self, broker_id: int, state: BrokerState) -> None:
         """Let the controller fence or unfence a broker, or let it leave."""
         epoch = self.image.brokers[broker_id].epoch
-        self._decide(change_standing(self.image, self.config, broker_id, epoch, standing))
+        self._decide(change_broker_state(self.image, self.config, broker_id, epoch, state))
 
     def set_min_isr(self, min_isr: int) -> None:
         """Change the topic's option."""
@@ -259,8 +265,8 @@ class World:
         assert leader in (*self.now.isr, *self.now.elr)
         while self.now.leader != leader:
             old = self.now.leader
-            self.stand(old, Standing.FENCED)
-            self.stand(old, Standing.UNFENCED)
+            self.stand(old, BrokerState.FENCED)
+            self.stand(old, BrokerState.UNFENCED)
 
     def elect_unclean(self) -> None:
         """Elect any available replica if there is no leader."""
@@ -492,7 +498,7 @@ class World:
             broker_id, incarnation, f"host-{broker_id}", 9092, "", 0, is_lossless
         )
         epoch = len(self.log)
-        return register_broker(self.image, self.config, registration, epoch, Standing.FENCED)
+        return register_broker(self.image, self.config, registration, epoch, BrokerState.FENCED)
 
     def _decide(self, decision: CommandResult) -> CommandResult:
         for record in decision.records:

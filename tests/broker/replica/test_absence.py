@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from minikafka.broker.config import TopicConfig
-from minikafka.broker.controller.image import Standing
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.compactor import Compactor
 from minikafka.protocol.api.fetch import SnapshotId
@@ -42,7 +42,7 @@ class Compacted(World):
         self.write(b"stays", b"value")
         leader.producers.admit(PRODUCER, None)
         self.write(b"aborted", b"value", producer=(*PRODUCER, 0), transactional=True)
-        self.stand(3, Standing.FENCED)
+        self.stand(3, BrokerState.FENCED)
         self.clock.now_ms += MAX_LAG_MS + 1
         self.settled()
         appending.append_marker(leader, (7, 1), Marker(False, 0), WALL_MS)
@@ -114,7 +114,7 @@ def test_leader_and_followers_keep_only_tombstones_and_markers_for_a_replica(
 
 
 def test_with_all_replicas_in_sync_they_go_after_delete_retention_ms(world: Compacted) -> None:
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.UNFENCED)
     world.settled()
     world.catch_up()
     world.change_isr(1)
@@ -131,7 +131,7 @@ def test_after_a_longer_absence_the_partition_is_copied_again(world: Compacted, 
     if event == "restart":
         world.crash(1)
         world.restart(1)
-        world.stand(1, Standing.UNFENCED)
+        world.stand(1, BrokerState.UNFENCED)
         world.settled()
         world.fetch(1, rounds=3)
         world.change_isr(2)
@@ -149,7 +149,7 @@ def test_a_leader_that_has_copied_a_compacted_log_knows_what_it_may_lack(world: 
     world.purge(1)
     world.crash(2)
     world.restart(2, wiped=True)
-    world.stand(2, Standing.UNFENCED)
+    world.stand(2, BrokerState.UNFENCED)
     world.settled()
     world.fetch(2, rounds=20)
     image = replace(world.now, leader=2, leader_epoch=1, isr=(2,))

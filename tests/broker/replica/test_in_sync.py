@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.controller.image import BrokerImage, PartitionImage, Standing
+from minikafka.broker.controller.image import BrokerImage, PartitionImage
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.replica.in_sync import InSync, IsrProposal
 from minikafka.protocol.errors import ErrorCode
 
@@ -138,11 +139,11 @@ def carry_out(leader: Leader, step: str) -> None:
             leader.refuse(ErrorCode.INELIGIBLE_REPLICA)
         case ["fence", broker]:
             leader.brokers[int(broker)] = BrokerImage(
-                int(broker), 100 + int(broker), standing=Standing.FENCED
+                int(broker), 100 + int(broker), state=BrokerState.FENCED
             )
         case ["leaving", broker]:
             leader.brokers[int(broker)] = BrokerImage(
-                int(broker), 100 + int(broker), standing=Standing.LEAVING
+                int(broker), 100 + int(broker), state=BrokerState.LEAVING
             )
         case _:
             raise AssertionError(f"no such step: {step}")
@@ -242,7 +243,7 @@ def test_an_earlier_registration_is_refused_and_changes_nothing() -> None:
 
 def test_a_broker_that_registers_again_must_fetch_before_it_joins() -> None:
     leader = Leader(isr=(1, 2))
-    leader.brokers[3] = BrokerImage(3, 103, standing=Standing.FENCED)
+    leader.brokers[3] = BrokerImage(3, 103, state=BrokerState.FENCED)
     leader.fetch(3, 10)
     leader.brokers[3] = BrokerImage(3, 203)
     assert not leader.in_sync.propose_expansion(3, leader.high_watermark)

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.image import Standing
+from minikafka.broker.controller.records import BrokerState, PartitionChanged
 from minikafka.broker.log.files import StorageError
 from minikafka.broker.replica import appending, deleting, leading
 from minikafka.protocol.api.fetch import EpochEndOffset
@@ -55,12 +55,12 @@ def test_acknowledged_records_survive_a_restart_followed_by_an_election(world: W
     world.restart(2)
     world.settled()
     assert world.values(2) == {0: b"a"}
-    world.stand(2, Standing.UNFENCED)
+    world.stand(2, BrokerState.UNFENCED)
     world.settled()
     world.fetch(2)
     assert world.change_isr(1) is ErrorCode.NONE
     world.crash(1)
-    world.stand(1, Standing.FENCED)
+    world.stand(1, BrokerState.FENCED)
     world.settled()
     assert world.now.leader == 2
     assert world.values(2) == {0: b"a"}
@@ -171,16 +171,16 @@ def test_the_high_watermark_of_a_diverging_response_is_ignored(world: World) -> 
 
 def test_a_late_first_attempt_is_refused_like_the_second(world: World) -> None:
     """The attempts use two connections; between them the follower was fenced and unfenced."""
-    world.stand(3, Standing.FENCED)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.FENCED)
+    world.stand(3, BrokerState.UNFENCED)
     world.settled()
     replicate(world, b"a")
     world.fetch(3, rounds=2)
     proposal = world.propose(1)
-    world.stand(3, Standing.FENCED)
+    world.stand(3, BrokerState.FENCED)
     assert world.decide_isr(1, proposal) is ErrorCode.INELIGIBLE_REPLICA
     world.hear_isr(1, proposal, ErrorCode.INELIGIBLE_REPLICA)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.UNFENCED)
     assert world.decide_isr(1, proposal) is ErrorCode.INVALID_UPDATE_VERSION
     world.check()
 
@@ -209,7 +209,7 @@ def test_the_last_remaining_replica_has_all_acknowledged_records(world: World) -
     replicate(world, b"a")
     for each in (2, 3):
         world.crash(each)
-        world.stand(each, Standing.FENCED)
+        world.stand(each, BrokerState.FENCED)
     world.settled()
     assert (world.now.isr, world.now.elr) == ((1,), (3,))
     assert world.produce(1, b"b").error_code is ErrorCode.NOT_ENOUGH_REPLICAS
@@ -217,10 +217,10 @@ def test_the_last_remaining_replica_has_all_acknowledged_records(world: World) -
     assert world.partition(1).high_watermark == 1
     world.crash(1)
     world.restart(1, wiped=True)
-    world.stand(1, Standing.UNFENCED)
+    world.stand(1, BrokerState.UNFENCED)
     assert (world.now.isr, world.now.leader) == ((), -1), "it has lost what it had"
     world.restart(3)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.UNFENCED)
     world.settled()
     assert world.now.leader == 3
     assert world.values(3) == {0: b"a"}
@@ -230,8 +230,8 @@ def test_the_last_remaining_replica_has_all_acknowledged_records(world: World) -
 def test_a_replica_that_lost_its_disk_cannot_join_by_an_earlier_fetch(world: World) -> None:
     """KAFKA-13916, KAFKA-14617, KAFKA-14140: its old offsets say nothing about the new disk."""
     replicate(world, b"a")
-    world.stand(3, Standing.FENCED)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.FENCED)
+    world.stand(3, BrokerState.UNFENCED)
     world.settled()
     assert world.now.isr == (1, 2)
     late = world.ask(3)
@@ -241,7 +241,7 @@ def test_a_replica_that_lost_its_disk_cannot_join_by_an_earlier_fetch(world: Wor
     assert (leader_id, proposal.isr) == (1, (1, 2, 3))
     world.crash(3)
     world.restart(3, wiped=True)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.UNFENCED)
     assert world.decide_isr(1, proposal) is ErrorCode.INELIGIBLE_REPLICA
     world.settled()
     world.hear_isr(1, proposal, world.decide_isr(1, proposal))
@@ -304,7 +304,7 @@ def test_a_leader_that_stays_in_a_new_epoch_acknowledges_waiting_records(world: 
     world.brokers[1].flush()
     before = world.now
     epochs = {"leader_epoch": before.leader_epoch + 1, "partition_epoch": 1}
-    record = {"type": "PartitionChanged", "topic_id": TOPIC_ID, "index": 0, **epochs}
+    record = PartitionChanged(topic_id=TOPIC_ID, index=0, **epochs)
     world._decide(CommandResult([record]))
     world.settled()
     assert world.partition(1).acks_outcome(waiting) is None
@@ -391,13 +391,13 @@ def test_a_new_leader_first_has_to_learn_the_high_watermark(world: World) -> Non
 def test_a_follower_below_the_leaders_log_start_restarts_there(world: World) -> None:
     replicate(world, b"a", b"b")
     world.crash(3)
-    world.stand(3, Standing.FENCED)
+    world.stand(3, BrokerState.FENCED)
     world.settled()
     replicate(world, b"c", b"d")
     assert deleting.delete_records(world.partition(1), 3) is ErrorCode.NONE
     world.brokers[3].save_checkpoints()
     world.restart(3)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.UNFENCED)
     world.settled()
     answer = world.fetch(3)
     assert answer.error_code == ErrorCode.OFFSET_OUT_OF_RANGE
@@ -418,7 +418,7 @@ def test_a_log_start_within_a_batch_is_replicated(world: World) -> None:
     world.fetch(3, rounds=1)
     world.crash(3)
     world.restart(3, wiped=True)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.UNFENCED)
     world.settled()
     world.fetch(2, rounds=2)
     assert deleting.delete_records(world.partition(1), 2) is ErrorCode.NONE
@@ -436,7 +436,7 @@ def test_a_new_replica_copies_a_log_that_starts_within_a_batch_after_a_full_disk
     assert deleting.delete_records(world.partition(1), 1) is ErrorCode.NONE
     world.crash(3)
     world.restart(3, wiped=True)
-    world.stand(3, Standing.UNFENCED)
+    world.stand(3, BrokerState.UNFENCED)
     world.settled()
     world.fetch(3)
     with full_disk(world, 3):
@@ -451,16 +451,16 @@ def test_a_new_replica_copies_a_log_that_starts_within_a_batch_after_a_full_disk
 def test_after_an_unclean_election_a_replica_takes_over_the_leaders_log(is_down: bool) -> None:
     world = World(min_isr=1)
     replicate(world, b"a")
-    world.stand(2, Standing.FENCED)
-    world.stand(3, Standing.FENCED)
+    world.stand(2, BrokerState.FENCED)
+    world.stand(3, BrokerState.FENCED)
     world.settled()
     world.produce(1, b"b")
     assert world.partition(1).high_watermark == 2
     world.brokers[1].save_checkpoints()
     if is_down:
         world.crash(1)
-    world.stand(1, Standing.FENCED)
-    world.stand(2, Standing.UNFENCED)
+    world.stand(1, BrokerState.FENCED)
+    world.stand(2, BrokerState.UNFENCED)
     world.elect_unclean()
     world.settled()
     world.produce(2, b"c")
@@ -561,7 +561,7 @@ def test_an_epoch_is_saved_before_its_records_are_confirmed(world: World) -> Non
     for each in (2, 3):
         world.crash(each, Way.KILLED)
         world.restart(each)
-        world.stand(each, Standing.UNFENCED)
+        world.stand(each, BrokerState.UNFENCED)
         world.settled()
         world.fetch(each, rounds=2)
         assert world.change_isr(1) is ErrorCode.NONE

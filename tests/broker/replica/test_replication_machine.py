@@ -14,7 +14,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from hypothesis.strategies import booleans, data, integers, sampled_from
 
-from minikafka.broker.controller.image import Standing
+from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.replica import leading
 from minikafka.broker.replica.in_sync import IsrProposal
 from minikafka.broker.replica.partition import Partition
@@ -193,14 +193,14 @@ class Replication(RuleBasedStateMachine):
     @rule(broker_id=BROKER)
     def fence(self, broker_id: int) -> None:
         """Fence a broker without heartbeats."""
-        self.world.stand(broker_id, Standing.FENCED)
+        self.world.stand(broker_id, BrokerState.FENCED)
 
     @rule(broker_id=BROKER)
     def unfence(self, broker_id: int) -> None:
         """Unfence a broker that is up to date."""
         broker = self.world.brokers[broker_id]
         if broker.is_running and broker.epoch == self.world.image.brokers[broker_id].epoch:
-            self.world.stand(broker_id, Standing.UNFENCED)
+            self.world.stand(broker_id, BrokerState.UNFENCED)
 
     @rule(broker_id=BROKER, way=sampled_from([Way.NOTHING, Way.KILLED, Way.EVERYTHING]))
     def crash(self, broker_id: int, way: Way) -> None:
