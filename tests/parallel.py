@@ -1,51 +1,62 @@
-"""The order of the test files when pytest-xdist runs them in several processes.
+"""Which process runs which test file, when pytest-xdist runs several.
 
-By itself, xdist begins with the files that have the most tests. The longest tests are in files with
-few tests. They would run last, when the other processes have nothing left to do.
+A heavy test keeps two cores busy with a cluster under load, a JVM or a browser. Two of them at a
+time delay each other until nodes miss their heartbeats. So one process runs all heavy files, one
+after the other, and then helps with the rest.
+
+The other processes begin with the longest files. By itself, xdist begins with the files that have
+the most tests, and the longest tests would run last, beside idle processes.
 """
-
-from collections.abc import Sequence
 
 import pytest
 from xdist.remote import Producer
 from xdist.scheduler import LoadFileScheduling
 
-LONGEST_FIRST = (
+HEAVY = (
     "tests/chaos/test_cluster.py",
-    "tests/sim/",
+    "tests/chaos/test_growth.py",
+    "tests/chaos/test_streams.py",
+    "tests/stored/test_upgrade.py",
     "tests/kafka/",
     "tests/ui/test_page.py",
-    "tests/container/",
+    "tests/container/test_image.py",
+    "tests/behaviour/test_page.py",
+    "tests/compat/test_churn.py",
+    "tests/compat/test_failover.py",
+    "tests/compat/test_redeliver.py",
+    "tests/compat/test_transactional_clients.py",
+    "tests/cli/test_demo.py",
+)
+LONGEST_FIRST = (
+    *HEAVY,
+    "tests/sim/",
     "tests/stored/",
     "tests/chaos/",
-    "tests/mutants/",
     "tests/hostile/",
-    "tests/behaviour/",
     "tests/compat/",
+    "tests/client/test_cancellation.py",
+    "tests/broker/test_cluster_start.py",
     "tests/cli/test_cluster.py",
-    "tests/cli/test_demo.py",
     "tests/cli/test_lab.py",
-    "tests/test_docs.py",
+    "tests/test_",
     "tests/tutorials/",
     "tests/ui/",
     "tests/testing/",
 )
-ONE_PROCESS = "tests/kafka/"
-"""These files share a node of Apache Kafka, which takes seconds to start."""
 
 
 def sort_by_duration(items: list[pytest.Item]) -> None:
     """Move the files with long tests to the start."""
-    items.sort(key=lambda item: _rank(item.nodeid, LONGEST_FIRST))
+    items.sort(key=_rank)
 
 
-def _rank(test: str, prefixes: Sequence[str]) -> int:
-    matches = (rank for rank, prefix in enumerate(prefixes) if test.startswith(prefix))
-    return next(matches, len(prefixes))
+def _rank(item: pytest.Item) -> int:
+    matches = (rank for rank, prefix in enumerate(LONGEST_FIRST) if item.nodeid.startswith(prefix))
+    return next(matches, len(LONGEST_FIRST))
 
 
 class FilesInOrder(LoadFileScheduling):
-    """Gives each process the next file."""
+    """Gives each process the next file, and all heavy files to one of them."""
 
     def __init__(self, config: pytest.Config, log: Producer) -> None:
         config.option.loadscopereorder = False
@@ -53,4 +64,4 @@ class FilesInOrder(LoadFileScheduling):
 
     def _split_scope(self, nodeid: str) -> str:
         """Return the name of the tests that run in the same process as this one."""
-        return ONE_PROCESS if nodeid.startswith(ONE_PROCESS) else super()._split_scope(nodeid)
+        return "heavy" if nodeid.startswith(HEAVY) else super()._split_scope(nodeid)

@@ -7,7 +7,7 @@ import pytest
 from .apache_kafka import ApacheKafka, KafkaTools, missing
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def apache_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKafka]:
     """A node of Apache Kafka."""
     _need_apache_kafka()
@@ -18,7 +18,7 @@ def apache_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKaf
         node.stop()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def kafka_tools() -> Iterator[KafkaTools]:
     """Apache Kafka's consumer and DumpLogSegments."""
     _need_apache_kafka()
