@@ -2,9 +2,13 @@
 
 import os
 import time
+from collections.abc import Sequence
+from typing import TypeVar
 
 QUICK_DIVISOR = 10
 _NEW_SEED = time.time_ns() % 1_000_000
+
+T = TypeVar("T")
 
 is_quick = False
 """Whether pytest runs with --quick, see quick.py."""
@@ -20,6 +24,11 @@ def rounds(variable: str, default: int) -> int:
 def reduced(count: int) -> int:
     """Return a number of random examples: as it is, or a tenth in a quick run."""
     return -(-count // QUICK_DIVISOR) if is_quick else count
+
+
+def sample(cases: Sequence[T]) -> Sequence[T]:
+    """Return all cases of a loop, or every tenth one in a quick run."""
+    return cases[::QUICK_DIVISOR] if is_quick else cases
 
 
 def seed(default: int = 1) -> int:

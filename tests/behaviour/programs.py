@@ -81,7 +81,7 @@ def commands() -> dict[str, Sequence[str]]:
     """Return the command for each client that can run here."""
     found = dict(PYTHON_CLIENTS)
     if apache_kafka.missing() is None:
-        found["Java"] = ("java", "-cp", apache_kafka.CLASSPATH, str(HERE / "JavaClient.java"))
+        found["Java"] = (*apache_kafka.JAVA, str(HERE / "JavaClient.java"))
     CACHE.mkdir(parents=True, exist_ok=True)
     if shutil.which("go"):
         program = str(CACHE / "franz-go")

@@ -20,6 +20,7 @@ from minikafka.protocol.batch import write_header
 from minikafka.protocol.compression import CompressionType
 from minikafka.protocol.records import Record, assign_offset, build_batch, read_header
 
+from .. import effort
 from ..broker.log.appending import append
 from .conftest import Command
 
@@ -377,7 +378,7 @@ def test_no_file_contents_cause_a_traceback(
     directory.mkdir()
     sound = build_batch([Record(0, NOON_MS, b"key", b"\x81\xa4type\xa1x")])
 
-    @settings(max_examples=100, deadline=None)
+    @settings(max_examples=effort.reduced(100), deadline=None)
     @given(st.binary(max_size=200), st.binary(max_size=200), st.integers(-(2**63), 2**63 - 1))
     def check(before: bytes, after: bytes, offset: int) -> None:
         assign_offset(sound, offset, 0)

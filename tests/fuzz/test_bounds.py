@@ -8,7 +8,6 @@ of the budget. Text is the one thing that is not paid for; it takes four times i
 import itertools
 import tracemalloc
 from collections.abc import Callable, Iterator
-from random import Random
 from typing import Any
 
 import pytest
@@ -93,7 +92,7 @@ def spent_by(case: Case, data: bytes, monkeypatch: pytest.MonkeyPatch) -> int:
 
 def test_the_whole_budget_buys_little_memory(monkeypatch):
     measured: set[tuple[str, bytes]] = set()
-    for case in Random(1).sample(EVERY, effort.reduced(len(EVERY))):
+    for case in effort.sample(EVERY):
         decoder = source(*case).partition("def decode")[2]  # Many versions have the same one.
         for data in hostile(case):
             if (decoder, data) not in measured:

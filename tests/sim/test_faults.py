@@ -15,6 +15,7 @@ import pytest
 from minikafka.broker.log.files import StorageFailed
 from minikafka.protocol.errors import ErrorCode
 
+from .. import effort
 from .crash import Way, crash
 from .disk import SimulatedDisk
 from .faults import ANY, EIO, ENOSPC, Fault
@@ -29,6 +30,7 @@ WAYS = (Way.KILLED, Way.NOTHING, Way.SUBSET)
 COMPARED = (Way.KILLED, Way.NOTHING, Way.EVERYTHING)
 """Two disks are the same if their current, durable and pending data are."""
 MAX_CALLS = 3000
+QUICK_STRIDE = 7
 STRIDE_OF_ANY = 7
 """If all later calls fail too, testing every seventh call is sufficient."""
 
@@ -60,7 +62,8 @@ def name_of(fault: tuple[str, int, int, bool]) -> str:
 def faults(fault: tuple[str, int, int, bool]) -> Iterator[Fault]:
     """Yield the fault for the first call, the second, and so on, until a run has fewer calls."""
     kind, error, room_bytes, stays = fault
-    for nth in range(1, MAX_CALLS, STRIDE_OF_ANY if kind == ANY else 1):
+    stride = (STRIDE_OF_ANY if kind == ANY else 1) * (QUICK_STRIDE if effort.is_quick else 1)
+    for nth in range(1, MAX_CALLS, stride):
         each = Fault(kind, nth, error, stays, room_bytes)
         yield each
         if not each.struck:

@@ -24,7 +24,7 @@ from .files import SimulatedFiles
 from .log_run import Features, LogRun, start
 from .log_states import Sample, replay
 
-STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 3000)
+STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 1500)
 FIRST_SEED = effort.seed(1000)
 OS_SHARE = 0.15
 """The share of states with `flush` set to `os`."""

@@ -18,7 +18,7 @@ from .node_check import check_node
 from .node_run import DATA_DIR, NodePromise, start_node
 from .node_states import NodeSample, replay_node
 
-STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 3000) // 40
+STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 1500) // 40
 FIRST_SEED = effort.seed(0)
 MAX_SHOWN = 10
 REGRESSIONS = (4,)

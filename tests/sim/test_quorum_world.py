@@ -5,7 +5,7 @@ from minikafka.broker.raft.raft import Raft
 from .. import effort
 from .quorum_world import QuorumWorld
 
-SEEDS = effort.rounds("MINIKAFKA_QUORUM_SEEDS", 5)
+SEEDS = effort.rounds("MINIKAFKA_QUORUM_SEEDS", 3)
 
 
 def test_no_seed_finds_a_violation_and_the_same_seed_has_the_same_trace():

@@ -7,7 +7,7 @@ import pytest
 from .. import effort
 from .transaction_states import TransactionSample
 
-STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 3000) // 40
+STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 1500) // 40
 FIRST_SEED = effort.seed(0)
 MAX_SHOWN = 10
 

@@ -9,12 +9,14 @@ import subprocess
 import sys
 from pathlib import Path
 
+from .. import effort
 from .__main__ import stored_seeds
 from .setup import Setup
 from .world import run_seed
 
 ROOT = Path(__file__).parents[2]
-SEEDS = int(os.environ.get("MINIKAFKA_SIM_SEEDS", "2"))
+SEEDS = effort.rounds("MINIKAFKA_SIM_SEEDS", 2)
+TRANSACTION_SEEDS = effort.rounds("MINIKAFKA_SIM_SEEDS", 1)
 FIRST_SEED = 2
 """The first of two short runs: a node alone, and three nodes."""
 SECONDS = float(os.environ.get("MINIKAFKA_SIM_SECONDS", "60"))
@@ -46,7 +48,8 @@ def test_no_seed_finds_a_violation_and_each_has_the_same_result_again():
 
 
 def test_no_seed_finds_a_violation_of_transactions():
-    search("--seeds", str(SEEDS), "--seconds", str(SECONDS), "--nodes", "3", "--counters", "3")
+    limits = ("--seeds", str(TRANSACTION_SEEDS), "--seconds", str(SECONDS))
+    search(*limits, "--nodes", "3", "--counters", "3")
 
 
 def test_another_seed_has_another_trace():

@@ -4,6 +4,8 @@ import pytest
 
 from minikafka.tutorials.pictures import PARTS, show_offsets, show_sequence, show_system
 
+from .. import effort
+
 
 def texts(figure):
     """The texts in a picture."""
@@ -17,7 +19,7 @@ def colors(figure):
 
 def test_each_part_of_the_system_can_be_highlighted():
     plain = show_system()
-    for part in PARTS:
+    for part in effort.sample(list(PARTS)):
         highlighted = show_system(part)
         assert texts(highlighted) == texts(plain), part
         assert colors(highlighted) != colors(plain), part
