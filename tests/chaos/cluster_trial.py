@@ -21,9 +21,9 @@ from pathlib import Path
 
 from minikafka import KafkaError
 from minikafka.sync import AdminClient
-from minikafka.testing.cluster import Cluster
 from minikafka.testing.replica_files import differing_partitions
 
+from ..agreement import Cluster
 from ..history.workload import PARTITIONS as WITNESSED_PARTITIONS
 from ..history.workload import TOPIC as WITNESSED
 from ..history.workload import Workload

@@ -19,8 +19,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer
 
-from minikafka.testing import Cluster
-
+from ..agreement import Cluster
 from ..kafka import apache_kafka
 from .cluster_trial import is_in_sync
 

@@ -10,9 +10,10 @@ import pytest
 from minikafka import NewTopic, TopicPartition
 from minikafka.broker.log.last_run import LAST_RUN
 from minikafka.sync import AdminClient, Consumer, Producer
-from minikafka.testing import Broker, Cluster
+from minikafka.testing import Broker
 from minikafka.testing.broker import BrokerFailed
 
+from ..agreement import Cluster, create_topics
 from ..waiting import block_until
 
 VALUES = [b"%d" % each for each in range(50)]
@@ -123,8 +124,7 @@ def test_two_empty_nodes_wait_until_the_quorum_is_recovered(cluster, minikafka):
     one, two, three = cluster.brokers.values()
     with AdminClient(bootstrap_servers=one.bootstrap_servers) as admin:
         cluster_id = admin.describe_cluster().cluster_id
-        admin.create_topics([NewTopic("single", replica_assignments={0: [2]})])
-    block_until(lambda: "single" in minikafka("topic", "list", "-b", one.bootstrap_servers).out)
+    create_topics(cluster.bootstrap_servers, NewTopic("single", replica_assignments={0: [2]}))
     cluster.kill()
     for node in (two, three):
         shutil.rmtree(node.data_dir)

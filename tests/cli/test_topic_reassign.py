@@ -7,8 +7,8 @@ import pytest
 
 from minikafka import ConfigResource, NewTopic
 from minikafka.sync import AdminClient, Producer
-from minikafka.testing.cluster import Cluster
 
+from ..agreement import Cluster, create_topics
 from ..waiting import block_until
 from .conftest import Command
 
@@ -27,8 +27,7 @@ def test_a_throttle_limits_the_speed_and_is_removed_at_the_end(
     cluster: Cluster, minikafka: Command
 ) -> None:
     here = ("-b", cluster.brokers[1].bootstrap_servers)
-    with AdminClient(bootstrap_servers=cluster.brokers[1].bootstrap_servers) as admin:
-        admin.create_topics([NewTopic("slow", replica_assignments={0: [1]})])
+    create_topics(cluster.bootstrap_servers, NewTopic("slow", replica_assignments={0: [1]}))
     with Producer(bootstrap_servers=cluster.brokers[1].bootstrap_servers) as producer:
         for _ in range(RECORDS):
             producer.send("slow", b"x" * RECORD_BYTES)

@@ -25,8 +25,8 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopi
 from minikafka.protocol.control_frame import CONTROL_LISTENER
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
-from minikafka.testing.cluster import Cluster as LocalCluster
 
+from ..agreement import Cluster as LocalCluster
 from ..transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker
 from ..waiting import DEADLINE_S
 from .cluster import Cluster as ScriptedCluster

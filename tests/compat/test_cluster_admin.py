@@ -16,8 +16,8 @@ import pytest
 
 from minikafka import KafkaError, NewTopic
 from minikafka.sync import AdminClient as OurAdminClient
-from minikafka.testing.cluster import Cluster
 
+from ..agreement import Cluster
 from ..waiting import DEADLINE_S, block_until, carry_out
 from .asyncio_clients import MinikafkaClient
 from .clients import Client

@@ -12,9 +12,9 @@ import pytest
 
 from minikafka import sync
 from minikafka.testing.broker import Broker
-from minikafka.testing.cluster import Cluster
 from minikafka.testing.kafka import Kafka
 
+from ..agreement import Cluster
 from ..broker.group.test_transactions import EXPECTED
 from ..kafka.transactional_offsets import play
 from ..waiting import DEADLINE_MS, DEADLINE_S

@@ -8,17 +8,15 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 
 import pytest
 
 from minikafka import NewTopic
 from minikafka.protocol.records import Record
-from minikafka.sync import AdminClient as OurAdminClient
-from minikafka.testing.cluster import Cluster
 
+from ..agreement import Cluster, create_topics
 from ..chaos.producers import PARTITIONS, PRODUCERS, Sent, faults_of
-from ..waiting import block_until, carry_out
+from ..waiting import block_until
 from .asyncio_clients import AiokafkaClient, MinikafkaClient
 from .clients import Client
 from .confluent_client import ConfluentClient
@@ -72,8 +70,7 @@ def test_a_client_with_its_defaults_gets_over_the_death_of_a_leader(cluster, cli
     for partition in range(PARTITIONS):
         replicas[partition] = tuple(nodes)
         nodes.rotate(1)
-    with OurAdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
-        carry_out(partial(admin.create_topics, [NewTopic(topic, replica_assignments=replicas)]))
+    create_topics(cluster.bootstrap_servers, NewTopic(topic, replica_assignments=replicas))
     client, ledger = client_class(cluster.bootstrap_servers), Sent(name)
     reader = Reader(client, topic, 0)
     stop_writing, stop_reading = threading.Event(), threading.Event()

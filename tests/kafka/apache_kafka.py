@@ -111,11 +111,6 @@ class ApacheKafka:
             raise ValueError(f"{name} cannot have level {level}: errors {errors}")
         block_until(lambda: self._feature_level(name) == level)  # The controller knows it first.
 
-    def wait_for_topic(self, name: str) -> None:
-        """Return when the broker knows a new topic: the controller knows it first."""
-        client = AdminClient({"bootstrap.servers": self.bootstrap_servers})
-        block_until(lambda: name in client.list_topics(timeout=DEADLINE_S).topics)
-
     def _update_feature(self, name: str, level: int, upgrade_type: int) -> int:
         """Return the error code of an UpdateFeatures request."""
         update = FeatureUpdateKey(

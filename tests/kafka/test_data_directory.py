@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 
 from minikafka import NewTopic
-from minikafka.sync import AdminClient, Producer
+from minikafka.sync import Producer
 
+from ..agreement import create_topics
 from ..cli.conftest import run_process
 from .apache_kafka import ApacheKafka
 
@@ -21,8 +22,7 @@ def state(directory: Path) -> dict[Path, tuple[int, int]]:
 @pytest.fixture(scope="module")
 def used(apache_kafka: ApacheKafka) -> Path:
     """Return the data directory of a running Kafka that has a record."""
-    with AdminClient(bootstrap_servers=apache_kafka.bootstrap_servers) as admin:
-        admin.create_topics([NewTopic("volume", 1, 1)])
+    create_topics(apache_kafka.bootstrap_servers, NewTopic("volume", 1, 1))
     with Producer(bootstrap_servers=apache_kafka.bootstrap_servers) as producer:
         producer.send("volume", b"apples").result(60)
     return apache_kafka.data_dir

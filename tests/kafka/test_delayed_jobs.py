@@ -3,9 +3,10 @@
 import asyncio
 import uuid
 
-from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, Worker
+from minikafka import Consumer, ConsumerRecord, NewTopic, Producer, Worker
 from minikafka.client.delay_steps import STEP_COUNT, delay_topic_of
 
+from ..agreement import create_topics
 from ..waiting import DEADLINE_S
 
 
@@ -13,8 +14,7 @@ async def test_due_jobs_arrive_and_leave_the_delay_topic(apache_kafka):
     servers = apache_kafka.bootstrap_servers
     topic = str(uuid.uuid4()).ljust(240, "x")  # too long for the plain name of a delay topic
     steps = [(delay_topic_of(topic), step) for step in range(STEP_COUNT)]
-    async with AdminClient(bootstrap_servers=servers) as admin:
-        await admin.create_topics([NewTopic(topic, 3, 1)])
+    await asyncio.to_thread(create_topics, servers, NewTopic(topic, 3, 1))
     seen: list[ConsumerRecord] = []
     consumer = Consumer(
         topic, bootstrap_servers=servers, group_id=topic, auto_offset_reset="earliest"

@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 
 from minikafka import (
-    AdminClient,
     Consumer,
     ConsumerRecord,
     NewTopic,
@@ -24,6 +23,7 @@ from minikafka.client.work.results import WorkStatistics
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import double
 
+from ..agreement import create_topics
 from ..waiting import DEADLINE_S
 
 COUNT = 400
@@ -35,9 +35,8 @@ async def topics(apache_kafka) -> tuple[str, str]:
     """Create a topic with COUNT numbered records, and empty ones for the output."""
     source = str(uuid.uuid4())
     bootstrap = apache_kafka.bootstrap_servers
-    async with AdminClient(bootstrap_servers=bootstrap) as admin:
-        names = (source, f"{source}-out", f"{source}-doubled")
-        await admin.create_topics([NewTopic(name, PARTITIONS, 1) for name in names])
+    topics = [NewTopic(source + end, PARTITIONS, 1) for end in ("", "-out", "-doubled")]
+    await asyncio.to_thread(create_topics, bootstrap, *topics)
     async with Producer(bootstrap_servers=bootstrap) as producer:
         for number in range(COUNT):
             await producer.send(source, b"%d" % number, key=b"%d" % (number % 50))

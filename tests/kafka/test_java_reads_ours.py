@@ -39,7 +39,9 @@ RECORDS = [
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Broker]:
     """A node that compacts at once."""
     data_dir = tmp_path_factory.mktemp("java") / "node-1"
-    with Broker("-c", "log.cleaner.backoff.ms=20", data_dir=data_dir) as node:
+    with Broker(
+        "-c", "log.cleaner.backoff.ms=20", "-c", "log.retention.ms=-1", data_dir=data_dir
+    ) as node:
         yield node
 
 

@@ -15,8 +15,8 @@ from minikafka.protocol.api.describe_transactions import DescribeTransactionsReq
 from minikafka.protocol.api.find_coordinator import TRANSACTION, FindCoordinatorRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
-from minikafka.sync import AdminClient
 
+from ..agreement import create_topics
 from ..broker.in_process import RawClient, ServedNode, serving
 from ..broker.transaction.raw_producer import RawProducer
 from ..waiting import DEADLINE_S
@@ -152,8 +152,7 @@ async def test_the_answers_are_those_of_apache_kafka(
     host, port = apache_kafka.bootstrap_servers.split(":")
     kafka = ServedNode.__new__(ServedNode)
     kafka._clients = [await RawClient.connect((host, int(port)))]
-    await kafka.create(TOPIC)
-    await asyncio.to_thread(apache_kafka.wait_for_topic, TOPIC)
+    create_topics(apache_kafka.bootstrap_servers, NewTopic(TOPIC, 1, 1))
     expected = await play(kafka._clients[0])
     await kafka._clients[0].close()
     async with serving(
@@ -169,9 +168,7 @@ async def test_the_answers_are_those_of_apache_kafka(
 
 async def test_the_records_have_the_format_of_apache_kafka(apache_kafka: ApacheKafka) -> None:
     apache_kafka.set_feature("transaction.version", 2)
-    with AdminClient(bootstrap_servers=apache_kafka.bootstrap_servers) as admin:
-        admin.create_topics([NewTopic("recorded", 1, 1)])
-    await asyncio.to_thread(apache_kafka.wait_for_topic, "recorded")
+    create_topics(apache_kafka.bootstrap_servers, NewTopic("recorded", 1, 1))
     host, port = apache_kafka.bootstrap_servers.split(":")
     client = await RawClient.connect((host, int(port)))
     await find_coordinator(client)

@@ -11,9 +11,10 @@ from typing import Any
 import confluent_kafka
 import pytest
 
-from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer, ProducerFenced, sync
+from minikafka import Consumer, KafkaError, NewTopic, Producer, ProducerFenced, sync
 from minikafka.protocol.errors import ErrorCode
 
+from ..agreement import create_topics
 from ..waiting import DEADLINE_MS, DEADLINE_S
 from .apache_kafka import ApacheKafka
 
@@ -35,8 +36,7 @@ async def topic(kafka: ApacheKafka) -> str:
 async def new_topic(kafka: ApacheKafka) -> str:
     """Create a topic with two partitions."""
     name = f"t-{uuid.uuid4()}"
-    async with AdminClient(bootstrap_servers=kafka.bootstrap_servers) as admin:
-        await admin.create_topics([NewTopic(name, 2, 1)])
+    await asyncio.to_thread(create_topics, kafka.bootstrap_servers, NewTopic(name, 2, 1))
     return name
 
 
@@ -125,8 +125,7 @@ async def copy(kafka: ApacheKafka, topic: str, *values: bytes, commits: bool) ->
 async def test_offsets_are_committed_with_the_records(kafka, topic):
     async with Producer(bootstrap_servers=kafka.bootstrap_servers) as producer:
         await producer.send_many(topic, [b"0", b"1", b"2"], partition=0)
-    async with AdminClient(bootstrap_servers=kafka.bootstrap_servers) as admin:
-        await admin.create_topics([NewTopic(f"{topic}-copy", 2, 1)])
+    await asyncio.to_thread(create_topics, kafka.bootstrap_servers, NewTopic(f"{topic}-copy", 2, 1))
     await copy(kafka, topic, b"0", commits=True)
     await copy(kafka, topic, b"1", b"2", commits=False)
     await copy(kafka, topic, b"1", b"2", commits=True)

@@ -8,9 +8,10 @@ import uuid
 
 import pytest
 
-from minikafka import NewTopic, sync
+from minikafka import NewTopic
 from minikafka.protocol.api.find_coordinator import TRANSACTION, FindCoordinatorRequest
 
+from ..agreement import create_topics
 from ..broker.in_process import RawClient
 from ..broker.transaction.raw_producer import RawProducer
 from ..broker.transaction.script import PARTITIONS, SCRIPTS, TOPIC, Player
@@ -22,9 +23,7 @@ from .apache_kafka import ApacheKafka
 def kafka(apache_kafka: ApacheKafka) -> ApacheKafka:
     """A cluster with the topic of the scripts, and both versions of the protocol."""
     apache_kafka.set_feature("transaction.version", 2)
-    with sync.AdminClient(bootstrap_servers=apache_kafka.bootstrap_servers) as admin:
-        admin.create_topics([NewTopic(TOPIC, PARTITIONS, 1)])
-    apache_kafka.wait_for_topic(TOPIC)
+    create_topics(apache_kafka.bootstrap_servers, NewTopic(TOPIC, PARTITIONS, 1))
     return apache_kafka
 
 

@@ -18,6 +18,7 @@ from minikafka import ConfigChange, ConfigResource, NewTopic, TopicPartition, sy
 from minikafka.cli import completion, main
 from minikafka.cli.transaction import describe
 
+from ..agreement import create_topics
 from ..broker.in_process import RawClient, batch_of, produce_request
 from ..cli.conftest import Command, Outcome, read_output
 from ..waiting import DEADLINE_S, until_complete
@@ -35,8 +36,8 @@ LOST_PRODUCER = (4242, 3, 0)
 @pytest.fixture(scope="module")
 def admin(apache_kafka: ApacheKafka) -> Iterator[sync.AdminClient]:
     """An admin client of the cluster with the topic."""
+    create_topics(apache_kafka.bootstrap_servers, NewTopic(TOPIC, 2, 1))
     with sync.AdminClient(bootstrap_servers=apache_kafka.bootstrap_servers) as admin:
-        admin.create_topics([NewTopic(TOPIC, 2, 1)])
         yield admin
 
 

@@ -9,6 +9,7 @@ from confluent_kafka import Consumer as ConfluentConsumer
 
 from minikafka import Consumer, NewTopic, sync
 
+from ..agreement import create_topics
 from ..client.test_dead_letters import new_shop
 from ..ui.conftest import open_page
 from ..waiting import DEADLINE_S
@@ -20,8 +21,7 @@ TOPIC = "ui-orders"
 @pytest.fixture(scope="module", autouse=True)
 def orders(apache_kafka: ApacheKafka) -> None:
     """Ten records in each of three partitions."""
-    with sync.AdminClient(bootstrap_servers=apache_kafka.bootstrap_servers) as admin:
-        admin.create_topics([NewTopic(TOPIC, 3, 1)])
+    create_topics(apache_kafka.bootstrap_servers, NewTopic(TOPIC, 3, 1))
     now_ms = int(time.time() * 1000)
     with sync.Producer(bootstrap_servers=apache_kafka.bootstrap_servers) as producer:
         for number in range(30):

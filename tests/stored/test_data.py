@@ -13,8 +13,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.testing.cluster import Cluster
-
+from ..agreement import Cluster
 from ..waiting import DEADLINE_S
 from .content import confluent, read_content, read_records
 

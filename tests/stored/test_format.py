@@ -9,8 +9,8 @@ from urllib.request import urlopen
 import pytest
 
 from minikafka.testing.broker import BrokerFailed
-from minikafka.testing.cluster import Cluster
 
+from ..agreement import Cluster
 from ..broker.metrics.pages import Samples
 from ..broker.test_node import listing
 from ..cli.conftest import run_process

@@ -11,8 +11,8 @@ from playwright.sync_api import Locator, Page, expect
 
 from minikafka import NewTopic
 from minikafka.sync import AdminClient, Producer
-from minikafka.testing.cluster import Cluster
 
+from ..agreement import Cluster
 from ..waiting import DEADLINE_MS
 from .browser import Ui, start_ui
 

@@ -8,12 +8,12 @@ from unittest.mock import AsyncMock
 
 from minikafka import AdminClient, NewTopic, Producer
 from minikafka.protocol.control import Movement, Movements, NodeEvent
-from minikafka.testing.cluster import Cluster
 from minikafka.ui import live, reading
 from minikafka.ui.live import LiveReader
 from minikafka.ui.reading import ClusterReader
 from minikafka.ui.source import find_source, url_of
 
+from ..agreement import Cluster
 from ..waiting import DEADLINE_MS, DEADLINE_S
 from .conftest import values_of
 

@@ -1,13 +1,14 @@
 """The buttons that kill, pause and start nodes."""
 
+import asyncio
 from collections.abc import Callable
 from typing import Any
 
 from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.testing import cluster_server
-from minikafka.testing.cluster import Cluster
 from minikafka.ui import reading
 
+from ..agreement import Cluster, create_topics
 from .conftest import open_page
 
 
@@ -123,7 +124,7 @@ async def test_groups_stay_in_the_list_while_their_coordinator_is_frozen(monkeyp
         open_page(cluster.bootstrap_servers) as page,
         AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin,
     ):
-        await admin.create_topics([NewTopic("read", 1, 3)])
+        await asyncio.to_thread(cluster.create_topic, "read", 1, replicas=3)
         await admin.alter_group_offsets("readers", {TopicPartition("read", 0): 0})
         await page.wait_for(
             "/api/groups", lambda found: [each["group_id"] for each in found] == ["readers"]
@@ -166,9 +167,8 @@ async def test_new_replicas_of_a_reassignment_are_not_under_replicated():
         controller = (await admin.describe_quorum()).leader_id
         failed = controller % 3 + 1
         assignments = {"behind": [controller, failed], "moving": [controller]}
-        await admin.create_topics(
-            [NewTopic(name, replica_assignments={0: each}) for name, each in assignments.items()]
-        )
+        topics = [NewTopic(name, replica_assignments={0: ids}) for name, ids in assignments.items()]
+        await asyncio.to_thread(create_topics, cluster.bootstrap_servers, *topics)
         cluster.brokers[failed].kill()
         await admin.alter_partition_reassignments(
             {TopicPartition("moving", 0): [controller, failed]}

@@ -8,9 +8,9 @@ from playwright.sync_api import Page, expect
 
 from minikafka import NewTopic
 from minikafka.sync import AdminClient, Consumer, Producer
-from minikafka.testing.cluster import Cluster
 from minikafka.ui.content import MAX_HEADERS, describe_record
 
+from ..agreement import Cluster, create_topics
 from ..client.test_dead_letters import new_shop
 from ..waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, start_ui
@@ -63,16 +63,9 @@ def cluster() -> Iterator[Cluster]:
         servers = cluster.bootstrap_servers
         with AdminClient(bootstrap_servers=servers) as admin:
             assignments = {0: controller_last(admin)}
-            admin.create_topics(
-                [
-                    NewTopic(
-                        name,
-                        replica_assignments=assignments,
-                        configs={"min.insync.replicas": "2"},
-                    )
-                    for name in ("orders", "payments")
-                ]
-            )
+        configs = {"min.insync.replicas": "2"}
+        for name in ("orders", "payments"):
+            create_topics(servers, NewTopic(name, replica_assignments=assignments, configs=configs))
         with Producer(bootstrap_servers=servers) as producer:
             producer.send_and_wait("orders", b'{"amount": 12}', key=b"alice")
             producer.send_and_wait("orders", HTML.encode(), FORMULA.encode(), [(HTML, b"header")])

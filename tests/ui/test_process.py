@@ -10,9 +10,10 @@ from contextlib import contextmanager
 
 from aiohttp import ClientConnectionError, ClientSession
 
-from minikafka import AdminClient, NewTopic, TopicPartition
+from minikafka import NewTopic
 from minikafka.testing.ports import ReservedPorts
 
+from ..agreement import create_topics
 from ..waiting import DEADLINE_S
 from .conftest import Page
 
@@ -67,10 +68,7 @@ async def test_the_page_shows_a_failover(tmp_path):
     options = ("--port", "0", "--data-dir", str(tmp_path), "-c", "broker.session.timeout.ms=2000")
     with started("cluster", "--ui", "127.0.0.1:0", *options, lines=2) as (_, lines):
         bootstrap = lines[0].rpartition(" ")[2]
-        async with AdminClient(bootstrap_servers=bootstrap) as admin:
-            await admin.create_topics([NewTopic("orders", 3, 3)])
-            # Each node leads a partition, and answers when it knows the topic.
-            await admin.list_offsets({TopicPartition("orders", index): -1 for index in range(3)})
+        await asyncio.to_thread(create_topics, bootstrap, NewTopic("orders", 3, 3))
         session, token = opened(lines[1])
         async with session, asyncio.timeout(DEADLINE_S):
             page = Page(session, token)

@@ -9,9 +9,9 @@ from minikafka.broker.metrics.endpoints import Endpoints
 from minikafka.broker.network.server import Server
 from minikafka.broker.node import Node, NodeError
 from minikafka.broker.options import ConfigError
-from minikafka.testing.cluster import Cluster
 from minikafka.testing.ports import ReservedPorts
 
+from ...agreement import Cluster
 from ...waiting import DEADLINE_S
 from ..in_process import busy_port, serving
 from .pages import Samples, get

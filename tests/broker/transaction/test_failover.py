@@ -3,12 +3,13 @@
 import asyncio
 from pathlib import Path
 
-from minikafka import AdminClient, Consumer, Producer, TopicPartition, testing
+from minikafka import AdminClient, Consumer, Producer, TopicPartition
 from minikafka.broker.config import format_address
 from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.node import Node
 from minikafka.client.administration.transactions import TransactionDescription
 
+from ... import agreement
 from ...waiting import DEADLINE_S
 from ..clusters import Cluster
 from .held_markers import HeldMarkers
@@ -60,7 +61,7 @@ async def test_the_next_coordinator_commits_what_the_last_one_has_decided(tmp_pa
 
 async def test_a_commit_survives_the_kill_of_its_coordinator() -> None:
     """The process ends when it has decided, but no other leader has a marker yet."""
-    async with testing.Cluster() as cluster:
+    async with agreement.Cluster() as cluster:
         cluster.create_topic(TOPIC, len(PARTITIONS), replicas=3)
         bootstrap = cluster.bootstrap_servers
         async with (
