@@ -19,6 +19,7 @@ config, options, unsupported_options   the options, and how they are read
 addresses, data_dir, process           the node's addresses, identity and resources
 kafka_directory                        refuses a data directory of Apache Kafka
 installation                           the command that installs an optional package
+http_server                            a small HTTP server, for metrics and the test kit
 durations                              how long repeated operations took
 refusal_log                            log lines for refused requests
 events                                 the latest log lines, for `minikafka events` and the web UI

@@ -348,12 +348,12 @@ async def _metrics_port(
         yield
         return
     try:
-        from ..broker.metrics.http_server import HttpServer
+        from ..broker.metrics.page_server import PageServer
         from .worker_metrics import page  # Imported on use: its package is optional.
     except ModuleNotFoundError as error:
         remedy = how_to_install("prometheus-client")
         raise Failure(f"--metrics needs the package prometheus-client: {remedy}") from error
-    server = HttpServer(partial(page, service, group))
+    server = PageServer(partial(page, service, group))
     try:
         bound = await server.serve(*address)
     except OSError as error:

@@ -7,9 +7,10 @@
 from http import HTTPStatus
 from typing import Final
 
+from ..broker.http_server import Response
 from ..broker.metrics.exposition import Page, format_labels
 from ..broker.metrics.families import Family
-from ..broker.metrics.http_server import PROMETHEUS_TEXT, Response
+from ..broker.metrics.page_server import PROMETHEUS_TEXT
 from ..client.work.results import Durations
 from ..client.worker import Worker
 

@@ -19,7 +19,7 @@ ports           free ports, which stay free while a broker is down
 ledger          finds lost, duplicated, reordered and changed records
 replica_files   compares the replicas of a partition on disk
 node            the test port of a broker, by which tests control its inside
-json_server     the HTTP server behind it, and json_client its client
+json_server     serves it as JSON over HTTP; json_client is its client
 faults          errors, delays, lost connections, a full disk, ... on request
 cluster_server  the same over HTTP for a whole cluster, for tests in any language
 state           reset, snapshots and the clock; clock_file keeps the time of a broker

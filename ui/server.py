@@ -49,7 +49,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, cast
 
 from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
-from ..broker.metrics.http_server import PROMETHEUS_TEXT
+from ..broker.metrics.page_server import PROMETHEUS_TEXT
 from ..client.admin import ConfigResource
 from ..client.errors import CannotConnect, KafkaError, KafkaTimeout
 from ..protocol.errors import ErrorCode

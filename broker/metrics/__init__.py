@@ -1,7 +1,7 @@
 """Metrics for Prometheus and health checks, on a port of their own (`--metrics`).
 
 endpoints        the pages: /metrics, /health/live and /health/ready
-http_server      a small HTTP server for them
+page_server      serves them over HTTP
 exposition       Prometheus' text format
 families         every metric: its name, which is that of Kafka's JMX exporter, and its meaning
 node_metrics     reads the metrics of a node from its parts

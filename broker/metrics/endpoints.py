@@ -13,10 +13,11 @@ from http import HTTPStatus
 from typing import Final
 
 from ..config import Address
+from ..http_server import Response
 from ..network.server import Server
 from ..replica_host import ReplicaHost
-from .http_server import PROMETHEUS_TEXT, HttpServer, Response
 from .node_metrics import SHUTTING_DOWN, NodeMetrics
+from .page_server import PROMETHEUS_TEXT, PageServer
 from .request_times import RequestTimes
 
 STARTING: Final = "the node is starting"
@@ -32,7 +33,7 @@ class Endpoints:
         self._server = server
         self._times = RequestTimes()
         server.connect = self._times.connect
-        self._http = HttpServer(self.page)
+        self._http = PageServer(self.page)
         self._metrics: NodeMetrics | None = None
         """The metrics; None until the node has started."""
         self._is_stopping = False

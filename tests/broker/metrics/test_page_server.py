@@ -1,4 +1,4 @@
-"""The HTTP server: valid requests get their page, and all others an error in time."""
+"""The metrics port: valid requests get their page, and all others an error in time."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -7,8 +7,9 @@ from http import HTTPStatus
 import pytest
 import pytest_asyncio
 
-from minikafka.broker.metrics import http_server
-from minikafka.broker.metrics.http_server import HttpServer, Response
+from minikafka.broker import http_server
+from minikafka.broker.http_server import Response
+from minikafka.broker.metrics.page_server import LIMITS, PageServer
 
 from ...waiting import DEADLINE_S
 from .pages import exchange, get
@@ -23,10 +24,15 @@ async def echo(path: str) -> Response:
 
 
 @pytest_asyncio.fixture
-async def address() -> AsyncIterator[Address]:
-    server = HttpServer(echo)
-    yield await server.serve("127.0.0.1", 0)
+async def server() -> AsyncIterator[PageServer]:
+    server = PageServer(echo)
+    yield server
     await server.stop()
+
+
+@pytest_asyncio.fixture
+async def address(server: PageServer) -> Address:
+    return await server.serve("127.0.0.1", 0)
 
 
 async def test_a_page_has_its_length_and_ends_the_connection(address):
@@ -63,7 +69,7 @@ async def test_a_website_cannot_read_a_loopback_address_under_its_own_name(addre
 
 
 async def test_other_addresses_are_served_under_any_name():
-    server = HttpServer(echo)
+    server = PageServer(echo)
     address = await server.serve("127.0.0.1", 0)
     server._is_local = False
     request = b"GET / HTTP/1.1\r\nHost: broker-1.example.org\r\n\r\n"
@@ -75,6 +81,7 @@ async def test_other_addresses_are_served_under_any_name():
     ("request_bytes", "expected"),
     [
         (b"POST / HTTP/1.1\r\nHost: localhost\r\n\r\n", 405),
+        (b"POST / HTTP/1.1\r\nContent-Length: 5\r\n\r\n", 405),
         (b"HEAD / HTTP/1.1\r\nHost: localhost\r\n\r\n", 405),
         (b"GET /broken HTTP/1.1\r\nHost: localhost\r\n\r\n", 500),
         (b"GET /\r\n\r\n", 400),
@@ -96,8 +103,8 @@ async def closed(reader: asyncio.StreamReader) -> bool:
         return True
 
 
-async def test_a_client_that_sends_too_slowly_is_disconnected(address, monkeypatch):
-    monkeypatch.setattr(http_server, "REQUEST_TIMEOUT_S", 0.01)
+async def test_a_client_that_sends_too_slowly_is_disconnected(server, address):
+    server._limits = LIMITS._replace(request_timeout_s=0.01)
     reader, writer = await asyncio.open_connection(*address)
     writer.write(b"GET / HTTP/1.1\r\n")
     async with asyncio.timeout(DEADLINE_S):
@@ -106,11 +113,13 @@ async def test_a_client_that_sends_too_slowly_is_disconnected(address, monkeypat
 
 
 @pytest.mark.parametrize("lacks_descriptors", [False, True])
-async def test_idle_connections_make_room_for_a_request(address, monkeypatch, lacks_descriptors):
-    monkeypatch.setattr(http_server, "REQUEST_TIMEOUT_S", 2 * DEADLINE_S)
+async def test_idle_connections_make_room_for_a_request(
+    server, address, monkeypatch, lacks_descriptors
+):
+    server._limits = LIMITS._replace(request_timeout_s=2 * DEADLINE_S)
     if lacks_descriptors:
         monkeypatch.setattr(http_server, "first_refused_descriptor", lambda: 0)
-    count = 5 if lacks_descriptors else http_server.MAX_CONNECTIONS
+    count = 5 if lacks_descriptors else LIMITS.connections
     idle = [await asyncio.open_connection(*address) for _ in range(count)]
     assert await get(address, "/health/live") == (200, "page /health/live")
     async with asyncio.timeout(DEADLINE_S):
@@ -119,8 +128,7 @@ async def test_idle_connections_make_room_for_a_request(address, monkeypatch, la
         writer.close()
 
 
-async def test_idle_connections_do_not_end_a_request_in_progress(monkeypatch):
-    monkeypatch.setattr(http_server, "MAX_CONNECTIONS", 2)
+async def test_idle_connections_do_not_end_a_request_in_progress():
     has_begun, may_end = asyncio.Event(), asyncio.Event()
 
     async def slow(path: str) -> Response:
@@ -128,7 +136,8 @@ async def test_idle_connections_do_not_end_a_request_in_progress(monkeypatch):
         await may_end.wait()
         return await echo(path)
 
-    server = HttpServer(slow)
+    server = PageServer(slow)
+    server._limits = LIMITS._replace(connections=2)
     address = await server.serve("127.0.0.1", 0)
     request = asyncio.create_task(get(address, "/metrics"))
     async with asyncio.timeout(DEADLINE_S):
