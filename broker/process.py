@@ -89,17 +89,17 @@ class ExpirationClock:
         return self._clock.now_ms() - self._clock.steady_s() * 1000
 
 
-def release_memory(after_a_crowd: bool = False) -> None:
+def release_memory(collect_garbage: bool = False) -> None:
     """Return freed memory to the operating system, where the C library is glibc.
 
     glibc keeps freed memory between blocks that are still in use: 20 MiB after ten thousand
     connections. Returning it takes 0.2 ms, or some milliseconds if there is much.
 
-    `after_a_crowd` first runs a full garbage collection. Python keeps a few free objects of common
+    `collect_garbage` first runs a full collection. Python keeps a few free objects of common
     types, and each can hold on to an arena of a megabyte; a collection frees them. It takes tens of
     milliseconds, so it is worthwhile only after many connections have closed.
     """
-    if after_a_crowd:
+    if collect_garbage:
         gc.collect()
     import ctypes  # Imported on use, for a fast start.
 

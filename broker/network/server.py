@@ -192,7 +192,7 @@ class Server:
         closed = self._most_connections - len(self._connections)
         self._most_connections = len(self._connections)
         self.buffers.free_unused()
-        process.release_memory(after_a_crowd=closed > CROWD)
+        process.release_memory(collect_garbage=closed > CROWD)
 
     async def stop_reading(self) -> None:
         """Accept no further connections and requests, and wait for the running handlers."""

@@ -55,7 +55,7 @@ def test_the_wall_clock_counts_milliseconds_since_1970():
 
 def test_memory_can_be_released():
     process.release_memory()
-    process.release_memory(after_a_crowd=True)
+    process.release_memory(collect_garbage=True)
 
 
 def test_systems_without_malloc_trim_are_supported():

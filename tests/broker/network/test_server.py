@@ -170,7 +170,7 @@ async def test_unused_memory_is_released_regularly(tmp_path: Path) -> None:
         with patch.object(process, "release_memory") as release_memory:
             for _ in range(3 * TRIM_EVERY_SWEEPS):
                 node.node._server._sweep_connections()
-            assert release_memory.mock_calls == [call(after_a_crowd=False)] * 3
+            assert release_memory.mock_calls == [call(collect_garbage=False)] * 3
 
 
 async def test_many_closed_connections_cause_a_garbage_collection(
@@ -193,7 +193,7 @@ async def test_many_closed_connections_cause_a_garbage_collection(
             await until(lambda: not server._connections)
             for _ in range(2 * TRIM_EVERY_SWEEPS):
                 server._sweep_connections()
-            expected = [call(after_a_crowd=crowd) for crowd in (False, True, False)]
+            expected = [call(collect_garbage=crowd) for crowd in (False, True, False)]
             assert release_memory.mock_calls == expected
 
 
