@@ -59,7 +59,7 @@ from .controller.topics import TRANSACTIONS_TOPIC
 from .data_dir import DataDirIdentity
 from .events import DECIDED_BY, RecentEvents
 from .handlers.context import Context
-from .handlers.routes import answer_forwarded
+from .handlers.forwarding import answer_forwarded
 from .installation import how_to_install
 from .kafka_directory import refuse_kafka_directory
 from .log import checkpoints, last_run, unflushed
@@ -490,7 +490,7 @@ class Node:
             self._loop,
         )
         self._controller.request_handlers[Forward] = lambda question, _: answer_forwarded(
-            question, context
+            question, self._server.dispatcher, context
         )
         await self._control.serve(self._control_context())
         self._member.log_delays()

@@ -1,6 +1,6 @@
 """`minikafka api`: the APIs that this broker serves, and the fields of their messages by version.
 
-    minikafka api                     lists broker/handlers/routes.SERVED_VERSIONS
+    minikafka api                     lists broker/handlers/routes.APIS
     minikafka api Fetch               shows the declarations in protocol/api/fetch
     minikafka api Fetch --source 12   shows the code that protocol/compiler generates from them
 
@@ -14,8 +14,8 @@ from typing import Any, Final
 
 import click
 
-from ..broker.handlers.routes import SERVED_VERSIONS
-from ..protocol.api import API_MODULES, api_name, request_class, response_class
+from ..broker.handlers.routes import APIS
+from ..protocol.api import api_name, request_class, response_class
 from ..protocol.codec import source
 from ..protocol.primitives import ZERO_UUID, Fixed, Variable
 from ..protocol.schema import ZERO, Array, FieldDeclaration, FieldType, Versions, schema_of
@@ -61,12 +61,12 @@ def api(name: str | None, version: int | None, output: str) -> None:
     elif version is not None:
         raise click.UsageError("with --source, name an API too: minikafka api Fetch --source 12")
     else:
-        show(output, LIST_COLUMNS, map(list_row, sorted(SERVED_VERSIONS)))
+        show(output, LIST_COLUMNS, map(list_row, sorted(APIS)))
 
 
 def list_row(key: int) -> tuple[int, str, str, int | None, str]:
     """Return the row of an API for LIST_COLUMNS."""
-    first, last = SERVED_VERSIONS[key]
+    first, last = APIS[key].versions
     flexible = schema_of(_messages(key)[0]).flexible
     sentence = _documentation(key).partition("\n\n")[0]
     question = " ".join(sentence.partition("): ")[2].split()).rstrip(".")
@@ -117,8 +117,8 @@ def _show_source(key: int, version: int, output: str) -> None:
 
 def _key_of(name: str) -> int:
     """Return the key of an API from its name, in any case, or its number."""
-    keys = {api_name(key).lower(): key for key in API_MODULES}
-    keys |= {str(key): key for key in API_MODULES}
+    keys = {api_name(key).lower(): key for key in APIS}
+    keys |= {str(key): key for key in APIS}
     if name.lower() in keys:
         return keys[name.lower()]
     nearest = get_close_matches(name.lower(), [each for each in keys if not each.isdigit()], n=1)
@@ -135,7 +135,7 @@ def _messages(key: int) -> tuple[type[Any], type[Any]]:
 
 def _documentation(key: int) -> str:
     """Return the docstring of the module that declares the API."""
-    return import_module(f"...protocol.api.{API_MODULES[key]}", __name__).__doc__ or ""
+    return import_module(f"...protocol.api.{APIS[key].handler}", __name__).__doc__ or ""
 
 
 def _type_name(kind: FieldType) -> str:

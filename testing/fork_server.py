@@ -27,7 +27,8 @@ from collections.abc import Iterator
 from importlib import import_module
 from typing import Any, Final
 
-from ..broker.handlers.routes import SERVED_VERSIONS, find_route
+from ..broker.handlers.routes import APIS, find_route
+from ..protocol.api import ApiKey
 from .child import stop_with_parent
 from .node import node
 
@@ -36,7 +37,15 @@ POLL_S: Final = 0.01
 MAX_READ_BYTES: Final = 1 << 16
 MODULES: Final = ("uvloop", "encodings.idna", "minikafka.cli.main", "minikafka.cli.serve")
 """Modules that every broker imports, besides those that `node` imports."""
-API_KEYS: Final = (2, 1, 0, 22, 19, 3, 18)
+API_KEYS: Final = (
+    ApiKey.LIST_OFFSETS,
+    ApiKey.FETCH,
+    ApiKey.PRODUCE,
+    ApiKey.INIT_PRODUCER_ID,
+    ApiKey.CREATE_TOPICS,
+    ApiKey.METADATA,
+    ApiKey.API_VERSIONS,
+)
 """The APIs with which clients create a topic, write records and read them; the last is first."""
 FIRST_BROKER_S: Final = 0.1
 """Time in which the first broker starts and responds, undisturbed by this process."""
@@ -81,7 +90,7 @@ def load_handlers(api_keys: list[int], control: socket.socket) -> None:
     idle_s = FIRST_BROKER_S
     while api_keys and not select.select([control], [], [], idle_s)[0]:
         api_key = api_keys.pop()
-        find_route(api_key, SERVED_VERSIONS[api_key][1])
+        find_route(api_key, APIS[api_key].versions[1])
         idle_s = 0.0
 
 

@@ -19,11 +19,12 @@ from types import CodeType, FrameType
 from typing import Any
 
 from minikafka.broker.handlers import fetch, produce
+from minikafka.broker.handlers.dispatcher import Dispatcher
 from minikafka.broker.log.files import File, Files
 from minikafka.broker.log.log import Log
 from minikafka.broker.log.segment import Segment
 from minikafka.broker.network.connection import Connection
-from minikafka.broker.network.server import Server
+from minikafka.broker.network.scheduler import Scheduler
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.purgatory import Purgatory
@@ -39,10 +40,11 @@ PRODUCE_STEPS: tuple[Function, ...] = (
     Connection.buffer_updated,
     FrameReceiver.received,
     Connection._handle_request,
+    Dispatcher.dispatch,
     produce.handle,
     appending.append,
     Log.stage,
-    Server.end_event,
+    Scheduler.end_event,
     ReplicaManager.settle,
     Log.write,
     Segment.append,
@@ -56,6 +58,7 @@ PRODUCE_STEPS: tuple[Function, ...] = (
 )
 FETCH_STEPS: tuple[Function, ...] = (
     Connection._handle_request,
+    Dispatcher.dispatch,
     fetch.handle,
     fetch.PartitionReader.read,
     Log.read,

@@ -43,7 +43,7 @@ import pytest
 
 from minikafka.broker.config import BrokerConfig, CoarseTimes, TopicConfig
 from minikafka.broker.group import group
-from minikafka.broker.handlers.routes import SERVED_VERSIONS, chapter_of
+from minikafka.broker.handlers.routes import APIS
 from minikafka.broker.metrics.families import all_families
 from minikafka.broker.options import OptionRule, option_rules, option_text, option_texts
 from minikafka.broker.raft import raft
@@ -85,8 +85,8 @@ def api_table() -> str:
     """The APIs that the broker serves."""
     titles = "| key | API | versions | flexible from | purpose | chapter |"
     rows = [titles, "|---|---|---|---|---|---|"]
-    for key in sorted(SERVED_VERSIONS):
-        row = (*list_row(key), chapter_of(key))
+    for key in sorted(APIS):
+        row = (*list_row(key), APIS[key].chapter)
         cells = ("never" if cell is None else str(cell) for cell in row)
         rows.append(f"| {' | '.join(cells)} |")
     return "\n".join(rows)

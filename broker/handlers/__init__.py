@@ -2,19 +2,15 @@
 
 The modules are named after their API. Besides them:
 
-routes                which handler, decoder and encoder serve an API in which version
+routes                the table of APIs: one row for each
+api                   the columns of that table
+dispatcher            the one way into a handler, with hooks before and after it
+exchange              the request in progress, its session and its response
 context               the parts of the broker that handlers use
-exchange              the request in progress, and its response
+forwarding            requests that only the active controller can handle
 produce_shortcut      a fast path for Produce requests that resemble the previous one
 produce_transaction   Produce requests that begin a transaction in a partition
 shared/               topic lookup, endpoints and config entries for several handlers
 
-To add an API:
-
-1. Declare its request and response in a module of `protocol/api/`, and add it to `API_MODULES`
-   there.
-2. Write a module of the same name here, with a function `handle`.
-3. In `routes`, add the API to `SERVED_VERSIONS` and `CHAPTERS`, and to `FORWARDED` if only the
-   active controller can handle it.
-4. Run `python -m tests.test_docs`, which adds the API to the table in docs/protocol.md.
+CONTRIBUTING.md shows how to add an API.
 """

@@ -14,6 +14,7 @@ If the address belongs to another cluster or node by now, the client must bootst
 
 import re
 
+from ...protocol.api import ApiKey
 from ...protocol.api.api_versions import (
     ApiVersion,
     ApiVersionsRequest,
@@ -22,7 +23,6 @@ from ...protocol.api.api_versions import (
     SupportedFeature,
 )
 from ...protocol.errors import ErrorCode
-from ...protocol.header import API_VERSIONS_KEY
 from ..controller.features import SUPPORTED_FEATURES, finalized_features
 from .context import Context
 from .exchange import Exchange
@@ -79,7 +79,7 @@ def _check(exchange: Exchange, request: ApiVersionsRequest, context: Context) ->
 def unsupported_version() -> ApiVersionsResponse:
     """Return the response to an unsupported version: the supported ones, encoded as version 0."""
     return ApiVersionsResponse(
-        error_code=ErrorCode.UNSUPPORTED_VERSION, api_keys=[_entry(API_VERSIONS_KEY)]
+        error_code=ErrorCode.UNSUPPORTED_VERSION, api_keys=[_entry(ApiKey.API_VERSIONS)]
     )
 
 

@@ -1,4 +1,10 @@
-"""One request on its way through the node, and its response."""
+"""One request on its way through the node: `handle(exchange, request, context)`.
+
+Session    the client that has sent the request
+Origin     where the response goes: a client's connection, or a broker that has forwarded it
+Exchange   the request in progress; it takes the response
+Route      the decoder, the handler and the encoder of the request's API and version
+"""
 
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
@@ -7,31 +13,39 @@ from typing import Any, Protocol
 from ...protocol.codec import Decoder, Encoder
 from ...protocol.header import encode_response
 from ...transport.outbox import Chunk
+from .api import Api
 
 
-class ClientConnection(Protocol):
-    """The parts of `network/connection.py::Connection` that request handlers use."""
+@dataclass(slots=True)
+class Session:
+    """The client of a connection. A forwarded request takes it along to the controller."""
 
-    client_id: str | None
+    listener: str
+    """The name of the listener to which the client has connected; empty if forwarded."""
+    peer_host: str = "?"
+    """The IP address of the client."""
+    local_address: tuple[str, int] = ("", 0)
+    """The address of this node that the client has connected to, if any."""
+    client_id: str | None = None
+    """The client id in the latest request."""
+    is_forwarded: bool = False
+    """Whether the client has connected to another broker."""
 
-    @property
-    def listener(self) -> str:
-        """The name of the listener to which the client has connected."""
-        ...
 
-    @property
-    def peer_host(self) -> str:
-        """The IP address of the client."""
-        ...
+class Origin(Protocol):
+    """`network/connection.py::Connection` or `forwarding.py::ForwardingBroker`."""
 
-    @property
-    def local_address(self) -> tuple[str, int]:
-        """The address of this node that the client has connected to."""
-        ...
+    session: Session
+    arrived_s: float
+    """When the latest bytes arrived, by `process.stopwatch_s`."""
 
     @property
     def is_closing(self) -> bool:
         """Whether the connection is closed or about to be, so that responses cannot be sent."""
+        ...
+
+    def run(self, handling: Coroutine[Any, Any, None]) -> None:
+        """Run the coroutine of a request that gets its response later."""
         ...
 
     def block(self, exchange: "Exchange") -> None:
@@ -63,20 +77,23 @@ class Exchange:
     """
 
     __slots__ = (
-        "_connection",
-        "_route",
+        "__weakref__",
+        "_origin",
+        "arrived_s",
         "cancel",
         "chunks",
         "correlation_id",
         "memory_bytes",
+        "route",
         "version",
     )
 
-    def __init__(self, connection: ClientConnection, route: "Route", correlation_id: int) -> None:
-        self._connection = connection
-        self._route = route
+    def __init__(self, origin: Origin, route: "Route", correlation_id: int) -> None:
+        self._origin = origin
+        self.route = route
         self.version = route.version
         self.correlation_id = correlation_id
+        self.arrived_s = origin.arrived_s
         self.memory_bytes = 0
         """Memory of the decoded request while it waits; 0 for a small one."""
         self.chunks: list[Chunk] | None = None
@@ -84,41 +101,46 @@ class Exchange:
         self.cancel: Callable[[], None] | None = None
 
     @property
+    def session(self) -> Session:
+        """The client that has sent the request."""
+        return self._origin.session
+
+    @property
     def client_id(self) -> str:
         """The client id of the request; empty if it has none."""
-        return self._connection.client_id or ""
+        return self._origin.session.client_id or ""
 
     @property
     def client_host(self) -> str:
         """The IP address of the client that sent the request."""
-        return self._connection.peer_host
+        return self._origin.session.peer_host
 
     @property
     def listener(self) -> str:
         """The name of the listener to which the client has connected."""
-        return self._connection.listener
+        return self._origin.session.listener
 
     @property
     def local_address(self) -> tuple[str, int]:
         """The address of this node that the client has connected to."""
-        return self._connection.local_address
+        return self._origin.session.local_address
 
     @property
     def is_lost(self) -> bool:
         """Whether the client's connection is closed, so that a response cannot be sent."""
-        return self._connection.is_closing
+        return self._origin.is_closing
 
     def block(self) -> None:
         """Let the later requests of the connection wait until `unblock`, or until the response."""
-        self._connection.block(self)
+        self._origin.block(self)
 
     def unblock(self) -> None:
         """Handle the requests that wait for this one, if there are any."""
-        self._connection.unblock(self)
+        self._origin.unblock(self)
 
     def answer(self, response: Any) -> None:
         """Encode the response, and send it after those of earlier requests."""
-        route = self._route
+        route = self.route
         chunks: list[Any] = []
         try:
             route.encode(response, chunks.append)
@@ -127,10 +149,13 @@ class Exchange:
         except Exception as error:  # noqa: BLE001 - the caller may have other requests to answer
             self.fail(error)
             return
-        self._connection.response_ready()
+        self._origin.response_ready()
 
-    async def answer_with(self, response: Coroutine[Any, Any, Any]) -> None:
-        """Await a coroutine that returns the response, and send that."""
+    def answer_later(self, response: Coroutine[Any, Any, Any]) -> None:
+        """Run a coroutine that returns the response, and send that."""
+        self._origin.run(self._answer_with(response))
+
+    async def _answer_with(self, response: Coroutine[Any, Any, Any]) -> None:
         try:
             self.answer(await response)
         except Exception as error:  # noqa: BLE001 - it is logged
@@ -139,12 +164,12 @@ class Exchange:
     def answer_frame(self, frame: bytes) -> None:
         """Send a response that is already encoded."""
         self.chunks = [frame]
-        self._connection.response_ready()
+        self._origin.response_ready()
 
     def answer_nothing(self) -> None:
         """Finish without a response, as the protocol requires for a produce request with acks=0."""
         self.chunks = []
-        self._connection.response_ready()
+        self._origin.response_ready()
 
     def when_lost(self, cancel: Callable[[], None]) -> None:
         """Call `cancel` if the client's connection closes before there is a response."""
@@ -153,23 +178,24 @@ class Exchange:
     def close(self, reason: str) -> None:
         """Close the connection instead of sending a response."""
         self.chunks = []
-        self._connection.fail(reason)
+        self._origin.fail(reason)
 
     def fail(self, error: Exception) -> None:
         """Close the connection because the handler raised `error`, which is logged."""
         self.chunks = []
-        self._connection.fail_with(error)
+        self._origin.fail_with(error)
 
 
 Handle = Callable[[Exchange, Any, Any], Any]
-"""A request handler: returns the response, a coroutine that returns it, or None if it calls
-`exchange.answer` later."""
+"""A request handler: gets the exchange, the request and the `Context`. It returns the response, a
+coroutine that returns it, or None if it calls `exchange.answer` later."""
 
 
 @dataclass(frozen=True, slots=True)
 class Route:
     """One version of one API: the decoder, the handler and the encoder."""
 
+    api: Api
     api_key: int
     version: int
     has_flexible_request: bool
@@ -177,5 +203,3 @@ class Route:
     decode: Decoder
     encode: Encoder
     handle: Handle
-    is_pipelined: bool
-    """Whether the next request runs before this one has its response, see `PIPELINED`."""

@@ -6,17 +6,20 @@ Successive requests of a producer to one partition differ only in the correlatio
     |--- equal ---|--- differs ----|----------- equal -------------|-- differ ------|- 0 -|
 
 The first request takes the ordinary path (`produce.py::handle`). `Shortcuts.remember` then stores
-its equal bytes together with the partition. `Shortcuts.find` recognizes the next request by these
-bytes, and only the batch is left to append. Its response differs from the first one in the
-correlation id and three offsets, so it is made from a template that the ordinary encoder has
-written.
+its equal bytes together with the partition and the decoded request. `Shortcuts.find` recognizes the
+next request by these bytes, and puts its batch into the stored request, which passes the hooks like
+any other (`dispatcher.py`). Only the batch is left to append. The response differs from the first
+one in the correlation id and three offsets, so it is made from a template that the ordinary encoder
+has written.
 
 Checks, append, acknowledgements and responses with errors are those of the ordinary path; a test
 compares the responses of both, byte by byte. Only this module handles bytes of the protocol without
 the codec. For requests with one record it saves more than half of the broker's CPU time.
 """
 
+from dataclasses import replace
 from struct import Struct
+from typing import Any
 
 from ...protocol.api.produce import (
     ProduceRequest,
@@ -65,13 +68,13 @@ class Shortcuts:
         self._by_start: dict[bytes, Shortcut] = {}
         self._lengths: list[int] = []
 
-    def find(self, frame: memoryview) -> "tuple[Shortcut, memoryview] | None":
-        """Return the shortcut for a request, and its batch; None if it must be decoded."""
+    def find(self, frame: memoryview) -> "Shortcut | None":
+        """Return the shortcut for a request, with its batch in `data`; None if there is none."""
         for end in self._lengths:
             shortcut = self._by_start.get(_start(frame, end))
             if shortcut is not None and not shortcut.partition.is_removed:
-                batch = _batch(frame, end, shortcut.route.has_flexible_request)
-                return None if batch is None else (shortcut, batch)
+                shortcut.data.records = batch = _batch(frame, end, shortcut.is_flexible)
+                return None if batch is None else shortcut
         return None
 
     def remember(
@@ -98,11 +101,12 @@ class Shortcut:
         "_after",
         "_before",
         "_context",
-        "_index",
-        "_timeout_ms",
-        "_topic",
+        "_size",
         "acks",
+        "data",
+        "is_flexible",
         "partition",
+        "request",
         "route",
     )
 
@@ -114,18 +118,21 @@ class Shortcut:
         self.partition = partition
         self.route = route
         self.acks = request.acks
-        self._timeout_ms = request.timeout_ms
-        self._topic = topic.name, topic.topic_id
-        self._index = topic.partition_data[0].index
+        self.is_flexible = route.has_flexible_request
+        self.data = replace(topic.partition_data[0], records=None)
+        """The partition's part of `request`; it has records only while they are handled."""
+        self.request = replace(request, topic_data=[replace(topic, partition_data=[self.data])])
         encoded = b"".join(map(bytes, encode(self._marked_response(), route.version)))
         before, _, self._after = encoded.partition(_OFFSETS.pack(*_MARKS))
         self._before = (b"\0" if route.has_flexible_response else b"") + before
+        self._size = 4 + len(self._before) + _OFFSETS.size + len(self._after)
 
-    def handle(self, exchange: Exchange, batch: memoryview, context: Context) -> None:
+    def handle(self, exchange: Exchange, request: ProduceRequest, context: Context) -> None:
         """Check and stage the batch, as `produce.py::handle` does."""
         replicas = context.replicas
+        batch: Any = self.data.records
         result = replicas.append(self.partition, batch, context.clock.now_ms(), self.acks)
-        replicas.finish_after_write(ShortcutWait(exchange, self, result), self._timeout_ms)
+        replicas.finish_after_write(ShortcutWait(exchange, self, result), request.timeout_ms)
 
     def answer(self, exchange: Exchange, result: AppendResult) -> None:
         """Send the response to a successful request, made from the template."""
@@ -134,27 +141,29 @@ class Shortcut:
             result.log_append_time_ms,
             self.partition.log.log_start_offset,
         )
-        size = 4 + len(self._before) + len(offsets) + len(self._after)
-        start = _FRAME_START.pack(size, exchange.correlation_id)
+        start = _FRAME_START.pack(self._size, exchange.correlation_id)
         exchange.answer_frame(start + self._before + offsets + self._after)
 
     def answer_failure(self, exchange: Exchange, result: AppendResult) -> None:
         """Send the response to a failed request, made by the ordinary encoder."""
         wait = ProduceWait(exchange, self.acks, self._context)
-        wait.add_topic(*self._topic).append((self._index, self.partition, result))
+        topic = self.request.topic_data[0]
+        wait.add_topic(topic.name, topic.topic_id).append((self.data.index, self.partition, result))
         wait.finish()
 
     def _marked_response(self) -> ProduceResponse:
         base_offset, log_append_time_ms, log_start_offset = _MARKS
         partition = ProduceResponsePartition(
-            index=self._index,
+            index=self.data.index,
             error_code=0,
             base_offset=base_offset,
             log_append_time_ms=log_append_time_ms,
             log_start_offset=log_start_offset,
         )
-        name, topic_id = self._topic
-        topic = ProduceResponseTopic(name=name, topic_id=topic_id, partition_responses=[partition])
+        asked = self.request.topic_data[0]
+        topic = ProduceResponseTopic(
+            name=asked.name, topic_id=asked.topic_id, partition_responses=[partition]
+        )
         return ProduceResponse(responses=[topic])
 
 

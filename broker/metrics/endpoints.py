@@ -32,7 +32,7 @@ class Endpoints:
         """Measure the requests that `server` will get."""
         self._server = server
         self._times = RequestTimes()
-        server.connect = self._times.connect
+        server.dispatcher.after.append(self._times.add)
         self._http = PageServer(self.page)
         self._metrics: NodeMetrics | None = None
         """The metrics; None until the node has started."""

@@ -1,24 +1,19 @@
 """Counts the requests of clients by API, and measures the time until their responses are sent.
 
-With `--metrics`, connections are objects of `TimedConnection`. Without it they are not, and cost
-nothing more.
+With `--metrics`, `RequestTimes.add` is an after hook of the node's dispatcher.
 """
 
-import asyncio
-from collections import Counter, defaultdict, deque
+from collections import Counter, defaultdict
 from typing import Final
 
-from ...protocol.api import api_name
-from ..addresses import PLAINTEXT
+from ...protocol.api import ApiKey, api_name
 from ..durations import Durations
-from ..handlers.exchange import Exchange, Route
-from ..handlers.routes import FETCH_KEY
-from ..network.connection import Connection
-from ..network.server import Server
+from ..handlers.exchange import Exchange
 from ..process import stopwatch_s
 from ..replica.fetcher import CLIENT_ID_END
 
-FOLLOWER_FETCH: Final = -FETCH_KEY
+CONSUMER_FETCH: Final = ApiKey.FETCH
+FOLLOWER_FETCH: Final = -CONSUMER_FETCH
 """Stands for Fetch requests of followers, which Kafka counts apart from those of consumers."""
 
 
@@ -31,11 +26,15 @@ class RequestTimes:
         self.counts: Counter[tuple[int, int]] = Counter()
         """The number of requests, by the same keys and by version."""
 
-    def connect(
-        self, server: Server, loop: asyncio.AbstractEventLoop, listener: str = PLAINTEXT
-    ) -> "TimedConnection":
-        """Return a new connection that measures its requests."""
-        return TimedConnection(server, loop, listener, self)
+    def add(self, exchange: Exchange) -> None:
+        """Count a request that has its response. A forwarded one counts at the client's broker."""
+        if exchange.session.is_forwarded:
+            return
+        key = exchange.route.api_key
+        if key == CONSUMER_FETCH and exchange.client_id.endswith(CLIENT_ID_END):
+            key = FOLLOWER_FETCH
+        self.by_key[key].add(stopwatch_s() - exchange.arrived_s)
+        self.counts[key, exchange.version] += 1
 
     def by_name(self) -> dict[str, Durations]:
         """Return the durations by Kafka's names of the requests."""
@@ -46,48 +45,7 @@ class RequestTimes:
         return {(_name(key), version): count for (key, version), count in self.counts.items()}
 
 
-class TimedConnection(Connection):
-    """A client connection that reports the durations of its requests."""
-
-    def __init__(
-        self,
-        server: Server,
-        loop: asyncio.AbstractEventLoop,
-        listener: str,
-        times: RequestTimes,
-    ) -> None:
-        super().__init__(server, loop, listener)
-        self._times = times
-        self._begun: deque[tuple[int, int, float]] = deque()
-        """For each of `_exchanges`: the API's key and version, and when the request arrived."""
-        self._arrived_s = 0.0
-        """When the last bytes arrived."""
-
-    def buffer_updated(self, nbytes: int) -> None:
-        """Called by asyncio when bytes have arrived."""
-        self._arrived_s = stopwatch_s()
-        super().buffer_updated(nbytes)
-
-    def _begin_exchange(self, route: Route, correlation_id: int) -> Exchange:
-        key = route.api_key
-        if key == FETCH_KEY and (self.client_id or "").endswith(CLIENT_ID_END):
-            key = FOLLOWER_FETCH
-        self._begun.append((key, route.version, self._arrived_s))
-        return super()._begin_exchange(route, correlation_id)
-
-    def send_responses(self) -> None:
-        """Send the responses that are ready, and count their requests."""
-        super().send_responses()
-        begun, waiting = self._begun, len(self._exchanges)
-        if len(begun) > waiting:
-            now_s = stopwatch_s()
-            while len(begun) > waiting:
-                key, version, arrived_s = begun.popleft()
-                self._times.by_key[key].add(now_s - arrived_s)
-                self._times.counts[key, version] += 1
-
-
 def _name(key: int) -> str:
-    if key == FETCH_KEY:
+    if key == CONSUMER_FETCH:
         return "FetchConsumer"
     return "FetchFollower" if key == FOLLOWER_FETCH else api_name(key)

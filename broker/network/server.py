@@ -1,16 +1,10 @@
-"""The port for clients: accepts connections, and coordinates them.
-
-An *event* is one read from one socket. `Server.end_event` writes the batches that its requests have
-staged, and sends all responses that are ready, on any connection. Responses that become ready
-later, after a flush or a timeout, are collected and sent together in the next iteration of the
-event loop.
-"""
+"""The port for clients: accepts connections, and limits their number, memory and time."""
 
 import asyncio
 import logging
-from collections import Counter, deque
-from collections.abc import Callable, Coroutine, Mapping
-from typing import Any
+from collections import Counter
+from collections.abc import Mapping
+from functools import partial
 
 from ...transport.closed_peers import closed_peers
 from ...transport.framing import FrameBuffers
@@ -18,9 +12,11 @@ from .. import process
 from ..addresses import PLAINTEXT
 from ..config import BrokerConfig
 from ..handlers.context import Context
-from ..handlers.routes import FindRoute, find_route_until
+from ..handlers.dispatcher import Dispatcher
+from ..handlers.routes import find_route_until
 from ..process import first_refused_descriptor
 from .connection import Connection
+from .scheduler import Scheduler
 
 SWEEP_INTERVAL_S = 1.0
 """Time between two checks for connections that are idle or too slow."""
@@ -42,36 +38,35 @@ log = logging.getLogger("minikafka.server")
 class Server:
     """The server for clients: listens on one or more addresses, and owns the connections."""
 
-    context: Context
-
     def __init__(self, config: BrokerConfig, loop: asyncio.AbstractEventLoop) -> None:
         self.buffers = FrameBuffers(config.queued_max_request_bytes)
-        self.find_route = find_route_until(config.chapter)
-        self.connect: Callable[[Server, asyncio.AbstractEventLoop, str], Connection] = Connection
-        """Creates the object for a new connection."""
-        self.is_stopping = False
+        self.dispatcher = Dispatcher(find_route_until(config.chapter))
+        self.scheduler = Scheduler(loop)
         self.refused_from = first_refused_descriptor()
         """The lowest file descriptor that is reserved for files: sockets must be below it."""
         self._loop = loop
         self._connections: dict[Connection, None] = {}
         self._memory_bytes = 0
-        self._turns: deque[Connection] = deque()
-        """Connections with held requests, in the order of their turns."""
-        self._next_turn: asyncio.Handle | None = None
-        self._ready: list[Connection] = []
-        """Connections with responses to send at the end of the event."""
-        self._sending: asyncio.Handle | None = None
-        self._tasks: set[asyncio.Task[None]] = set()
         self._listeners: list[asyncio.Server] = []
         self._sweep: asyncio.TimerHandle | None = None
         self._sweeps = 0
         self._most_connections = 0
         """Highest number of open connections since unused memory was last released."""
 
+    @property
+    def context(self) -> Context:
+        """The parts of the node that handlers use, once it serves."""
+        return self.scheduler.context
+
+    @context.setter
+    def context(self, context: Context) -> None:
+        """Give the parts to all further requests."""
+        self.scheduler.context = context
+
     async def bind(self, host: str, port: int, listener: str = PLAINTEXT) -> tuple[str, int]:
         """Reserve a listener's address and return it; raises OSError if it is not available."""
         server = await self._loop.create_server(
-            lambda: self.connect(self, self._loop, listener),
+            partial(self.connect, listener),
             host,
             port,
             backlog=BACKLOG,
@@ -87,59 +82,20 @@ class Server:
             await listener.start_serving()
         self._sweep = self._loop.call_later(SWEEP_INTERVAL_S, self._sweep_connections)
 
-    def replace_routes(self, find_route: FindRoute) -> None:
-        """Find the handlers of all further requests with `find_route`."""
-        self.find_route = find_route
-        for connection in self._connections:
-            connection.forget_shortcuts()
+    def connect(self, listener: str = PLAINTEXT) -> Connection:
+        """Return the protocol for a new socket of this listener."""
+        return Connection(
+            listener,
+            self.scheduler,
+            self.dispatcher,
+            self.buffers,
+            self.refused_from,
+            on_open=self._add,
+            on_close=self._remove,
+            on_memory=self._add_memory,
+        )
 
-    def end_event(self) -> None:
-        """Write the staged batches, and send all responses that are ready."""
-        self.context.replicas.settle()
-        if self._ready:
-            self._send_responses()
-
-    def add_ready(self, connection: Connection) -> None:
-        """Send the connection's responses at the end of this event, or in the next iteration."""
-        self._ready.append(connection)
-        if self._sending is None:
-            self._sending = self._loop.call_soon(self._send_responses)
-
-    def _send_responses(self) -> None:
-        if self._sending is not None:
-            self._sending.cancel()
-            self._sending = None
-        connections, self._ready = self._ready, []
-        for connection in connections:
-            connection.send_responses()
-
-    def run(self, response: Coroutine[Any, Any, None]) -> None:
-        """Run the coroutine of a request that gets its response later, as a task."""
-        task = self._loop.create_task(response)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-
-    def add_turn(self, connection: Connection) -> None:
-        """Queue a connection with held requests, to call its `take_turn` when it is first."""
-        self._turns.append(connection)
-        self._schedule_turn()
-
-    def _schedule_turn(self) -> None:
-        if self._turns and self._next_turn is None:
-            self._next_turn = self._loop.call_soon(self._give_turn)
-
-    def _give_turn(self) -> None:
-        """Let the first connection in the queue handle held requests.
-
-        There is one turn in each iteration of the event loop, so that new requests wait for at most
-        one.
-        """
-        self._next_turn = None
-        connection = self._turns.popleft()
-        self._schedule_turn()
-        connection.take_turn()
-
-    def add(self, connection: Connection) -> bool:
+    def _add(self, connection: Connection) -> bool:
         """Register a new connection; False if there are too many, or too few file descriptors."""
         count, limit = len(self._connections), self.context.config.max_connections
         if count >= limit or connection.descriptor >= self.refused_from:
@@ -157,19 +113,18 @@ class Server:
 
     def count_connections(self) -> Mapping[str, int]:
         """Return the number of open connections of each listener that has some."""
-        return Counter(connection.listener for connection in self._connections)
+        return Counter(connection.session.listener for connection in self._connections)
 
-    def remove(self, connection: Connection) -> None:
-        """Remove a closed connection from the server's table."""
+    def _remove(self, connection: Connection) -> None:
         self._connections.pop(connection, None)
 
-    def add_memory(self, more_bytes: int) -> None:
+    def _add_memory(self, more_bytes: int) -> None:
         """Add to the memory used by all connections; above the limit, close the largest user."""
         self._memory_bytes += more_bytes
         if more_bytes > 0 and self._memory_bytes > MAX_MEMORY_BYTES:
-            largest = max(self._connections, key=lambda each: each.memory_bytes)
+            largest = max(self._connections, key=lambda each: each.flow.memory_bytes)
             largest.fail(
-                f"the connection uses {largest.memory_bytes} bytes for unread responses "
+                f"the connection uses {largest.flow.memory_bytes} bytes for unread responses "
                 f"and queued requests; the limit for all connections is {MAX_MEMORY_BYTES} bytes"
             )
 
@@ -203,17 +158,16 @@ class Server:
 
     async def hold_requests(self) -> None:
         """Handle no further requests until `resume`, and wait for the running handlers."""
-        self.is_stopping = True
+        self.scheduler.is_holding = True
         for connection in self._connections:
-            connection.stop_reading()
-        while self._tasks:
-            await asyncio.wait(self._tasks)
+            connection.flow.pause_reading()
+        await self.scheduler.wait_for_handlers()
 
     def resume(self) -> None:
         """Handle requests again after `hold_requests`."""
-        self.is_stopping = False
+        self.scheduler.is_holding = False
         for connection in list(self._connections):
-            connection.resume()
+            connection.flow.check()
 
     def _close_listeners(self) -> None:
         for listener in self._listeners:
@@ -221,14 +175,13 @@ class Server:
 
     def stop(self) -> None:
         """Send the responses that are ready, and close all connections."""
-        if self._ready:
-            self._send_responses()
+        self.scheduler.send_responses()
         for connection in list(self._connections):
             connection.close()
 
     def abort(self) -> None:
         """Close all connections at once; no further responses are sent."""
-        self.is_stopping = True
+        self.scheduler.is_holding = True
         self._close_listeners()
         for connection in list(self._connections):
             connection.abort()

@@ -20,9 +20,9 @@ CLIENT_ID = "minikafka-test"
 class GroupCoordinatorNotFound(ErrorFault):
     """Requests for the coordinator of a group fail, but not those for that of a transaction."""
 
-    def apply(self, request: Request, node: "TestedNode") -> bool:
+    def apply(self, request: Request) -> bool:
         """Answer with the error if the request concerns groups."""
-        return request.message.key_type == GROUP and super().apply(request, node)
+        return request.message.key_type == GROUP and super().apply(request)
 
 
 @dataclass(kw_only=True, eq=False)

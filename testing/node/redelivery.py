@@ -26,7 +26,6 @@ import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
-from functools import partial
 from http.client import HTTPException
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
@@ -82,7 +81,7 @@ class Watcher(RequestFault):
     is_last = True
     watch: Callable[[Request], bool | None]
 
-    def apply(self, request: Request, node: "TestedNode") -> bool:
+    def apply(self, request: Request) -> bool:
         """Call `watch`."""
         return bool(self.watch(request))
 
@@ -125,7 +124,7 @@ class RedeliverFault(Fault):
         """Watch the requests of consumers."""
         self._watchers = [
             Watcher(api="Fetch", watch=self._fetch),
-            Watcher(api="OffsetCommit", watch=partial(self._commit, node)),
+            Watcher(api="OffsetCommit", watch=self._commit),
             Watcher(api="SyncGroup", watch=self._sync),
             Watcher(api="Heartbeat", watch=self._heartbeat),
             Watcher(api="OffsetFetch", watch=self._offset_fetch),
@@ -177,7 +176,7 @@ class RedeliverFault(Fault):
     def _transactional_commit(self, request: Request) -> None:
         self._reach(request.message.group_id, Stage.IN_TRANSACTIONS)
 
-    def _commit(self, node: "TestedNode", request: Request) -> bool:
+    def _commit(self, request: Request) -> bool:
         message: OffsetCommitRequest = request.message
         if message.generation_id_or_member_epoch < 0:
             self._reach(message.group_id, Stage.NO_SUBSCRIPTION)
@@ -187,7 +186,7 @@ class RedeliverFault(Fault):
             return False
         crash = self._crashes.get(state.group)
         if crash is None:
-            node.server.run(self._crash_at_progress(request, state))
+            request.hooks.run(self._crash_at_progress(request, state))
             return True
         is_late = message.generation_id_or_member_epoch < (crash.generation or 0)
         if is_late or not crash.is_rewound:
@@ -207,7 +206,7 @@ class RedeliverFault(Fault):
         self._reach(group.group_id, Stage.NO_PROGRESS)
         lost = _progress(request, starts | _committed(state))
         if not (lost and _is_from_member(message, group)):
-            await request.handle()
+            request.handle()
             return
         self._crashes[group] = Crash(lost)
         self._reach(group.group_id, Stage.DROPPED)
@@ -326,7 +325,7 @@ def _drop(request: Request, state: GroupState, crash: Crash) -> None:
     """Acknowledge a commit without storing it."""
     if not crash.is_rewound:
         crash.lost |= _progress(request, _committed(state))
-    route = request.route
+    route = request.exchange.route
     success = error_response(route.api_key, route.version, request.message, ErrorCode.NONE)
     request.exchange.answer(success or OffsetCommitResponse(topics=[]))
 

@@ -1,23 +1,23 @@
 """Faults of requests: an error, a delay, or a closed connection, for the next requests of an API.
 
-While there is such a fault, the server takes the routes of its API from `find_faulty_route`, whose
-handler passes each request to the first fault that can apply to it. Without a fault, requests take
-their ordinary way.
+From its first such fault on, a node has the hooks of `FaultHooks` in its dispatcher. They pass each
+request to the first fault that can apply to it.
 
-The requests of followers are exempt. To separate nodes from each other, cut their network.
+The requests of followers are exempt. To separate nodes from each other, cut their network. So are
+forwarded requests, which have passed the faults of the client's broker.
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
+from weakref import WeakSet
 
 from ...broker.handlers.context import Context
-from ...broker.handlers.exchange import Exchange, Route
+from ...broker.handlers.exchange import Exchange
 from ...broker.handlers.produce import note_rejected
-from ...broker.handlers.routes import SERVED_VERSIONS, find_route_until
+from ...broker.handlers.routes import APIS
+from ...broker.network.server import Server
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
@@ -29,58 +29,30 @@ from .fault import Fault, check_integer, check_known
 if TYPE_CHECKING:
     from .node import TestedNode
 
-API_KEYS: Final = {api_name(key): key for key in SERVED_VERSIONS}
+API_KEYS: Final = {api_name(key): key for key in APIS}
 OF_SESSIONS: Final = ERRORS_OF_ALL["FetchResponse"]
 MOMENTS: Final = ["before", "after"]
 
 
 class Request(NamedTuple):
-    """A request, and what its ordinary handler needs."""
+    """A request that a fault may take."""
 
-    route: Route
     exchange: Exchange
     message: Any
     context: Context
+    hooks: "FaultHooks"
 
-    async def handle(self) -> None:
-        """Handle the request in the ordinary way, at any time."""
-        route, exchange, message, context = self
+    def handle(self) -> None:
+        """Handle the request as if there were no faults, at any time."""
+        exchange = self.exchange
         try:
-            response = route.handle(exchange, message, context)
-            context.replicas.settle()
-            if isinstance(response, Coroutine):
-                response = await cast(Coroutine[Any, Any, Any], response)
+            self.hooks.dispatch_past_faults(self)
+            self.context.replicas.settle()
         except Exception as error:  # noqa: BLE001 - it closes only this connection
             exchange.fail(error)
             return
-        if response is not None:
-            exchange.answer(response)
         if exchange.is_lost and exchange.cancel is not None:
             exchange.cancel()
-
-
-class LostResponse(Exchange):
-    """An exchange that closes its connection instead of sending the response."""
-
-    def __init__(self, exchange: Exchange) -> None:
-        super().__init__(exchange._connection, exchange._route, exchange.correlation_id)
-        self._exchange = exchange
-
-    def answer(self, response: Any) -> None:
-        """Close the connection."""
-        self._exchange.close("a test drops the response")
-
-    def when_lost(self, cancel: Callable[[], None]) -> None:
-        """Call `cancel` if the client disconnects first."""
-        self._exchange.when_lost(cancel)
-
-    def answer_frame(self, frame: bytes) -> None:
-        """Close the connection."""
-        self.answer(frame)
-
-    def answer_nothing(self) -> None:
-        """Close the connection."""
-        self.answer(None)
 
 
 @dataclass(kw_only=True, eq=False)
@@ -105,17 +77,13 @@ class RequestFault(Fault):
 
     def start(self, node: "TestedNode") -> None:
         """Let requests of the API take their way through the faults."""
-        _replace_routes(node, (*node.request_faults, self))
+        FaultHooks.of(node.server).add(self)
 
     def end(self, node: "TestedNode") -> None:
         """End the fault."""
-        self.withdraw(node)
+        FaultHooks.of(node.server).remove(self)
 
-    def withdraw(self, node: "TestedNode") -> None:
-        """Let further requests take their ordinary way, unless there are other faults."""
-        _replace_routes(node, tuple(each for each in node.request_faults if each is not self))
-
-    def apply(self, request: Request, node: "TestedNode") -> bool:
+    def apply(self, request: Request) -> bool:
         """Answer the request, now or later; return False if the fault does not fit it."""
         self.fire()
         return True
@@ -132,7 +100,7 @@ class ErrorFault(RequestFault):
         super().__post_init__()
         check_known("error", self.error, [each.name for each in ErrorCode if each])
 
-    def apply(self, request: Request, node: "TestedNode") -> bool:
+    def apply(self, request: Request) -> bool:
         """Answer with the error where clients look for it."""
         message = request.message
         if isinstance(message, FetchRequest) and self._must_name_partitions(message):
@@ -161,7 +129,7 @@ class ErrorFault(RequestFault):
         return message.session_epoch > 0 and ErrorCode[self.error] not in OF_SESSIONS
 
     def _response(self, request: Request) -> Any | None:
-        error, message, route = ErrorCode[self.error], request.message, request.route
+        error, message, route = ErrorCode[self.error], request.message, request.exchange.route
         if isinstance(message, MetadataRequest) and error not in ERRORS_OF_ALL["MetadataResponse"]:
             return _fail_topics(request, error)
         return error_response(route.api_key, route.version, message, error)
@@ -179,10 +147,10 @@ class DelayFault(RequestFault):
         check_integer("delay_ms", self.delay_ms, 1)
         self._end = asyncio.Event()
 
-    def apply(self, request: Request, node: "TestedNode") -> bool:
+    def apply(self, request: Request) -> bool:
         """Handle the request later."""
         self.fire()
-        node.server.run(self._handle_later(request))
+        request.hooks.run(self._handle_later(request._replace(message=_copy(request.message))))
         return True
 
     def end(self, node: "TestedNode") -> None:
@@ -193,7 +161,7 @@ class DelayFault(RequestFault):
     async def _handle_later(self, request: Request) -> None:
         with suppress(TimeoutError):
             await asyncio.wait_for(self._end.wait(), self.delay_ms / 1000)
-        await request.handle()
+        request.handle()
 
 
 @dataclass(kw_only=True, eq=False)
@@ -207,48 +175,86 @@ class DisconnectFault(RequestFault):
         super().__post_init__()
         check_known("value of when", self.when, MOMENTS)
 
-    def apply(self, request: Request, node: "TestedNode") -> bool:
+    def apply(self, request: Request) -> bool:
         """Close the connection now, or when there is a response."""
         self.fire()
         if self.when == "before":
             request.exchange.close("a test closes the connection")
         else:
-            node.server.run(request._replace(exchange=LostResponse(request.exchange)).handle())
+            request.hooks.drop_response(request.exchange)
+            request.handle()
         return True
 
 
-def find_faulty_route(node: "TestedNode", api_key: int, version: int) -> Route | None:
-    """Return the route of a request, which leads through the faults of its API."""
-    route = find_route_until(node.config.chapter)(api_key, version)
-    if route is None or all(API_KEYS[each.api] != api_key for each in node.request_faults):
-        return route
+class FaultHooks:
+    """The request faults of one node. The object is a before hook, and `_after` an after hook."""
 
-    def decode(view: memoryview, position: int) -> tuple[Any, int]:
-        # The buffer of the connection is reused before a delayed request is handled.
-        return route.decode(memoryview(bytearray(view)), position)
+    def __init__(self, server: Server) -> None:
+        self.run = server.scheduler.run
+        self._server = server
+        self._faults: list[RequestFault] = []
+        """The faults that apply to the next requests, in the order in which they get them."""
+        self._passing: Exchange | None = None
+        self._dropped = WeakSet[Exchange]()
+        server.dispatcher.before.append(self)
+        server.dispatcher.after.append(self._after)
 
-    handle = partial(_handle, node, route)
-    return replace(route, decode=decode, handle=handle, is_pipelined=False)
+    @classmethod
+    def of(cls, server: Server) -> "FaultHooks":
+        """Return the hooks of a node; install them at the first call."""
+        installed = (each for each in server.dispatcher.before if isinstance(each, cls))
+        return next(installed, None) or cls(server)
+
+    def add(self, fault: RequestFault) -> None:
+        """Let a fault get the next requests of its API."""
+        self._faults = sorted([*self._faults, fault], key=lambda each: each.is_last)
+
+    def remove(self, fault: RequestFault) -> None:
+        """Let a fault get no further requests."""
+        self._faults = [each for each in self._faults if each is not fault]
+
+    def __call__(self, exchange: Exchange, message: Any) -> bool:
+        """Let the first fault that fits the request take it."""
+        if exchange is self._passing or exchange.session.is_forwarded or _is_from_follower(message):
+            return False
+        for fault in self._faults:
+            is_candidate = API_KEYS[fault.api] == exchange.route.api_key
+            if is_candidate and fault.apply(Request(exchange, message, self._server.context, self)):
+                if fault.is_over:
+                    self.remove(fault)
+                exchange.block()  # Later produce requests must not overtake this one.
+                return True
+        return False
+
+    def dispatch_past_faults(self, request: Request) -> None:
+        """Dispatch a request again that a fault has taken."""
+        exchange, message, context, _ = request
+        self._passing = exchange
+        try:
+            self._server.dispatcher.dispatch(exchange, message, exchange.route.handle, context)
+        finally:
+            self._passing = None
+
+    def drop_response(self, exchange: Exchange) -> None:
+        """Close the connection instead of sending the response."""
+        self._dropped.add(exchange)
+
+    def _after(self, exchange: Exchange) -> None:
+        if exchange in self._dropped:
+            exchange.close("a test drops the response")
 
 
-def _handle(
-    node: "TestedNode", route: Route, exchange: Exchange, message: Any, context: Context
-) -> Any:
-    """Let the first fault that fits the request answer it."""
-    request = Request(route, exchange, message, context)
-    for fault in node.request_faults:
-        is_candidate = API_KEYS[fault.api] == route.api_key and not _is_from_follower(message)
-        if is_candidate and fault.apply(request, node):
-            if fault.is_over:
-                fault.withdraw(node)
-            return None
-    return route.handle(exchange, message, context)
-
-
-def _replace_routes(node: "TestedNode", faults: tuple[RequestFault, ...]) -> None:
-    node.request_faults = tuple(sorted(faults, key=lambda each: each.is_last))
-    ordinary = find_route_until(node.config.chapter)
-    node.server.replace_routes(partial(find_faulty_route, node) if faults else ordinary)
+def _copy(message: Any) -> Any:
+    """Return a request that stays valid when the connection reuses its buffer."""
+    if not isinstance(message, ProduceRequest):
+        return message
+    topics = [replace(topic) for topic in message.topic_data]
+    for topic in topics:
+        topic.partition_data = [
+            replace(data, records=data.records and memoryview(bytearray(data.records)))
+            for data in topic.partition_data
+        ]
+    return replace(message, topic_data=topics)
 
 
 def _is_from_follower(message: Any) -> bool:
@@ -259,7 +265,7 @@ def _is_from_follower(message: Any) -> bool:
 def _fail_topics(request: Request, error: ErrorCode) -> MetadataResponse | None:
     """Return the ordinary response, with the brokers, but with an error for each topic."""
     message = replace(request.message, allow_auto_topic_creation=False)
-    response = request.route.handle(request.exchange, message, request.context)
+    response = request.exchange.route.handle(request.exchange, message, request.context)
     if not isinstance(response, MetadataResponse) or not response.topics:
         return None
     for topic in response.topics:

@@ -2,8 +2,8 @@
 
 import json
 
-from minikafka.broker.handlers.routes import SERVED_VERSIONS
-from minikafka.protocol.api import API_MODULES
+from minikafka.broker.handlers.routes import APIS
+from minikafka.protocol.api import declared_apis
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from minikafka.protocol.codec import source
 
@@ -12,7 +12,7 @@ from .conftest import Command
 
 def test_the_list_contains_every_served_api(minikafka: Command) -> None:
     rows = [json.loads(line) for line in minikafka("api", "-o", "json").out.splitlines()]
-    assert [row["key"] for row in rows] == sorted(SERVED_VERSIONS)
+    assert [row["key"] for row in rows] == sorted(APIS)
     assert rows[0] == {
         "key": 0,
         "api": "Produce",
@@ -47,7 +47,7 @@ def test_json_contains_the_path_of_a_field(minikafka: Command) -> None:
 
 
 def test_every_declared_api_can_be_shown(minikafka: Command) -> None:
-    for key in API_MODULES:
+    for key in declared_apis():
         assert minikafka("api", str(key)).status == 0
         for line in minikafka("api", str(key), "-o", "json").out.splitlines():
             assert json.loads(line)["versions"]

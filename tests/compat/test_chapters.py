@@ -146,7 +146,7 @@ def test_what_a_later_chapter_builds_is_not_served(chapter):
     later = served_until(LAST_CHAPTER).keys() - served_until(chapter).keys()
     with Broker("--chapter", str(chapter)) as node:
         for key in sorted(later):
-            _, last = served_until(LAST_CHAPTER)[key]
+            _, last = served_until(LAST_CHAPTER)[key].versions
             assert closes_on(("127.0.0.1", node.port), key, last), api_name(key)
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.handlers.routes import SERVED_VERSIONS, advertised_versions
+from minikafka.broker.handlers.routes import APIS, advertised_versions
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
@@ -218,7 +218,7 @@ def test_describe_cluster(operator):
 
 def test_api_versions(operator):
     found = {int(key): versions for key, versions in operator.api_versions().items()}
-    assert found == {key: advertised_versions(key) for key in SERVED_VERSIONS}
+    assert found == {key: advertised_versions(key) for key in APIS}
 
 
 def test_get_broker_version_data_which_is_what_the_client_takes_us_for(operator):

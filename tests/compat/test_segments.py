@@ -12,7 +12,7 @@ from random import Random
 import pytest
 from kio.records.readers import read_batch
 
-from minikafka.broker.handlers.routes import SERVED_VERSIONS
+from minikafka.broker.handlers.routes import APIS
 from minikafka.protocol.batch import write_header
 from minikafka.protocol.compression import CompressionType, decompress
 from minikafka.protocol.records import (
@@ -36,7 +36,7 @@ CONFIGS = {"segment.bytes": "32768", "index.interval.bytes": "1024"}
 RECORDS_PER_SEND = 30
 LOWEST_SEGMENTS = 4
 FIND_COORDINATOR_KEY = 10
-LZ4_NEEDS_GROUPS = FIND_COORDINATOR_KEY not in SERVED_VERSIONS
+LZ4_NEEDS_GROUPS = FIND_COORDINATOR_KEY not in APIS
 """Librdkafka packs with lz4 only where FindCoordinator is served, of which it is as old."""
 CODEC_MASK = 0x07
 OFFSET_ENTRY = struct.Struct(">ii")  # last offset of a batch less the base offset, position

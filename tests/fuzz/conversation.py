@@ -16,7 +16,6 @@ from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.topics import NewTopic, create_topic, delete_topic
 from minikafka.broker.handlers.routes import find_route
-from minikafka.broker.network.connection import Connection
 from minikafka.broker.node import Node
 from minikafka.protocol.api import response_class
 from minikafka.protocol.api.produce import (
@@ -110,7 +109,7 @@ class Host:
     def speak(self, frames: list[bytes]) -> Wire:
         """Hand over frames on a new connection; what was answered by the time it is quiet."""
         wire = Wire()
-        connection = Connection(self.node._server, self.loop)
+        connection = self.node._server.connect()
         connection.connection_made(wire)
         stream = memoryview(b"".join(frames))
         for _ in range(_TURNS):
@@ -120,7 +119,7 @@ class Host:
                 room[:size] = stream[:size]
                 stream = stream[size:]
                 connection.buffer_updated(size)
-            if wire.is_closed or (wire.is_reading and not connection._exchanges):
+            if wire.is_closed or (wire.is_reading and not connection.flow.exchanges):
                 break
             self.loop.run_until_complete(asyncio.sleep(0))
         connection.connection_lost(None)

@@ -6,7 +6,7 @@ added. What comes of the table is what is tested: a new API is in from its first
 
 from functools import cache
 
-from minikafka.protocol.api import API_MODULES, request_class, response_class
+from minikafka.protocol.api import declared_apis, request_class, response_class
 from minikafka.protocol.codec import decode, encode
 from minikafka.protocol.primitives import ProtocolError
 from minikafka.protocol.schema import schema_of
@@ -23,7 +23,7 @@ _LONGEST_ROUND_TRIP = 4096
 def cases(is_request: bool) -> dict[tuple[int, int], Case]:
     """(API key, version) to the message's class and the version."""
     found: dict[tuple[int, int], Case] = {}
-    for key in sorted(API_MODULES):
+    for key in sorted(declared_apis()):
         cls = (request_class if is_request else response_class)(key)
         assert cls is not None
         versions = schema_of(cls).versions

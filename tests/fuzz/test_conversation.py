@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.handlers.routes import SERVED_VERSIONS, find_route
+from minikafka.broker.handlers.routes import APIS, find_route
 from minikafka.protocol.api import api_name, request_class
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.api.produce import ProduceRequest
@@ -17,7 +17,7 @@ METADATA_KEY = 3
 
 
 def frame_of(request: Any, key: int) -> bytes:
-    version = SERVED_VERSIONS[key][1]
+    version = APIS[key].versions[1]
     route = find_route(key, version)
     assert route is not None
     body = b"".join(map(bytes, encode(request, version)))
@@ -29,7 +29,7 @@ def answers(*frames: bytes) -> int:
     return len(list(frames_in(host("conversation").speak(list(frames)).written)))
 
 
-@pytest.mark.parametrize("key", SERVED_VERSIONS, ids=api_name)
+@pytest.mark.parametrize("key", APIS, ids=api_name)
 def test_a_request_is_answered_and_so_is_one_behind_it(key):
     cls = request_class(key)
     assert cls is not None

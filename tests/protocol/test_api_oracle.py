@@ -26,7 +26,7 @@ from kio.index import load_request_schema, load_response_schema
 from kio.schema.errors import ErrorCode as KioErrorCode
 from kio.serial import entity_reader, entity_writer
 
-from minikafka.protocol.api import API_MODULES, request_class, response_class
+from minikafka.protocol.api import declared_apis, request_class, response_class
 from minikafka.protocol.codec import decode, encode, source
 from minikafka.protocol.primitives import BYTES, RECORDS, STRING, ZERO_UUID, ProtocolError
 from minikafka.protocol.schema import Array, schema_of
@@ -76,7 +76,7 @@ def versions_of(key, ours, theirs):
     ]
 
 
-MESSAGES = [versions_of(key, *kind) for key in sorted(API_MODULES) for kind in KINDS.values()]
+MESSAGES = [versions_of(key, *kind) for key in sorted(declared_apis()) for kind in KINDS.values()]
 every_message = pytest.mark.parametrize(
     "versions", MESSAGES, ids=lambda versions: versions[0].cls.__name__
 )

@@ -8,7 +8,7 @@ import tracemalloc
 
 import pytest
 
-from minikafka.protocol.api import API_MODULES, api_name, request_class, response_class
+from minikafka.protocol.api import api_name, declared_apis, request_class, response_class
 from minikafka.protocol.api.api_versions import (
     ApiVersion,
     ApiVersionsRequest,
@@ -480,7 +480,7 @@ def test_a_structure_equal_to_its_default_is_omitted_like_the_default():
 
 
 def test_every_api_key_has_its_request_and_response():
-    for key in API_MODULES:
+    for key in declared_apis():
         assert request_class(key).__name__ == api_name(key) + "Request"
         assert response_class(key).__name__ == api_name(key) + "Response"
 

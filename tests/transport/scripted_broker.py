@@ -37,10 +37,10 @@ Handler = Callable[[Any], Any]
 
 def all_versions() -> list[ApiVersion]:
     """Return all API versions for which minikafka has messages."""
-    from minikafka.protocol.api import API_MODULES
+    from minikafka.protocol.api import declared_apis
 
     versions: list[ApiVersion] = []
-    for key in API_MODULES:
+    for key in declared_apis():
         cls = request_class(key)
         assert cls is not None
         served = schema_of(cls).versions

@@ -176,7 +176,7 @@ def alive_endpoints(exchange: Exchange, context: Context) -> list[Endpoint]:
 def controller_of(context: Context) -> int:
     """Return the broker that clients should use as the controller: the controller if it is alive.
 
-    Any other broker will do, since each one forwards such requests (see `routes.py`). So a
+    Any other broker will do, since each one forwards such requests (see `forwarding.py`). So a
     controller that has just lost its contact is not named: librdkafka would wait for that broker
     until it returns, and try no other one.
     """

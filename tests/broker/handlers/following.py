@@ -15,7 +15,7 @@ from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.controller import ControllerUnavailable
 from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.log_ends import LogEnds
-from minikafka.broker.handlers.routes import answer_forwarded
+from minikafka.broker.handlers.forwarding import answer_forwarded
 from minikafka.protocol.control import Forward
 from minikafka.protocol.errors import ErrorCode
 
@@ -47,7 +47,7 @@ class Link:
             raise ControllerUnavailable
         context = self.leader.node._server.context
         if isinstance(question, Forward):
-            return await answer_forwarded(question, context)
+            return await answer_forwarded(question, self.leader.node._server.dispatcher, context)
         return await context.controller.send_request(question, timeout_ms)
 
     async def wait_until_applied(self, offset: int) -> None:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.broker.handlers.routes import SERVED_VERSIONS
+from minikafka.broker.handlers.routes import APIS
 from minikafka.protocol.api.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from minikafka.protocol.codec import decode, encode
 from minikafka.protocol.errors import ErrorCode
@@ -20,7 +20,8 @@ async def test_every_version_lists_the_served_apis(node: ServedNode, version: in
     answer = await node.call(SOFTWARE, version)
     listed = {each.api_key: (each.min_version, each.max_version) for each in answer.api_keys}
     assert answer.error_code == ErrorCode.NONE
-    assert listed == SERVED_VERSIONS | {0: (0, SERVED_VERSIONS[0][1])}
+    served = {key: api.versions for key, api in APIS.items()}
+    assert listed == served | {0: (0, served[0][1])}
 
 
 @pytest.mark.parametrize("version", [3, 4, 5])
@@ -57,7 +58,7 @@ async def test_an_unknown_version_gets_the_supported_range_in_v0(
     assert end == len(answer)
     assert response.error_code == ErrorCode.UNSUPPORTED_VERSION
     assert [(each.api_key, each.min_version, each.max_version) for each in response.api_keys] == [
-        (18, *SERVED_VERSIONS[18])
+        (18, *APIS[18].versions)
     ]
     assert (await client.call(SOFTWARE, 3)).error_code == ErrorCode.NONE
 
@@ -70,7 +71,7 @@ async def test_the_response_header_is_v0_even_where_the_body_is_flexible(
     client.send(SOFTWARE, version)
     frame = await client.receive_frame()
     assert frame[4:6] == b"\0\0"  # The error code; header v1 would have tags here.
-    assert frame[6] == len(SERVED_VERSIONS) + 1
+    assert frame[6] == len(APIS) + 1
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.handlers import routes
+from minikafka.broker.handlers import forwarding
 from minikafka.broker.raft.leader import FetchProgress
 from minikafka.broker.raft.messages import ReplicaKey
 from minikafka.protocol.api.describe_quorum import (
@@ -117,7 +117,7 @@ async def test_only_the_metadata_partition_has_a_quorum(
 async def test_without_a_leader_the_quorum_is_unknown(
     node: ServedNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(routes, "FORWARD_TIMEOUT_S", 0.0)
+    monkeypatch.setattr(forwarding, "FORWARD_TIMEOUT_S", 0.0)
     follow(node, None)
     (partition,) = (await quorum_of(node)).topics[0].partitions
     assert partition.error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from minikafka.broker.handlers import routes
-from minikafka.broker.handlers.routes import FORWARDED, SERVED_VERSIONS, answer_forwarded
+from minikafka.broker.handlers import forwarding
+from minikafka.broker.handlers.forwarding import answer_forwarded
 from minikafka.protocol.api.alter_configs import (
     AlterableConfig,
     AlterConfigsRequest,
@@ -109,7 +109,7 @@ async def test_a_request_without_a_response_is_sent_again(
 async def test_without_a_controller_each_part_gets_a_retriable_error(
     node: ServedNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(routes, "FORWARD_TIMEOUT_S", 0.0)
+    monkeypatch.setattr(forwarding, "FORWARD_TIMEOUT_S", 0.0)
     await node.create("orders")
     follow(node, None)
     resource = AlterConfigsResource(
@@ -129,7 +129,7 @@ async def test_without_a_controller_each_part_gets_a_retriable_error(
 async def test_without_a_controller_replica_changes_are_refused(
     node: ServedNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(routes, "FORWARD_TIMEOUT_S", 0.0)
+    monkeypatch.setattr(forwarding, "FORWARD_TIMEOUT_S", 0.0)
     follow(node, None)
     named = [TopicPartitions(topic="orders", partitions=[0])]
     moved = ReassignableTopic(
@@ -154,10 +154,6 @@ async def test_requests_for_this_broker_are_not_forwarded(
     assert link.questions == []
 
 
-def test_only_served_apis_are_forwarded() -> None:
-    assert SERVED_VERSIONS.keys() >= FORWARDED
-
-
 @pytest.mark.parametrize(
     ("api_key", "version", "body"),
     [
@@ -171,7 +167,8 @@ async def test_invalid_forwarded_requests_are_refused(
     leader: ServedNode, api_key: int, version: int, body: bytes
 ) -> None:
     question = Forward(api_key, version, "c", "127.0.0.1", body)
-    answer = await answer_forwarded(question, leader.node._server.context)
+    server = leader.node._server
+    answer = await answer_forwarded(question, server.dispatcher, server.context)
     assert isinstance(answer, Refused)
     assert answer.error == "INVALID_REQUEST"
     assert leader.node._controller.image.topics == {}

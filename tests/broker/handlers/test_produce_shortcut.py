@@ -66,7 +66,7 @@ async def test_the_shortcut_applies_from_the_second_request_on(node: ServedNode)
     frame = memoryview(client.frame(produce_request("orders", batch_of(b"other")), 9))[4:]
     found = shortcuts.find(frame)
     assert found is not None
-    assert bytes(found[1]) == bytes(batch_of(b"other"))
+    assert bytes(found.data.records) == bytes(batch_of(b"other"))
 
 
 @pytest.mark.parametrize(

@@ -13,14 +13,13 @@ import pytest_asyncio
 
 from minikafka.broker.controller import controller
 from minikafka.broker.handlers.exchange import Route
-from minikafka.broker.handlers.routes import SERVED_VERSIONS, find_route
+from minikafka.broker.handlers.routes import APIS, find_route
 from minikafka.broker.network.connection import (
-    HELD_TIMEOUT_S,
-    MAX_EXCHANGES,
-    MAX_UNSENT_BYTES,
     Connection,
 )
+from minikafka.broker.network.flow import MAX_EXCHANGES, MAX_UNSENT_BYTES
 from minikafka.broker.network.server import FRAME_TIMEOUT_S, SHORT_FRAME_TIMEOUT_S, SWEEP_INTERVAL_S
+from minikafka.broker.network.timeouts import HELD_TIMEOUT_S
 from minikafka.protocol.api import api_name
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.create_topics import (
@@ -115,7 +114,7 @@ SAMPLES: list[Any] = [
 EVERY_FIRST_AND_LAST = [
     (request, version)
     for request in SAMPLES
-    for version in sorted(set(SERVED_VERSIONS[schema_of(type(request)).key]))
+    for version in sorted(set(APIS[schema_of(type(request)).key].versions))
 ]
 
 
@@ -197,7 +196,7 @@ async def test_a_frame_without_a_header_closes_the_connection(
         (0, 0, "Produce v0"),
         (3, -1, "Metadata v-1"),
         (4, 0, "API 4 v0"),
-        (71, 0, "API 71 v0"),
+        (71, 0, "GetTelemetrySubscriptions v0"),
         (-1, 0, "API -1 v0"),
         (32767, 32767, "API 32767 v32767"),
     ],
@@ -270,8 +269,8 @@ async def test_random_frames_affect_only_their_connection(
     random = Random(1)
     await node.create("orders")
     for _ in range(300):
-        key = random.choice([*SERVED_VERSIONS, random.randrange(-10, 100)])
-        first, last = SERVED_VERSIONS.get(key, (0, 3))
+        key = random.choice([*APIS, random.randrange(-10, 100)])
+        first, last = APIS[key].versions if key in APIS else (0, 3)
         head = key.to_bytes(2, "big", signed=True) + random.randint(first, last).to_bytes(2, "big")
         client_id = random.choice([b"\xff\xff", b"\0\0", b"\0\x01x"])
         body = random.randbytes(random.randrange(120))
@@ -321,7 +320,7 @@ async def test_responses_have_the_order_of_the_requests(node: ServedNode) -> Non
     await node.create("orders")
     client = await node.connect()
     requests = [
-        for_version(request, SERVED_VERSIONS[schema_of(type(request)).key][1])
+        for_version(request, APIS[schema_of(type(request)).key].versions[1])
         for request in SAMPLES * 5
     ]
     Random(3).shuffle(requests)
@@ -339,7 +338,7 @@ async def test_a_request_starts_after_the_response_to_the_previous_one(node: Ser
     client.send(produce_request("orders", batch_of(b"second")), 9)
     client.send(MetadataRequest(topics=None), 9)
     connection = connection_of(node, client)
-    await until(lambda: connection._receiver.has_held_frames or connection._is_paused)
+    await until(lambda: connection._receiver.has_held_frames or connection.flow.is_paused)
     await (await node.connect()).call(produce_request("orders", batch_of(b"first")), 9)
     fetched = await client.receive(FetchRequest, 12)
     assert [each.value for each in records_of(fetched.responses[0].partitions[0])] == [b"first"]
@@ -369,7 +368,7 @@ async def test_consecutive_produce_requests_run_together(node: ServedNode) -> No
     connection = connection_of(node, client)
     # All hundred are written before the first flush ends.
     await until(lambda: node.partition("orders").log.log_end_offset == 100)
-    assert len(connection._exchanges) == 100
+    assert len(connection.flow.exchanges) == 100
     for _ in range(100):
         await client.receive(ProduceRequest, 9)
 
@@ -385,7 +384,7 @@ async def test_other_connections_are_served_between_pipelined_requests(node: Ser
     assert connection._receiver.has_held_frames  # The other client did not wait for all of them.
     for _ in range(count):
         await flood.receive(MetadataRequest, 9)
-    assert not connection._is_paused
+    assert not connection.flow.is_paused
 
 
 async def test_a_connection_with_too_many_open_requests_is_not_read(node: ServedNode) -> None:
@@ -395,18 +394,18 @@ async def test_a_connection_with_too_many_open_requests_is_not_read(node: Served
     count = 6 * MAX_EXCHANGES
     connection = connection_of(node, client)
     unanswered: list[int] = []
-    pause = connection._pause_reading
+    pause = connection.flow.pause_reading
     with patch.object(
-        connection,
-        "_pause_reading",
-        lambda: (unanswered.append(len(connection._exchanges)), pause()),
+        connection.flow,
+        "pause_reading",
+        lambda: (unanswered.append(len(connection.flow.exchanges)), pause()),
     ):
         client.send_bytes(frame * count)
         for _ in range(count):
             await client.receive_frame()
     one_event = SHARED_BUFFER_BYTES // len(frame) + 1
     assert MAX_EXCHANGES < max(unanswered) <= MAX_EXCHANGES + one_event < count
-    await until(lambda: not connection._is_paused)
+    await until(lambda: not connection.flow.is_paused)
 
 
 async def test_a_client_that_does_not_read_responses_is_not_read(node: ServedNode) -> None:
@@ -418,12 +417,12 @@ async def test_a_client_that_does_not_read_responses_is_not_read(node: ServedNod
     client.send_bytes(frame * 20)
     connection = connection_of(node, client)
     await until(lambda: connection._outbox.size_bytes > MAX_UNSENT_BYTES)
-    assert connection._is_paused
+    assert connection.flow.is_paused
     assert connection._outbox.size_bytes < MAX_UNSENT_BYTES + 2_000_000  # and one more response
     client.resume_reading()
     for _ in range(20):
         assert len(await client.receive_frame()) > 1_000_000
-    await until(lambda: not connection._is_paused)
+    await until(lambda: not connection.flow.is_paused)
     assert (await client.call(fetch_request("orders", 0), 12)).error_code == 0
 
 
@@ -552,7 +551,7 @@ async def test_an_exception_does_not_delay_other_connections(
         is_faulty = route is not None and api_key == schema_of(MetadataRequest).key
         return replace(route, **{step: raise_fault}) if route and is_faulty else route
 
-    with patch.object(node.node._server, "find_route", find_faulty_route):
+    with patch.object(node.node._server.dispatcher, "find_route", find_faulty_route):
         client.send(produce_request("orders", batch_of(b"before")), 9)
         client.send(MetadataRequest(topics=[]))
         client.send(PING)

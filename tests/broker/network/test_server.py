@@ -95,8 +95,8 @@ async def test_closed_connections_leave_no_state(tmp_path: Path) -> None:
         server = node.node._server
         await until(lambda: not server._connections)
         assert server.buffers.taken_bytes == 0
-        assert not server._ready
-        assert not server._tasks
+        assert not server.scheduler._ready
+        assert not server.scheduler._tasks
 
 
 def test_the_sweep_repeats(tmp_path: Path) -> None:

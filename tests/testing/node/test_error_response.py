@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.broker.handlers.routes import SERVED_VERSIONS
+from minikafka.broker.handlers.routes import APIS
 from minikafka.protocol.api import api_name, request_class, response_class
 from minikafka.protocol.codec import decode, encode, schema_of
 from minikafka.protocol.errors import ErrorCode
@@ -11,7 +11,7 @@ from minikafka.testing.node.error_response import ERROR_CODES, error_response
 
 REQUESTS = [
     pytest.param(key, version, id=f"{api_name(key)}-v{version}")
-    for key, (first, last) in SERVED_VERSIONS.items()
+    for key, (_, (first, last), *_) in APIS.items()
     for version in range(first, last + 1)
 ]
 
