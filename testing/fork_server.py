@@ -30,13 +30,13 @@ from typing import Any, Final
 from ..broker.handlers.routes import APIS, find_route
 from ..protocol.api import ApiKey
 from .child import stop_with_parent
-from .node import node
+from .node import port
 
 STOP_TIMEOUT_S: Final = 20.0
 POLL_S: Final = 0.01
 MAX_READ_BYTES: Final = 1 << 16
 MODULES: Final = ("uvloop", "encodings.idna", "minikafka.cli.main", "minikafka.cli.serve")
-"""Modules that every broker imports, besides those that `node` imports."""
+"""Modules that every broker imports, besides those that `port` imports."""
 API_KEYS: Final = (
     ApiKey.LIST_OFFSETS,
     ApiKey.FETCH,
@@ -124,7 +124,7 @@ def run_broker(message: dict[str, Any], descriptors: list[int]) -> None:
     os.environ.clear()
     os.environ.update(message["environment"])
     stop_with_parent()
-    import_module("minikafka.cli.main").main(message["arguments"], run_node=node.run)
+    import_module("minikafka.cli.main").main(message["arguments"], run_node=port.run)
 
 
 def stop(children: set[int]) -> None:

@@ -1,9 +1,10 @@
 """The part of the test kit that runs inside a broker process started by `minikafka.testing`.
 
-node     starts a broker with a test port
-port     the test port: HTTP with JSON, and the table of its requests
+node     a broker with the parts that tests may change
+port     starts such a broker with a test port: HTTP with JSON, and the table of its requests
 faults   the requests that start and end faults
-clock    the clock of the broker, which tests can advance
+clock    the clock of the broker
+advance  advances that clock, and does the work that becomes due
 
 snapshots        reset the broker, or restore its topics, records and groups
 saved_logs       the logs in a snapshot
@@ -20,4 +21,5 @@ redelivery       a group receives records a second time
 request_faults   an API returns errors, is slow, or closes the connection
 error_response   builds the response of a failed request
 system_calls     the system calls that disk_faults replaces
+outgoing_connections   the connections that network_faults breaks
 """

@@ -8,7 +8,7 @@ It starts more slowly than a fork of `fork_server`, but the terminal and the var
 from importlib import import_module
 
 from ..child import stop_with_parent
-from .node import run
+from .port import run
 
 if __name__ == "__main__":
     stop_with_parent()

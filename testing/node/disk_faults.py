@@ -8,16 +8,14 @@ import os
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from ...broker.log.files import SYSTEM_CALLS
 from ...broker.log.log import FlushMode
 from ...broker.replica.partition import Partition
 from ...protocol.primitives import Buffer
 from .fault import Fault, check_integer
-
-if TYPE_CHECKING:
-    from .node import TestedNode
+from .node import TestedNode
 
 
 @dataclass(kw_only=True, eq=False)
@@ -26,11 +24,11 @@ class DiskFullFault(Fault):
 
     name = "disk_full"
 
-    def start(self, node: "TestedNode") -> None:
+    def start(self, node: TestedNode) -> None:
         """Refuse all writes."""
         node.system_calls.override("writev", self._refuse)
 
-    def end(self, node: "TestedNode") -> None:
+    def end(self, node: TestedNode) -> None:
         """Let the broker write again."""
         node.system_calls.restore("writev")
 
@@ -54,7 +52,7 @@ class SlowFsyncFault(Fault):
         self._end = threading.Event()
         self._unflushed: list[Partition] = []
 
-    def start(self, node: "TestedNode") -> None:
+    def start(self, node: TestedNode) -> None:
         """Delay all flushes. With `--flush os`, first let acknowledgements wait for flushes."""
         partitions = node.server.context.replicas.partitions.values()
         self._unflushed = [each for each in partitions if each.log.options.flush_mode == "os"]
@@ -62,7 +60,7 @@ class SlowFsyncFault(Fault):
         for name in ("fdatasync", "fsync"):
             node.system_calls.override(name, self._delayed(getattr(SYSTEM_CALLS, name)))
 
-    def end(self, node: "TestedNode") -> None:
+    def end(self, node: TestedNode) -> None:
         """Let the waiting flushes continue."""
         for name in ("fdatasync", "fsync"):
             node.system_calls.restore(name)

@@ -4,12 +4,10 @@ import time
 from collections import deque
 from collections.abc import Collection
 from dataclasses import dataclass, field, fields
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from ..json_server import BadInput
-
-if TYPE_CHECKING:
-    from .node import TestedNode
+from .node import TestedNode
 
 MAX_TIMES: Final = 1000
 
@@ -26,10 +24,10 @@ class Fault:
     fired_at_ms: deque[int] = field(default_factory=lambda: deque(maxlen=MAX_TIMES), init=False)
     """When it had: the latest times, in milliseconds since 1970."""
 
-    def start(self, node: "TestedNode") -> None:
+    def start(self, node: TestedNode) -> None:
         """Let the fault begin."""
 
-    def end(self, node: "TestedNode") -> None:
+    def end(self, node: TestedNode) -> None:
         """Let everything work again; called once."""
 
     def fire(self) -> None:

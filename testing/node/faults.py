@@ -10,18 +10,16 @@
 """
 
 from dataclasses import MISSING, fields
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from ..json_server import BadInput, NotFound
 from .disk_faults import DiskFullFault, SlowFsyncFault
 from .fault import Fault, check_known
 from .group_faults import LoseCoordinatorFault, RebalanceFault
 from .network_faults import NetworkFault
+from .port import NodeWithPort
 from .redelivery import RedeliverFault
 from .request_faults import DelayFault, DisconnectFault, ErrorFault
-
-if TYPE_CHECKING:
-    from .node import TestedNode
 
 FAULTS: Final[dict[str, type[Fault]]] = {
     each.name: each
@@ -39,12 +37,12 @@ FAULTS: Final[dict[str, type[Fault]]] = {
 }
 
 
-def list_all(node: "TestedNode", body: dict[str, Any]) -> list[dict[str, Any]]:
+def list_all(node: NodeWithPort, body: dict[str, Any]) -> list[dict[str, Any]]:
     """Return all faults that have not been ended."""
     return [{"id": number, **fault.describe()} for number, fault in node.faults.items()]
 
 
-def start(node: "TestedNode", body: dict[str, Any]) -> dict[str, Any]:
+def start(node: NodeWithPort, body: dict[str, Any]) -> dict[str, Any]:
     """Start a fault, and return it with its id."""
     fault = parse(body)
     if fault.is_exclusive and any(each.name == fault.name for each in node.faults.values()):
@@ -55,13 +53,13 @@ def start(node: "TestedNode", body: dict[str, Any]) -> dict[str, Any]:
     return {"id": number, **fault.describe()}
 
 
-def show(node: "TestedNode", body: dict[str, Any], identifier: str) -> dict[str, Any]:
+def show(node: NodeWithPort, body: dict[str, Any], identifier: str) -> dict[str, Any]:
     """Return one fault."""
     number = _find(node, identifier)
     return {"id": number, **node.faults[number].describe()}
 
 
-def end(node: "TestedNode", body: dict[str, Any], identifier: str) -> dict[str, Any]:
+def end(node: NodeWithPort, body: dict[str, Any], identifier: str) -> dict[str, Any]:
     """End a fault, and return it for the last time."""
     number = _find(node, identifier)
     fault = node.faults.pop(number)
@@ -69,7 +67,7 @@ def end(node: "TestedNode", body: dict[str, Any], identifier: str) -> dict[str, 
     return {"id": number, **fault.describe()}
 
 
-def end_all(node: "TestedNode", body: dict[str, Any]) -> list[dict[str, Any]]:
+def end_all(node: NodeWithPort, body: dict[str, Any]) -> list[dict[str, Any]]:
     """End all faults, and return them for the last time."""
     return [end(node, body, str(number)) for number in list(node.faults)]
 
@@ -90,7 +88,7 @@ def parse(body: dict[str, Any]) -> Fault:
     return cls(**options)
 
 
-def _find(node: "TestedNode", identifier: str) -> int:
+def _find(node: NodeWithPort, identifier: str) -> int:
     """Return the id as a number; raises NotFound."""
     if not identifier.isdecimal() or int(identifier) not in node.faults:
         known = ", ".join(map(str, node.faults)) or "none"

@@ -1,7 +1,6 @@
 """Faults of consumer groups: their coordinator is lost, or they have to rebalance."""
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from ...broker.controller.topics import OFFSETS_TOPIC
 from ...broker.group.coordinator import GroupCoordinator
@@ -9,10 +8,8 @@ from ...broker.group.group import Group, Identity, Join, Joined
 from ...protocol.api.find_coordinator import GROUP
 from ...protocol.errors import ErrorCode
 from .fault import Fault
+from .node import TestedNode
 from .request_faults import ErrorFault, Request
-
-if TYPE_CHECKING:
-    from .node import TestedNode
 
 CLIENT_ID = "minikafka-test"
 
@@ -35,7 +32,7 @@ class LoseCoordinatorFault(Fault):
 
     name = "lose_coordinator"
 
-    def start(self, node: "TestedNode") -> None:
+    def start(self, node: TestedNode) -> None:
         """Resign as the coordinator of all groups."""
         self._not_found = GroupCoordinatorNotFound(
             api="FindCoordinator", error="COORDINATOR_NOT_AVAILABLE"
@@ -45,7 +42,7 @@ class LoseCoordinatorFault(Fault):
             node.groups.resign()
         self.fire()
 
-    def end(self, node: "TestedNode") -> None:
+    def end(self, node: TestedNode) -> None:
         """Coordinate the groups of the partitions that this node leads."""
         self._not_found.end(node)
         context = node.server.context
@@ -66,7 +63,7 @@ class RebalanceFault(Fault):
     is_exclusive = False
     group: str | None = None
 
-    def start(self, node: "TestedNode") -> None:
+    def start(self, node: TestedNode) -> None:
         """Start the rebalance."""
         coordinator = node.groups
         states = ErrorCode.NOT_COORDINATOR if coordinator is None else coordinator.groups()

@@ -1,14 +1,8 @@
-"""A broker with a test port.
-
-`fork_server.py` and `__main__.py` run such a node in place of the one of `minikafka serve`. Before
-the node prints that it is ready, it prints the URL of its test port, which `Broker` reads.
-"""
+"""A broker with the parts that tests may change: its clock, its disk and its connections."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from functools import partial
-from itertools import count
 from typing import TYPE_CHECKING
 
 from ...broker import node
@@ -21,9 +15,8 @@ from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
 from ...broker.network.server import Server
 from ...broker.raft.records import MetadataRecord
-from ..json_server import JsonServer
 from .clock import AdjustableClock, GroupTimers, stamp_records
-from .port import answer
+from .outgoing_connections import OutgoingConnections
 from .saved_logs import place_logs
 from .system_calls import ReplaceableCalls
 from .temporary_files import files_for
@@ -31,9 +24,6 @@ from .temporary_files import files_for
 if TYPE_CHECKING:
     from ...broker.group.coordinator import GroupCoordinator
     from ...broker.transaction.coordinator import TransactionCoordinator
-    from .fault import Fault
-    from .network_faults import OutgoingConnections
-    from .request_faults import RequestFault
 
 
 class TestedNode(node.Node):
@@ -45,11 +35,6 @@ class TestedNode(node.Node):
         super().__init__(
             config, files=files_for(config.data_dir, self.system_calls), clock=self.clock
         )
-        self._port = JsonServer(partial(answer, self))
-        self.faults: dict[int, Fault] = {}
-        self.fault_ids = count(1)
-        self.request_faults: tuple[RequestFault, ...] = ()
-        """The faults that apply to the next requests, in the order of their start."""
         self.connections: OutgoingConnections | None = None
         """The connections to other nodes; None for a standalone node."""
         self.timers: GroupTimers
@@ -77,21 +62,11 @@ class TestedNode(node.Node):
         return self._replica_host.transactions
 
     async def start(self) -> None:
-        """Start the broker, then open the test port."""
+        """Start the broker."""
         if self.config.is_clustered:
-            from .network_faults import OutgoingConnections  # Imported on use, for a fast start.
-
             self.connections = OutgoingConnections(asyncio.get_running_loop())
         self.timers = GroupTimers(self.clock)
         await super().start()
-        print(f"minikafka test port: {await self._port.start()}", flush=True)
-
-    async def stop(self) -> None:
-        """End all faults, close the test port, and stop the broker."""
-        self._port.close()
-        for fault in self.faults.values():
-            fault.end(self)
-        await super().stop()
 
     def save_checkpoints(self, rows: Mapping[LogName, Confirmed]) -> None:
         """Save the offsets of logs that will be opened now, beside those of the open ones."""
@@ -112,7 +87,7 @@ class TestedNode(node.Node):
         if any(isinstance(each, TopicDeleted) and each.reset for each in records):
             self.first_epoch = self._controller.committed_offset
         await self._replica_host.prepare(records)
-        place_logs(self, records)
+        place_logs(records, self.server.context, self.data_dir, self.save_checkpoints)
 
     async def _submit(self, command: Command) -> CommandResult:
         """Execute a command of the controller; new partitions begin with `first_epoch`."""
@@ -134,8 +109,3 @@ class TestedNode(node.Node):
     @property
     def _group_loop(self) -> asyncio.AbstractEventLoop:
         return self.timers
-
-
-def run(config: BrokerConfig, on_ready: node.OnReady | None = None) -> int:
-    """Run a broker with a test port until a signal stops it, and return the exit status."""
-    return node.run(config, on_ready, TestedNode)

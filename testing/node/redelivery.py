@@ -27,7 +27,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
 from http.client import HTTPException
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from ...broker.controller.image import TopicImage
@@ -55,10 +55,9 @@ from ..json_server import BadInput
 from .error_response import error_response
 from .fault import Fault
 from .group_faults import join_and_leave
+from .node import TestedNode
+from .port import NodeWithPort
 from .request_faults import Request, RequestFault
-
-if TYPE_CHECKING:
-    from .node import TestedNode
 
 Offsets: TypeAlias = dict[TopicPartition, int]
 Row: TypeAlias = tuple[int, str, str, int]
@@ -120,7 +119,7 @@ class RedeliverFault(Fault):
         self._crashes = WeakKeyDictionary[Group, Crash]()
         self._stages: dict[str, Stage] = {}
 
-    def start(self, node: "TestedNode") -> None:
+    def start(self, node: TestedNode) -> None:
         """Watch the requests of consumers."""
         self._watchers = [
             Watcher(api="Fetch", watch=self._fetch),
@@ -133,7 +132,7 @@ class RedeliverFault(Fault):
         for watcher in self._watchers:
             watcher.start(node)
 
-    def end(self, node: "TestedNode") -> None:
+    def end(self, node: TestedNode) -> None:
         """Store all further commits."""
         for watcher in self._watchers:
             watcher.end(node)
@@ -302,7 +301,7 @@ class RedeliverFault(Fault):
             self.fire()
 
 
-def list_fetched(node: "TestedNode", body: dict[str, Any]) -> list[Row]:
+def list_fetched(node: NodeWithPort, body: dict[str, Any]) -> list[Row]:
     """Return the lowest offsets that clients have fetched here during a fault `redeliver`."""
     faults = [each for each in node.faults.values() if isinstance(each, RedeliverFault)]
     return [row for fault in faults for row in _rows(fault)]

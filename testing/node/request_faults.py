@@ -10,7 +10,7 @@ forwarded requests, which have passed the faults of the client's broker.
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
+from typing import Any, ClassVar, Final, NamedTuple
 from weakref import WeakSet
 
 from ...broker.handlers.context import Context
@@ -25,9 +25,7 @@ from ...protocol.api.produce import ProduceRequest
 from ...protocol.errors import ErrorCode
 from .error_response import ERRORS_OF_ALL, error_response
 from .fault import Fault, check_integer, check_known
-
-if TYPE_CHECKING:
-    from .node import TestedNode
+from .node import TestedNode
 
 API_KEYS: Final = {api_name(key): key for key in APIS}
 OF_SESSIONS: Final = ERRORS_OF_ALL["FetchResponse"]
@@ -75,11 +73,11 @@ class RequestFault(Fault):
         """Whether the fault has reached its count."""
         return self.count is not None and self.fired >= self.count
 
-    def start(self, node: "TestedNode") -> None:
+    def start(self, node: TestedNode) -> None:
         """Let requests of the API take their way through the faults."""
         FaultHooks.of(node.server).add(self)
 
-    def end(self, node: "TestedNode") -> None:
+    def end(self, node: TestedNode) -> None:
         """End the fault."""
         FaultHooks.of(node.server).remove(self)
 
@@ -153,7 +151,7 @@ class DelayFault(RequestFault):
         request.hooks.run(self._handle_later(request._replace(message=_copy(request.message))))
         return True
 
-    def end(self, node: "TestedNode") -> None:
+    def end(self, node: TestedNode) -> None:
         """Handle the waiting requests now."""
         super().end(node)
         self._end.set()

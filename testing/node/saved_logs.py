@@ -10,13 +10,14 @@ share them (hard links), and no records are copied. A log without records is not
 import json
 import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from ...broker.controller.records import PartitionCreated
+from ...broker.handlers.context import Context
 from ...broker.log import checkpoints
-from ...broker.log.offset_checkpoints import directory_name
+from ...broker.log.offset_checkpoints import LogName, directory_name
 from ...broker.log.recovery import Confirmed
 from ...broker.log.segment import INDEX_SUFFIXES
 from ...broker.raft.records import MetadataRecord
@@ -25,7 +26,6 @@ from ...broker.replica.store import to_entries
 
 if TYPE_CHECKING:
     from ...broker.replica.partition import Partition
-    from .node import TestedNode
 
 DIRECTORY: Final = "snapshots"
 DESCRIPTION: Final = "snapshot.json"
@@ -70,25 +70,29 @@ def describe_offsets(partition: "Partition") -> Confirmed:
     )
 
 
-def place_logs(node: "TestedNode", records: Sequence[MetadataRecord]) -> None:
+def place_logs(
+    records: Sequence[MetadataRecord],
+    context: Context,
+    data_dir: str,
+    save_checkpoints: Callable[[Mapping[LogName, Confirmed]], None],
+) -> None:
     """Place the logs of new partitions whose records name a snapshot."""
-    context = node.server.context
     restored = [each for each in records if isinstance(each, PartitionCreated) and each.snapshot]
     names = [
         (context.controller.image.topic_names[each.topic_id], each.index)
         for each in restored
-        if node.config.node_id in each.replicas
+        if context.config.node_id in each.replicas
     ]
     if not names:
         return
-    root = f"{node.data_dir}/{DIRECTORY}/{restored[0].snapshot}"
+    root = f"{data_dir}/{DIRECTORY}/{restored[0].snapshot}"
     description: dict[str, Any] = json.loads(Path(root, DESCRIPTION).read_text())
     rows = {name: Confirmed(*description["offsets"][directory_name(name)]) for name in names}
     for name, offsets in rows.items():
         if offsets.recovery_point:
             source, target = f"{root}/{directory_name(name)}", context.store.directory(name)
             _place_log(source, target, offsets.recovery_point)
-    node.save_checkpoints(rows)
+    save_checkpoints(rows)
     context.store.is_clean = True
 
 

@@ -6,7 +6,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from minikafka.testing.node.network_faults import NetworkFault, OutgoingConnections
+from minikafka.testing.node.network_faults import NetworkFault
+from minikafka.testing.node.outgoing_connections import OutgoingConnections
 
 PORT = 9093
 
