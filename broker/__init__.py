@@ -12,11 +12,13 @@ controller/   the cluster's metadata: topics, brokers, leaders, options
 raft/         replicates the metadata log between the controllers
 
 node                                   creates all parts, and starts and stops them
+ports, addresses                       bind the node's addresses, and say which these are
+data_dir, checkpointer                 its lock, identity and markers, and its checkpoints
 replica_host, cluster_member           apply metadata changes, and connect the node to its cluster
 leaderless                             reports log ends, so that the longest log can be elected
 quorum_recovery                        continues a cluster that has lost most of its voters
 config, options, unsupported_options   the options, and how they are read
-addresses, data_dir, process           the node's addresses, identity and resources
+process                                file descriptors, clocks and memory
 kafka_directory                        refuses a data directory of Apache Kafka
 installation                           the command that installs an optional package
 http_server                            a small HTTP server, for metrics and the test kit

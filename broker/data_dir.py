@@ -1,20 +1,108 @@
-"""The identity of a data directory: `meta.properties` has the ids of its node, cluster and disk.
+"""The files of a data directory that describe the node as a whole, and how its last run ended.
 
-A node that was started alone writes the file when its cluster is created. A node of a larger
-cluster writes its disk's id before its first vote, and adds the cluster's id when it learns it.
+    .lock                  held while a node runs
+    meta.properties        the ids of the node, its cluster and its disk
+    the checkpoints        which records the logs must contain (`log/offset_checkpoints.py`)
+    the clean marker       written last at a clean shutdown, deleted before a partition is opened
+    the note of the run    the flush mode, boot and release of the last run (`log/last_run.py`)
+
+A node that was started alone writes `meta.properties` when its cluster is created. A node of a
+larger cluster writes its disk's id before its first vote, and adds the cluster's id when it learns
+it.
 
 The disk's id (*directory id*) distinguishes a voter from the same node with an empty directory,
 which no longer knows its votes (KIP-853).
 """
 
+from contextlib import suppress
 from random import Random
 
-from .log import checkpoints
+from ..transport.connection import SOFTWARE_VERSION
+from .kafka_directory import refuse_kafka_directory
+from .log import checkpoints, last_run, unflushed
 from .log.checkpoints import MetaProperties
-from .log.files import Files
+from .log.files import File, Files, StorageError
+from .log.offset_checkpoints import OffsetCheckpoints
 from .raft.peers import ForeignDirectory
 
+LOCK_FILE = ".lock"
 DIRECTORY_ID_BYTES = 16
+
+
+class CannotLock(Exception):
+    """The data directory cannot be created or locked; the message is one sentence for the user."""
+
+
+class DataDir:
+    """The data directory of a node. `Node` calls the methods in the order that protects the data.
+
+    They raise StorageError, and CorruptCheckpoint for a damaged file.
+    """
+
+    def __init__(self, files: Files, path: str) -> None:
+        self.identity: DataDirIdentity
+        self.checkpoints: OffsetCheckpoints
+        self.is_clean = False
+        """Whether the last run ended with a clean shutdown."""
+        self._files = files
+        self._path = path
+        self._lock: File | None = None
+
+    def open(self, node_id: int, cluster_id: str) -> None:
+        """Lock the directory and load its checkpoints; raises CannotLock and ForeignDirectory."""
+        files, path = self._files, self._path
+        refuse_kafka_directory(path)
+        try:
+            files.make_directory(path)
+            self._lock = files.lock(f"{path}/{LOCK_FILE}")
+        except StorageError as error:
+            raise CannotLock(
+                f"{error}; if you cannot change that, choose another directory with --data-dir"
+            ) from error
+        self.identity = DataDirIdentity(files, path, node_id, cluster_id)
+        self.is_clean = checkpoints.is_clean_shutdown(files, path)
+        self.checkpoints = OffsetCheckpoints(files, path)
+        if not self.is_clean and not last_run.exists(files, path):
+            unflushed.rewrite_unflushed(files, path, self.checkpoints)
+
+    def ignores_case(self) -> bool:
+        """Return whether file names ignore case, as on most disks of macOS."""
+        return self._files.exists(f"{self._path}/{LOCK_FILE.upper()}")
+
+    def is_of_other_release(self) -> bool:
+        """Return whether another release may have written the derived files of the partitions."""
+        return last_run.load(self._files, self._path).release != SOFTWARE_VERSION
+
+    def take_clean_marker(self) -> int | None:
+        """Delete the marker of a clean shutdown, and return the broker epoch in it, if any."""
+        return checkpoints.take_clean_shutdown(self._files, self._path)
+
+    def is_lossless(self) -> bool:
+        """Return whether all records of the last run are still there."""
+        boot_id = self._files.boot_id()
+        return self.is_clean or last_run.load(self._files, self._path).is_lossless(boot_id)
+
+    def note_run(self, flush: str, *, is_of_other_release: bool) -> None:
+        """Replace the note of the last run by that of this run."""
+        release = "" if is_of_other_release else SOFTWARE_VERSION
+        run = last_run.LastRun(flush, self._files.boot_id(), release)
+        last_run.save(self._files, self._path, run)
+
+    def forget_run(self) -> None:
+        """Delete the note of the run, if possible: after a disk failure, records may be lost."""
+        if self._lock is not None:  # Otherwise, the directory may belong to another process.
+            with suppress(StorageError):
+                last_run.remove(self._files, self._path)
+
+    def write_clean_marker(self, broker_epoch: int) -> None:
+        """Write the marker of a clean shutdown; all logs and checkpoints must be flushed."""
+        marker = checkpoints.encode_clean_shutdown(broker_epoch)
+        self._files.write_atomically(f"{self._path}/{checkpoints.CLEAN_SHUTDOWN}", marker)
+
+    def unlock(self) -> None:
+        """Let another process use the directory."""
+        if self._lock is not None:
+            self._lock.close()
 
 
 class DataDirIdentity:

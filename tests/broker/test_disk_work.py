@@ -90,7 +90,7 @@ async def test_a_killed_node_starts_without_flushing_unchanged_partitions(tmp_pa
     async with serving(tmp_path / "data") as node:
         await node.create("orders", 2)
         await node.produce("orders", batch_of(b"a"), index=1)
-        await node.node._checkpoint()
+        await node.node._checkpointer.checkpoint()
         as_after_kill(tmp_path / "data").rename(killed)
     calls = CountingCalls(killed)
     async with serving(killed, files=Files(calls)) as node:

@@ -92,7 +92,7 @@ def test_details_are_recorded_only_while_they_are_read(recent: RecentEvents) -> 
 
 
 async def test_a_client_reads_the_events_of_a_node(node: ServedNode) -> None:
-    node.node._events.emit(log.makeRecord(log.name, logging.INFO, __file__, 7, "hello", (), None))
+    node.node.events.emit(log.makeRecord(log.name, logging.INFO, __file__, 7, "hello", (), None))
     peer = await Peer.connect(node)
     answer = await peer.ask(ReadNodeEvents())
     await peer.close()

@@ -46,7 +46,7 @@ async def test_the_clients_of_each_listener_get_its_advertised_address(tmp_path:
         "advertised_listeners": "PLAINTEXT://localhost:29092,INTERNAL://kafka:19092",
     }
     async with serving(tmp_path, **options) as node:
-        addresses = node.node.client_addresses
+        addresses = node.node.ports.clients
         assert await advertised(addresses["PLAINTEXT"]) == {1: ("localhost", 29092)}
         assert await advertised(addresses["INTERNAL"]) == {1: ("kafka", 19092)}
         assert await advertised(addresses["OTHER"]) == {1: addresses["OTHER"]}
@@ -67,7 +67,7 @@ async def test_two_listeners_can_share_a_port(
             raise OSError(EADDRINUSE, "in use")
 
     monkeypatch.setattr(Server, "bind", bind)
-    monkeypatch.setattr("minikafka.broker.node.refuse_shared_port", refuse)
+    monkeypatch.setattr("minikafka.broker.ports.refuse_shared_port", refuse)
     options = NO_LISTEN | {
         "listeners": "A://127.0.0.1:9092,B://[::1]:9092,CONTROLLER://127.0.0.1:0",
         "controller_listener_names": "CONTROLLER",
@@ -93,8 +93,8 @@ async def test_a_cluster_advertises_the_same_listener_of_all_brokers(tmp_path: P
         await nodes.start(2, join=nodes.control(1), **options("two"))
         await nodes.start(3, join=nodes.control(1))  # It has one listener without a name.
         internal = {
-            1: nodes.nodes[1].client_addresses["INTERNAL"],
-            2: nodes.nodes[2].client_addresses["INTERNAL"],
+            1: nodes.nodes[1].ports.clients["INTERNAL"],
+            2: nodes.nodes[2].ports.clients["INTERNAL"],
             3: nodes.nodes[3].client_address,
         }
         external = {
@@ -103,8 +103,8 @@ async def test_a_cluster_advertises_the_same_listener_of_all_brokers(tmp_path: P
             3: nodes.nodes[3].client_address,
         }
         for node_id in (1, 2):
-            assert await advertised(nodes.nodes[node_id].client_addresses["INTERNAL"]) == internal
-            assert await advertised(nodes.nodes[node_id].client_addresses["EXTERNAL"]) == external
+            assert await advertised(nodes.nodes[node_id].ports.clients["INTERNAL"]) == internal
+            assert await advertised(nodes.nodes[node_id].ports.clients["EXTERNAL"]) == external
         assert await advertised(nodes.nodes[3].client_address) == internal
     finally:
         await nodes.stop()

@@ -15,7 +15,7 @@ from minikafka.broker.log.checkpoints import (
     RECOVERY_POINT,
 )
 from minikafka.broker.log.last_run import LAST_RUN
-from minikafka.broker.node import Node, NodeError
+from minikafka.broker.node import Node, NodeError, run_until_stopped
 from minikafka.broker.options import ConfigError
 from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest
@@ -212,7 +212,7 @@ async def test_a_failed_fsync_ends_the_node_without_a_marker(tmp_path):
     files = UnreliableFiles()
     data_dir = tmp_path / "node"
     node = Node(BrokerConfig(listen="127.0.0.1:0", data_dir=str(data_dir)), files=files)
-    running = asyncio.ensure_future(node.run())
+    running = asyncio.ensure_future(run_until_stopped(node))
     await until(lambda: node.client_address[1] and hasattr(node._server, "context"))
     client = await RawClient.connect(node.client_address)
     await client.call(MetadataRequest(topics=[MetadataRequestTopic(name="orders")]), 9)
@@ -231,14 +231,14 @@ async def test_a_failed_fsync_ends_the_node_without_a_marker(tmp_path):
 async def stopping_with_a_batch(data_dir, files):
     """Stop a node while it flushes a batch; return it, its `run` and the waiting client."""
     node = Node(BrokerConfig(listen="127.0.0.1:0", data_dir=str(data_dir)), files=files)
-    running = asyncio.ensure_future(node.run())
+    running = asyncio.ensure_future(run_until_stopped(node))
     await until(lambda: node.client_address[1] and hasattr(node._server, "context"))
     client = await RawClient.connect(node.client_address)
     await client.call(MetadataRequest(topics=[MetadataRequestTopic(name="orders")]), 9)
     files.hold()
     client.send(produce_request("orders", batch_of()), 9)
     await files.held()
-    node._stopping.set_result(None)
+    node.stopping.set_result(None)
     return node, running, client
 
 
@@ -258,7 +258,7 @@ async def test_a_failed_fsync_during_a_shutdown_is_remembered(tmp_path):
 async def test_a_node_whose_replacement_starts_during_its_shutdown_sends_all_responses(tmp_path):
     files = UnreliableFiles()
     node, running, client = await stopping_with_a_batch(tmp_path / "node", files)
-    node._fail(BrokerIdTaken("another process has registered as broker 1"))
+    node.fail(BrokerIdTaken("another process has registered as broker 1"))
     files.release()
     produced = await client.receive(ProduceRequest, 9)
     assert produced.responses[0].partition_responses[0].error_code == ErrorCode.NONE

@@ -421,7 +421,7 @@ async def test_partitions_that_move_away_together_are_deleted_together(tmp_path)
 
     async with serving(tmp_path / "node", files=Watched()) as node:
         await node.create("orders", partitions=40)
-        await node.node._checkpoint()
+        await node.node._checkpointer.checkpoint()
         register(node)
         written.clear()
         changes = {"replicas": [2], "isr": [2], "leader": 2}

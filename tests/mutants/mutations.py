@@ -141,13 +141,13 @@ MUTATIONS = (
         "broker/node.py",
         (
             (
-                "previous_epoch = checkpoints.take_clean_shutdown(files, data_dir)",
+                "previous_epoch = self._dir.take_clean_marker()",
                 "previous_epoch = None",
             ),
             (
-                "        if self._stopping.done():\n            raise NodeError(",
-                "        checkpoints.take_clean_shutdown(files, data_dir)\n"
-                "        if self._stopping.done():\n            raise NodeError(",
+                "        if self.stopping.done():\n            raise NodeError(",
+                "        self._dir.take_clean_marker()\n"
+                "        if self.stopping.done():\n            raise NodeError(",
             ),
         ),
         (LOADING,),
@@ -224,8 +224,8 @@ MUTATIONS = (
     ),
     _mutation(
         "what a failed flush left in doubt is believed",
-        "broker/node.py",
-        "        if not self._is_clean and not last_run.exists(files, data_dir):\n",
+        "broker/data_dir.py",
+        "        if not self.is_clean and not last_run.exists(files, path):\n",
         "        if False:\n",
         NODE_FAULTS,
     ),

@@ -106,7 +106,7 @@ class Machine:
             await node.start()
             self.is_ready = True
             self._trace("is ready")
-            failure = await node._stopping
+            failure = await node.stopping
             if failure is not None:
                 raise failure
         except Exception as error:  # noqa: BLE001 - any error ends the node

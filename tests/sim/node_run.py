@@ -132,7 +132,7 @@ class NodeRun:
             self.disk.end_process()
 
     def _notice_death(self) -> None:
-        stopping = self._served.node._stopping
+        stopping = self._served.node.stopping
         if stopping.done():
             raise NodeDied(str(stopping.result()))
 
@@ -185,9 +185,7 @@ class NodeRun:
             client.send(produce_request(name, batch, index=index), PRODUCE_VERSION)
         for each in batches:
             answers = asyncio.ensure_future(client.receive(ProduceRequest, PRODUCE_VERSION))
-            await asyncio.wait(
-                [answers, served.node._stopping], return_when=asyncio.FIRST_COMPLETED
-            )
+            await asyncio.wait([answers, served.node.stopping], return_when=asyncio.FIRST_COMPLETED)
             if not answers.done():
                 answers.cancel()
                 self._notice_death()
@@ -218,4 +216,4 @@ class NodeRun:
         self.promise.topics[topic.name] = replace(topic, sent=partitions)
 
     async def _checkpoint(self) -> None:
-        await self._served.node._checkpoint()
+        await self._served.node._checkpointer.checkpoint()

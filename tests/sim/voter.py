@@ -33,13 +33,13 @@ class VoterNode:
         self._controller: Controller
         self._checkpoints: OffsetCheckpoints
         self._control: ControlServer
-        self._stopping: asyncio.Future[Exception | None]
+        self.stopping: asyncio.Future[Exception | None]
         self._checkpointing: asyncio.Task[None]
 
     async def start(self) -> None:
         """Load the metadata log and join the quorum."""
         loop = asyncio.get_running_loop()
-        self._stopping = loop.create_future()
+        self.stopping = loop.create_future()
         self._control = ControlServer(loop)
         await self._control.bind(*control_address(self._config))
         files, data_dir = self._files, self._config.data_dir or ""
@@ -70,9 +70,9 @@ class VoterNode:
         await self._controller.close()
 
     def _fail(self, error: Exception) -> None:
-        if not self._stopping.done():
+        if not self.stopping.done():
             self._control.close()
-            self._stopping.set_result(error)
+            self.stopping.set_result(error)
 
     async def _checkpoint_rounds(self) -> None:
         while True:

@@ -64,7 +64,7 @@ async def test_a_broker_with_listeners_works_with_nodes_of_a_release(release, tm
         "controller_listener_names": "C",
     }
     await new.start(1, voters=new.voters(1), **options)
-    listeners = new.nodes[1].client_addresses
+    listeners = new.nodes[1].ports.clients
     old = Broker("--join", new.control(1), node_id=2, environment=release)
     try:
         await asyncio.to_thread(old.start)
@@ -89,7 +89,7 @@ async def test_a_controller_of_a_release_registers_a_broker_with_listeners(
     options = NO_LISTEN | {"listeners": "A://127.0.0.1:0,B://127.0.0.1:0"}
     with Broker("--voters", voters, controller_port=control_port, environment=release) as old:
         await new.start(2, join=new.control(1), **options)
-        listeners = new.nodes[2].client_addresses
+        listeners = new.nodes[2].ports.clients
         expected = {1: ("127.0.0.1", old.port), 2: listeners[known]}
         assert await advertised(listeners["B"]) == expected
         await new.stop()

@@ -106,7 +106,7 @@ async def test_a_new_coordinator_knows_that_the_clock_has_jumped(tmp_path: Path)
         outsider = await RawMember.of(node)
         assert await outsider.commit(7) == ErrorCode.NONE
         clock.now += 30 * DAY_MS
-        await node.node._checkpoint()
+        await node.node._checkpointer.checkpoint()
         next_leader = node.node._new_groups()
         next_leader.lead(node.partition("__consumer_offsets"), 1)
         await until(lambda: next_leader.find(GROUP) != ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)

@@ -410,7 +410,7 @@ async def test_a_producer_expires_after_a_day_but_not_when_the_clock_jumps(
     offsets: list[int] = []
     for elapsed_s in (0, 0, 2 * DAY_S):
         clock.elapsed_s += elapsed_s
-        await node.node._checkpoint()
+        await node.node._checkpointer.checkpoint()
         offsets.append((await node.produce("orders", batch_of(producer=(7, 0, 0)))).base_offset)
         clock.now += 2 * DAY_S * 1000
     assert offsets == [0, 0, 1]
