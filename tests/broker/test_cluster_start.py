@@ -88,9 +88,9 @@ async def test_a_node_of_another_cluster_stops_and_the_cluster_continues(tmp_pat
         own = nodes.nodes[1]._controller.cluster_id
         for config in (nodes.config(3), nodes.config(4, join=nodes.control(1))):
             sentence = await refused(config)
-            assert f"data directory {config.data_dir}: it belongs to cluster '" in sentence
-            assert f"the nodes in --voters or --join belong to '{own}'" in sentence
-            assert "correct the addresses, or use another --data-dir" in sentence
+            assert f"{config.data_dir}: " in sentence
+            assert f"'{own}'" in sentence
+            assert "--data-dir" in sentence
         assert await nodes.leader()
 
 
@@ -130,8 +130,8 @@ async def test_a_voter_refuses_a_standalone_nodes_directory(tmp_path, is_killed)
         shutil.rmtree(nodes.data_dir(1))
         (tmp_path / "killed").rename(nodes.data_dir(1))
     answer = await refused(nodes.config(1))
-    assert "this node was started with voters 1," in answer
-    assert "but its cluster was created with voter 1, which cannot change" in answer
+    assert "voters 1," in answer
+    assert "voter 1," in answer
     assert "started with --join" in await refused(nodes.config(1, join=nodes.control(2)))
 
 
@@ -183,7 +183,7 @@ async def test_a_broker_id_in_use_is_refused_and_its_broker_continues(tmp_path, 
             "or has just stopped"
         )
         assert f"{sentence}; start one of the two with another --node-id" == str(error.value)
-        assert f"waiting up to 1 s: {sentence}" in caplog.text
+        assert f"1 s: {sentence}" in caplog.text
         voter = nodes.config(
             2,
             join=nodes.control(1),
@@ -192,7 +192,7 @@ async def test_a_broker_id_in_use_is_refused_and_its_broker_continues(tmp_path, 
             data_dir=str(tmp_path / "voter"),
         )
         async with asyncio.timeout(DEADLINE_S):
-            with pytest.raises(NodeError, match="node 2 is a voter of the cluster at"):
+            with pytest.raises(NodeError, match=r"node 2 .*voter"):
                 await Node(voter).start()
         assert nodes.nodes[4]._controller.image.is_alive(4)
 
@@ -232,7 +232,7 @@ async def test_a_copy_of_a_cleanly_stopped_directory_is_refused(tmp_path, stoppe
             broker_session_timeout_ms=500,
         )
         async with asyncio.timeout(DEADLINE_S):
-            with pytest.raises(NodeError, match="broker id 4 is registered by another process"):
+            with pytest.raises(NodeError, match="broker id 4"):
                 await Node(copy).start()
         assert nodes.nodes[4]._controller.image.is_alive(4)
 

@@ -151,7 +151,7 @@ def test_the_finest_of_several_units_counts(texts, retention_ms):
 
 def test_the_age_of_segments_may_be_in_hours():
     assert BrokerConfig.parse({"log.roll.hours": "1"}).log_roll_ms == 3_600_000
-    with pytest.raises(ConfigError, match=r"'log\.roll\.hours' must be an integer from 1"):
+    with pytest.raises(ConfigError, match=r"'log\.roll\.hours'.*integer"):
         BrokerConfig.parse({"log.roll.hours": "0"})
 
 

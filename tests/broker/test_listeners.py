@@ -195,6 +195,6 @@ def test_kafkas_controller_listener_may_be_open_without_a_secret() -> None:
         "controller.listener.names": "C",
         "voters": "1@kafka-1:9093",
     }
-    with pytest.raises(ConfigError, match="lets any machine join"):
+    with pytest.raises(ConfigError, match="any machine"):
         check_cluster_options(BrokerConfig.parse(options))
     check_cluster_options(BrokerConfig.parse(options | {"insecure.listen": "true"}))

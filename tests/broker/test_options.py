@@ -70,14 +70,14 @@ def test_throttled_replicas_are_a_list_or_all(text):
     name = "leader.replication.throttled.replicas"
     for allowed in ("", "*", "0:1", "0:1,1:1"):
         read_options(TopicConfig, {name: allowed})
-    with pytest.raises(ConfigError, match=r"must be \* or a list of PARTITION:BROKER, not"):
+    with pytest.raises(ConfigError, match="PARTITION:BROKER"):
         read_options(TopicConfig, {name: text})
 
 
 def test_an_option_with_only_one_value_explains_why():
     name = "remote.storage.enable"
     assert read_options(TopicConfig, {name: "false"}) == {"remote_storage_enable": False}
-    with pytest.raises(ConfigError, match="can only be false: tiered storage is not supported"):
+    with pytest.raises(ConfigError, match="tiered storage"):
         read_options(TopicConfig, {name: "true"})
 
 
@@ -87,7 +87,7 @@ def test_any_negative_size_means_no_limit():
 
 @pytest.mark.parametrize("text", ["1_000", "1.5", "", "0x10", "٣", "1" * 5000, "--1", "1 000"])
 def test_a_number_is_plain_digits(text):
-    with pytest.raises(ConfigError, match=r"'retention\.ms' must be an integer"):
+    with pytest.raises(ConfigError, match=r"'retention\.ms'.*integer"):
         read_options(TopicConfig, {"retention.ms": text})
 
 

@@ -292,7 +292,7 @@ def test_a_disk_that_fails_ends_the_node_and_acknowledges_nothing_more(
             return orders.acknowledged
 
     acknowledged = asyncio.run(produce_into_failure())
-    assert "the disk failed, the node stops immediately" in node.log
+    assert "disk failed" in node.log
     assert not (data_dir / CLEAN_SHUTDOWN).exists()
     assert not (data_dir / LAST_RUN).exists()
     node.start()

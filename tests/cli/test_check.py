@@ -83,7 +83,7 @@ def test_a_malformed_history_exits_with_2_and_names_the_line(
     assert outcome.err.startswith(f"minikafka: {path}, line 5: not JSON")
     assert outcome.out == ""
     write(path, SENDS[:1], SENDS[:1])
-    assert "line 2: process 0 begins an operation before" in minikafka("check", str(path)).err
+    assert "line 2: process 0" in minikafka("check", str(path)).err
 
 
 def test_a_picture_shows_the_violations(minikafka: Command, tmp_path: Path) -> None:

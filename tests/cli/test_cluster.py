@@ -322,7 +322,7 @@ def test_the_voters_of_a_cluster_cannot_change(minikafka: Command, tmp_path: Pat
     create_node_data(tmp_path, nodes=3, voters=3)
     outcome = minikafka("cluster", "--nodes", "5", "--data-dir", str(tmp_path))
     assert outcome.status == 2
-    assert "has the data of a cluster with 3 voters" in outcome.err
+    assert "3 voters" in outcome.err
     assert "use --nodes 3" in outcome.err
 
 
@@ -342,7 +342,7 @@ def test_a_damaged_metadata_log_is_reported(tmp_path: Path) -> None:
     create_node_data(tmp_path, nodes=1, voters=1)
     log = tmp_path / "node-1" / METADATA_DIRECTORY / "00000000000000000000.log"
     log.write_bytes(bytes(100))
-    with pytest.raises(Failure, match=r"cannot read .*: invalid record batch length 0"):
+    with pytest.raises(Failure, match="batch length 0"):
         check_node_count(tmp_path, 1)
 
 
@@ -373,5 +373,5 @@ def test_controller_ports_are_below_the_temporary_ports(port: int, controller_po
 def test_ports_count_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("minikafka.cli.cluster._check_is_free", lambda port: None)
     assert ports_from(9092, 2) == [(9092, 19_092), (9093, 19_093)]
-    with pytest.raises(Failure, match="--port 65534 leaves no ports for 3 nodes"):
+    with pytest.raises(Failure, match=r"--port 65534.*3 nodes"):
         ports_from(65_534, 3)

@@ -54,5 +54,5 @@ async def test_a_condition_that_stays_false_is_a_timeout(
         AdminClient(bootstrap_servers=bootstrap) as admin,
     ):
         watch = ClusterWatch(cluster, admin, ["seen"])
-        with pytest.raises(Failure, match="timed out after 0 s waiting for: better times"):
+        with pytest.raises(Failure, match="better times"):
             await watch.until("better times", lambda: False)

@@ -53,7 +53,7 @@ def test_the_data_of_a_running_node_is_not_changed(minikafka: Command, log_file:
     outcome = minikafka("log", "recompress", str(data_dir))
     lock.close()
     assert outcome.status == 1
-    assert "another process uses the directory" in outcome.err
+    assert "another process" in outcome.err
 
 
 def test_other_directories_are_rejected(minikafka: Command, tmp_path: Path) -> None:

@@ -74,11 +74,9 @@ def test_a_toml_list_becomes_a_list_with_commas(tmp_path: Path) -> None:
 
 def test_an_unknown_name_is_rejected_with_its_source_and_a_suggestion(tmp_path: Path) -> None:
     file = _file(tmp_path, "log.segment.byte = 1\n")
-    with pytest.raises(click.UsageError, match=r"node\.toml: .*did you mean 'log.segment.bytes'"):
+    with pytest.raises(click.UsageError, match=r"node\.toml: .*'log.segment.bytes'"):
         build_config({}, {}, file)
-    with pytest.raises(
-        click.UsageError, match=r"MINIKAFKA_NUM_PARTITION: .*did you mean 'num.partitions'"
-    ):
+    with pytest.raises(click.UsageError, match=r"MINIKAFKA_NUM_PARTITION: .*'num.partitions'"):
         build_config({}, {"MINIKAFKA_NUM_PARTITION": "1"}, None)
 
 

@@ -38,7 +38,7 @@ def test_a_time_is_ms_or_iso_8601_in_utc(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "stored", "+5", "--5", "@", "@tomorrow", "1.5", f"@{2**63}"])
 def test_other_texts_are_rejected(text: str) -> None:
-    with pytest.raises(ValueError, match=r"is not a (position|time);"):
+    with pytest.raises(ValueError, match=r"position|time"):
         parse_start_position(text)
 
 

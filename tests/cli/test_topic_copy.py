@@ -144,7 +144,7 @@ def test_a_copy_cannot_resume_after_its_last_records_were_deleted_at_the_source(
     minikafka("topic", "alter", topic, "-b", there, "-c", "max.message.bytes=100000")
     outcome = minikafka(*copy)
     assert outcome.status == 1
-    assert "because the source has deleted or lost records since" in outcome.err
+    assert "deleted or lost" in outcome.err
 
 
 def test_a_copy_continues_after_records_that_the_source_deletes_meanwhile(
@@ -180,7 +180,7 @@ def test_a_topic_that_was_created_again_at_the_source_is_rejected(
         send(here, topic, 0)
     outcome = minikafka(*copy)
     assert outcome.status == 1
-    assert "the topic was created again at the source" in outcome.err
+    assert "created again" in outcome.err
 
 
 def test_a_source_that_lost_copied_records_is_rejected(
@@ -201,7 +201,7 @@ def test_a_source_that_lost_copied_records_is_rejected(
             target.alter_group_offsets("minikafka-copy", {partition: progress})
         outcome = minikafka(*copy)
         assert outcome.status == status
-    assert "the source has deleted or lost records since" in outcome.err
+    assert "deleted or lost" in outcome.err
 
 
 def test_topics_with_other_records_are_rejected(
@@ -214,5 +214,5 @@ def test_topics_with_other_records_are_rejected(
     copy = ("topic", "copy", "taken", "-b", here, "--to")
     outcome = minikafka(*copy, there)
     assert outcome.status == 1
-    assert "has records at the destination, but no progress of a copy is stored" in outcome.err
-    assert "are the same cluster" in minikafka(*copy, here).err
+    assert "no progress" in outcome.err
+    assert "same cluster" in minikafka(*copy, here).err

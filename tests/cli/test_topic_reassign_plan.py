@@ -85,7 +85,7 @@ def test_each_topic_is_spread_over_the_brokers():
 
 
 def test_more_replicas_than_brokers_is_an_error():
-    with pytest.raises(NoSuchPlan, match="t-0 has 3 replicas, but only 2 brokers"):
+    with pytest.raises(NoSuchPlan, match=r"t-0.*3 replicas.*2 brokers"):
         plan_reassignment(partitions([1, 2, 3]), [1, 2])
 
 

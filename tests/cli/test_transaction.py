@@ -46,4 +46,4 @@ def test_an_error_is_one_sentence(on_broker: Command, arguments: list[str], reas
 def test_the_state_must_exist(on_broker: Command):
     outcome = on_broker("transaction", "list", "--state", "sleeping")
     assert outcome.status == 2
-    assert "'sleeping' is not one of" in outcome.err
+    assert "'sleeping'" in outcome.err

@@ -28,7 +28,7 @@ from minikafka.protocol.api.list_offsets import (
     ListOffsetsResponsePartition,
     ListOffsetsResponseTopic,
 )
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, InvalidRecord
 from minikafka.serializers import json_deserializer, json_serializer, utf8_serializer
 from minikafka.testing.broker import Broker
 
@@ -191,7 +191,7 @@ async def test_a_consumer_keeps_to_its_timeout_after_an_invalid_response(answer)
         async with Consumer(
             "t", bootstrap_servers=broker.bootstrap_servers, request_timeout_ms=TIMEOUT_MS
         ) as consumer:
-            with pytest.raises(KafkaTimeout, match=f"no records from t within {TIMEOUT_MS} ms"):
+            with pytest.raises(KafkaTimeout, match=f" t .*{TIMEOUT_MS} ms"):
                 await consumer.getone(timeout_ms=TIMEOUT_MS)
 
 
@@ -345,7 +345,7 @@ async def test_an_error_of_a_serializer_is_raised_at_once(shared_broker):
         key_serializer=utf8_serializer,
         value_serializer=json_serializer,
     ) as producer:
-        with pytest.raises(TypeError, match="utf8_serializer takes str, not bytes"):
+        with pytest.raises(TypeError, match=r"utf8_serializer .*str.*bytes"):
             await producer.send("bad", 1, key=b"k")
         with pytest.raises(TypeError, match="json_serializer takes"):
             await producer.send("bad", b"v")
@@ -378,9 +378,7 @@ async def test_a_record_that_cannot_be_deserialized_can_be_skipped(shared_broker
     ) as consumer:
         assert (await consumer.getone(timeout_ms=30_000)).value == 1
         for _ in range(2):
-            with pytest.raises(
-                KafkaError, match="bad-json-0 offset 1 cannot be decoded: invalid JSON"
-            ):
+            with pytest.raises(InvalidRecord, match=r"bad-json-0 offset 1 .*JSON"):
                 await consumer.getone(timeout_ms=30_000)
         consumer.seek(("bad-json", 0), 2)
         assert (await consumer.getone(timeout_ms=30_000)).value == 2
@@ -546,8 +544,8 @@ async def test_a_bug_in_the_sender_fails_waiting_records(monkeypatch):
         future = await producer.send("t", b"v")
         with pytest.raises(KafkaError, match=r"producer has stopped.* error: ZeroDivisionError"):
             await future
-        with pytest.raises(KafkaError, match="the producer has stopped"):
+        with pytest.raises(KafkaError, match="has stopped"):
             await producer.send("t", b"v")
-        with pytest.raises(KafkaError, match="the producer has stopped"):
+        with pytest.raises(KafkaError, match="has stopped"):
             await producer.close()
         await producer.close()

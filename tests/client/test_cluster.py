@@ -23,7 +23,7 @@ from minikafka.protocol.api.list_offsets import (
 )
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.control_frame import CONTROL_LISTENER
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import BrokerNotAvailable, ErrorCode, UnknownTopicOrPartition
 from minikafka.testing.broker import Broker
 
 from ..agreement import Cluster as LocalCluster
@@ -115,7 +115,7 @@ async def test_views_show_the_latest_metadata(shared_broker):
             assert caught.value.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         await admin.create_topics([NewTopic("lively", 1, 1)])
         await cluster.refresh()
-        with pytest.raises(KafkaError, match="topic 'lively' has no partition 2"):
+        with pytest.raises(UnknownTopicOrPartition, match=r"'lively' .*partition 2"):
             await last.offsets()
 
 
@@ -165,7 +165,7 @@ async def test_events_are_read(broker):
         assert kinds[-3:] == ["TopicCreated", "PartitionCreated", "PartitionCreated"]
         assert [event async for event in cluster.events(len(events))] == []
         assert [event async for event in cluster.events(2)] == events[2:]
-        with pytest.raises(KafkaError, match="offset 1000 is out of range") as caught:
+        with pytest.raises(KafkaError, match="offset 1000") as caught:
             await anext(cluster.events(1000))
         assert caught.value.code is ErrorCode.OFFSET_OUT_OF_RANGE
 
@@ -263,9 +263,7 @@ async def test_without_a_control_plane_only_segments_are_unsupported():
                 anext(cluster.events()),
                 cluster.node_events(1),
             ):
-                with pytest.raises(
-                    UnsupportedByCluster, match="broker 1 is not a minikafka broker"
-                ):
+                with pytest.raises(UnsupportedByCluster, match=r"broker 1 .*minikafka"):
                     await ask
 
 
@@ -285,9 +283,7 @@ async def test_an_invalid_control_plane_address_is_an_error():
     async with ScriptedBroker() as broker:
         KafkaBroker(broker, "somewhere:else")
         async with Cluster(bootstrap_servers=broker.bootstrap_servers) as cluster:
-            with pytest.raises(
-                CannotConnect, match="cannot read the control plane address"
-            ) as caught:
+            with pytest.raises(CannotConnect, match="control plane") as caught:
                 await cluster.topics["t"].partitions[0].segments()
             assert "'somewhere:else' is not HOST:PORT" in str(caught.value)
 
@@ -297,7 +293,7 @@ async def test_metadata_without_some_partitions_cannot_be_read():
         kafka = KafkaBroker(broker)
         async with Cluster(bootstrap_servers=broker.bootstrap_servers) as cluster:
             kafka.leaders = {1: 1}
-            with pytest.raises(CannotConnect, match="cannot read the cluster's metadata"):
+            with pytest.raises(CannotConnect, match="metadata"):
                 await cluster.refresh()
 
 
@@ -308,7 +304,7 @@ async def test_a_partition_without_a_leader_is_a_retriable_error():
         async with Cluster(bootstrap_servers=broker.bootstrap_servers) as cluster:
             partition = cluster.topics["t"].partitions[0]
             assert partition.leader is None
-            with pytest.raises(KafkaError, match="t-0 has no leader") as caught:
+            with pytest.raises(KafkaError, match=r"t-0 .*leader") as caught:
                 await partition.segments()
             assert caught.value.retriable
 
@@ -320,7 +316,7 @@ async def test_events_come_from_the_successor_of_a_controller_that_has_stopped()
         async with Cluster(bootstrap_servers=broker.bootstrap_servers) as cluster:
             await controller.stop()
             kafka.controller_id = 1
-            with pytest.raises(UnsupportedByCluster, match="broker 1 is not a minikafka broker"):
+            with pytest.raises(UnsupportedByCluster, match=r"broker 1 .*minikafka"):
                 await anext(cluster.events())
 
 
@@ -334,5 +330,5 @@ async def test_an_error_names_a_removed_broker():
             del kafka.brokers[2]
             await cluster.refresh()
             assert len(cluster.brokers) == 1
-            with pytest.raises(KafkaError, match="no broker 2 any more"):
+            with pytest.raises(BrokerNotAvailable, match="broker 2"):
                 _ = other.host

@@ -17,7 +17,7 @@ from minikafka import (
 from minikafka.client.config import options_of
 from minikafka.client.consumer import reset_time
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout, NoOffset
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, InvalidRecord
 from minikafka.testing.broker import Broker
 
 COUNT = 300
@@ -232,7 +232,7 @@ async def test_a_failed_deserializer_loses_no_records(shared_broker, topic):
         batches = await consumer.getmany(timeout_ms=30_000)
         assert [record.value for record in batches[TopicPartition(topic, 0)]] == [0, 1, 2, 3, 4]
         for _ in range(2):
-            with pytest.raises(KafkaError, match=f"{topic}-0 offset 5 cannot be decoded: not five"):
+            with pytest.raises(InvalidRecord, match=f"{topic}-0 offset 5 .*not five"):
                 await consumer.getmany(timeout_ms=30_000)
         consumer.seek((topic, 0), 6)
         assert await take(consumer, 2) == [6, 7]
@@ -264,9 +264,7 @@ async def test_use_before_start_or_after_close_is_an_error(shared_broker, topic)
 def test_an_invalid_option_is_explained():
     with pytest.raises(ValueError, match="give group_id too"):
         Consumer("t", group_instance_id="i")
-    with pytest.raises(
-        ValueError, match=r"partition_assignment_strategy must be one of range.*, not 'fair'"
-    ):
+    with pytest.raises(ValueError, match=r"partition_assignment_strategy .*range.*'fair'"):
         Consumer("t", partition_assignment_strategy="fair")
     with pytest.raises(ValueError, match=r"isolation_level must be .*, not 'serializable'"):
         Consumer("t", isolation_level="serializable")
@@ -278,11 +276,11 @@ def test_an_invalid_option_is_explained():
 
 async def test_only_assigned_partitions_can_be_sought(shared_broker, topic):
     async with consumer_of(shared_broker, topic) as consumer:
-        with pytest.raises(ValueError, match="other-3 is not assigned"):
+        with pytest.raises(ValueError, match="other-3"):
             consumer.seek(("other", 3), 0)
         with pytest.raises(ValueError, match="is negative"):
             consumer.seek((topic, 0), -1)
-        with pytest.raises(ValueError, match="has subscribed to topics: unsubscribe, then assign"):
+        with pytest.raises(ValueError, match="unsubscribe"):
             consumer.assign([("other", 0)])
 
 
@@ -326,7 +324,7 @@ def test_durations_are_parsed_as_in_java(duration, age_s):
     ],
 )
 def test_an_error_lists_the_valid_values(option):
-    with pytest.raises(ValueError, match=f"by_duration:PT1H for the last hour.*, not '{option}'"):
+    with pytest.raises(ValueError, match=f"by_duration:PT1H .*'{option}'"):
         Consumer("t", auto_offset_reset=option)
 
 

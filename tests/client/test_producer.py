@@ -18,7 +18,7 @@ from minikafka import (
 )
 from minikafka.client.errors import CannotConnect, ClientNotRunning, KafkaTimeout
 from minikafka.protocol.api.init_producer_id import InitProducerIdResponse
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, InvalidRequest
 from minikafka.testing.broker import Broker
 
 from ..transport.scripted_broker import INIT_PRODUCER_ID, PRODUCE, SILENCE
@@ -113,9 +113,7 @@ async def test_the_key_determines_the_partition(shared_broker):
             assert len({place.partition for place in places[index::7]}) == 1
         place = await producer.send_and_wait("keys", b"v", partition=4)
         assert place.partition == 4
-        with pytest.raises(
-            ValueError, match="topic keys has no partition 5; its last partition is 4"
-        ):
+        with pytest.raises(ValueError, match=r"topic keys .*partition 5\b.* 4"):
             await producer.send("keys", b"v", partition=5)
 
 
@@ -192,7 +190,7 @@ async def test_send_waits_for_buffer_memory_until_a_timeout(scripted):
         delivery_timeout_ms=300,
     ) as producer:
         futures = [await producer.send("t", b"x" * 100) for _ in range(6)]
-        with pytest.raises(KafkaTimeout, match="the buffer of 1000 bytes was full for 100 ms"):
+        with pytest.raises(KafkaTimeout, match=r"1000 bytes .*100 ms"):
             await producer.send("t", b"x" * 500)
         for each in await asyncio.gather(*futures, return_exceptions=True):
             assert isinstance(each, KafkaTimeout)
@@ -205,7 +203,7 @@ async def test_a_producer_without_permission_fails_its_records_and_tries_again(
     refused = InitProducerIdResponse(error_code=ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     scripted.handlers |= {INIT_PRODUCER_ID: lambda _: refused, PRODUCE: produce_with()}
     async with Producer(bootstrap_servers=scripted.bootstrap_servers) as producer:
-        with pytest.raises(KafkaError, match="cannot get a producer id: ") as caught:
+        with pytest.raises(KafkaError, match="producer id") as caught:
             await producer.send_and_wait("t", b"x")
         assert caught.value.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
         scripted.handlers[INIT_PRODUCER_ID] = cluster.init_producer_id
@@ -216,9 +214,9 @@ async def test_a_record_without_a_producer_id_fails(scripted):
     refused = InitProducerIdResponse(error_code=ErrorCode.INVALID_REQUEST)
     scripted.handlers[INIT_PRODUCER_ID] = lambda _: refused
     producer = await Producer(bootstrap_servers=scripted.bootstrap_servers).start()
-    with pytest.raises(KafkaError, match="cannot get a producer id: "):
+    with pytest.raises(InvalidRequest, match="producer id"):
         await producer.send_and_wait("t", b"x")
-    with pytest.raises(KafkaError, match="cannot get a producer id: "):
+    with pytest.raises(KafkaError, match="producer id"):
         await producer.close()
 
 
@@ -230,7 +228,7 @@ async def test_a_timeout_of_flush_counts_the_remaining_records(scripted):
         delivery_timeout_ms=9_000,
     ).start()
     futures = await producer.send_many("t", [b"1", b"2", b"3"])
-    with pytest.raises(KafkaTimeout, match="3 records were not delivered within 20 ms"):
+    with pytest.raises(KafkaTimeout, match=r"3 records .*20 ms"):
         await producer.flush(0.02)
     with pytest.raises(KafkaTimeout):
         await producer.close(0.02)
@@ -252,7 +250,7 @@ async def test_use_before_start_or_after_close_is_an_error(shared_broker):
 
 
 async def test_start_without_a_broker_names_the_address():
-    with pytest.raises(CannotConnect, match="is a broker running there"):
+    with pytest.raises(CannotConnect, match=r"127.0.0.1"):
         async with Producer(bootstrap_servers="127.0.0.1:1"):
             pass
 

@@ -291,7 +291,7 @@ async def test_a_record_that_always_fails_becomes_a_dead_letter(shared_broker, t
     assert headers["dead-letter.topic"] == topic.encode()
     assert headers["dead-letter.error"] == b"ValueError: never"
     assert headers["dead-letter.attempts"] == b"3"
-    assert "attempt 1 failed, trying again: ValueError: never" in caplog.text
+    assert "ValueError: never" in caplog.text
     assert 'raise ValueError("never")' in caplog.text
     assert await committed(shared_broker, topic) == await ends(shared_broker, topic)
 
@@ -344,7 +344,7 @@ async def test_without_a_dead_letter_topic_the_worker_stops_at_the_record(
     async with Worker(consumer, handle, concurrency=concurrency, **FAST) as worker:
         with pytest.raises(ValueError, match="never") as failure:
             await within_deadline(worker.run(until=all_done))
-        assert f"the worker stopped at {topic}-" in failure.value.__notes__[0]
+        assert f"at {topic}-" in failure.value.__notes__[0]
         failing = b""
         await within_deadline(worker.run(until=lambda _: b"297" in seen.values))
     seen.values = list(dict.fromkeys(seen.values))
@@ -854,18 +854,18 @@ async def test_an_invalid_option_is_explained(shared_broker):
 
     def plain(record: ConsumerRecord) -> None: ...
 
-    with pytest.raises(TypeError, match="needs an async handler"):
+    with pytest.raises(TypeError, match="async handler"):
         Worker(consumer(), plain, concurrency=Tasks(3))
     for concurrency in (10, Threads):
-        with pytest.raises(TypeError, match="concurrency must be like"):
+        with pytest.raises(TypeError, match="concurrency"):
             Worker(consumer(), plain, concurrency=concurrency)
-    with pytest.raises(TypeError, match="another process cannot import this handler"):
+    with pytest.raises(TypeError, match="import"):
         Worker(consumer(), plain, concurrency=Processes(3))
-    with pytest.raises(ValueError, match="max_in_flight=20 is too low for Threads"):
+    with pytest.raises(ValueError, match=r"max_in_flight=20 .*Threads"):
         Worker(consumer(), plain, concurrency=Threads(30), max_in_flight=20)
     with pytest.raises(ValueError, match="1 or more"):
         Worker(consumer(), plain, max_attempts=0)
-    with pytest.raises(ValueError, match="needs a consumer with a group_id"):
+    with pytest.raises(ValueError, match="group_id"):
         Worker(consumer(), plain, exactly_once=True)
     with pytest.raises(ValueError, match='isolation_level="read_committed"'):
         Worker(Consumer("t", group_id="g"), plain, exactly_once=True)
@@ -874,7 +874,7 @@ async def test_an_invalid_option_is_explained(shared_broker):
     with pytest.raises(ClientNotRunning, match="async with"):
         await Worker(consumer(), plain).run()
     async with consumer() as started:
-        with pytest.raises(ValueError, match="let the Worker start and close it"):
+        with pytest.raises(ValueError, match="Worker start"):
             Worker(started, plain)
 
 

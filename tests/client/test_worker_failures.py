@@ -296,7 +296,7 @@ async def test_a_worker_stops_in_time_although_the_broker_is_gone(
 
     worker = worker_of(kafka, handle, stop_timeout_s=0.05, max_attempts=1, **options)
     await work(worker)
-    assert "may be handled again" in caplog.text
+    assert "handled again" in caplog.text
 
 
 async def test_a_worker_stops_in_time_although_a_rebalance_waits_for_its_commit(

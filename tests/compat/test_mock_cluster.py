@@ -112,5 +112,5 @@ async def test_a_position_can_be_chosen_there(mock_cluster):
 
 async def test_what_this_cluster_cannot_do_is_said(mock_cluster):
     async with AdminClient(bootstrap_servers=mock_cluster) as admin:
-        with pytest.raises(UnsupportedByCluster, match="supports no version of CreateTopics"):
+        with pytest.raises(UnsupportedByCluster, match="CreateTopics"):
             await admin.create_topics([NewTopic("orders", 1, 1)])

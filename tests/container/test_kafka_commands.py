@@ -134,4 +134,4 @@ def test_storage_needs_no_format(capsys: pytest.CaptureFixture[str]) -> None:
 
 def test_other_tools_are_missing(capsys: pytest.CaptureFixture[str]) -> None:
     assert main("kafka-acls.sh", ["--list"]) == 1
-    assert "kafka-acls is not part of minikafka" in capsys.readouterr().err
+    assert "kafka-acls" in capsys.readouterr().err

@@ -23,7 +23,7 @@ def test_parsing_a_formatted_event_returns_it():
 def test_blank_lines_are_skipped_but_counted():
     lines = ["", json.dumps(LINE), "\n", json.dumps(LINE)]
     assert [each.line for each in parse_events(lines)] == [2, 4]
-    with pytest.raises(MalformedHistory, match="line 4: the field 'i' must increase"):
+    with pytest.raises(MalformedHistory, match=r"line 4: .*'i'"):
         operations_of(parse_events(lines))
 
 

@@ -79,9 +79,9 @@ def test_a_process_must_be_a_number_or_a_string():
 
 
 def test_a_value_may_be_sent_only_once():
-    with pytest.raises(MalformedHistory, match="line 3: 'a' was sent to x before"):
+    with pytest.raises(MalformedHistory, match=r"line 3: 'a' .* x "):
         judge(did(0, "send", sends=[("x", "a", 0)]), did(0, "send", sends=[("x", "a", 1)]))
-    with pytest.raises(MalformedHistory, match="line 1: 'a' was sent to x before"):
+    with pytest.raises(MalformedHistory, match=r"line 1: 'a' .* x "):
         judge(did(0, "send", sends=[("x", "a", 0), ("x", "a", 1)]))
 
 

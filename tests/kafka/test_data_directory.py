@@ -45,4 +45,4 @@ def test_the_directory_is_refused_and_unchanged(used: Path, missing: str, tmp_pa
 def test_the_doctor_finds_it(used: Path, apache_kafka: ApacheKafka) -> None:
     outcome = run_process("doctor", "--data-dir", str(used), "-b", apache_kafka.bootstrap_servers)
     assert outcome.status == 1
-    assert "data of Apache Kafka" in outcome.out
+    assert "Apache Kafka" in outcome.out

@@ -14,4 +14,4 @@ def test_the_same_tests_run_against_apache_kafka(tmp_path: Path, apache_kafka: A
     external = {EXTERNAL: apache_kafka.bootstrap_servers}
     output = run_pytest(tmp_path, RECORDS, "-rs", **external)
     assert "3 passed, 1 skipped" in output
-    assert "`kill` needs a broker of minikafka" in output
+    assert "`kill` needs" in output

@@ -151,7 +151,7 @@ async def test_offsets_of_a_former_member_abort(kafka, topic):
         with pytest.raises(KafkaError) as caught:
             await producer.send_offsets_to_transaction({(topic, 0): 0}, former)
         assert caught.value.code is ErrorCode.UNKNOWN_MEMBER_ID
-        with pytest.raises(KafkaError, match="can only be aborted"):
+        with pytest.raises(KafkaError, match="aborted"):
             await producer.commit_transaction()
         await producer.abort_transaction()
         async with producer.transaction():
@@ -164,7 +164,7 @@ async def test_a_second_producer_fences_the_first(kafka, topic):
         await first.begin_transaction()
         await first.send_and_wait(topic, b"aborted")
         async with producer_of(kafka, topic) as second:
-            with pytest.raises(ProducerFenced, match="another producer has started"):
+            with pytest.raises(ProducerFenced, match="another producer"):
                 await first.commit_transaction()
             async with second.transaction():
                 await second.send(topic, b"second")

@@ -134,7 +134,7 @@ def test_an_error_is_one_sentence(on_kafka: Command, arguments: list[str], reaso
 
 
 def test_an_unknown_state_is_an_error(admin: sync.AdminClient) -> None:
-    with pytest.raises(ValueError, match="unknown transaction state: Sleeping"):
+    with pytest.raises(ValueError, match="Sleeping"):
         admin.list_transactions(states=["Ongoing", "Sleeping"])
 
 

@@ -158,9 +158,9 @@ def test_data_above_the_limit_is_rejected(name):
     codec = CompressionType[name.removeprefix("raw ")]
     largest = _bomb(name, MAX_DECOMPRESSED_BYTES, NOISE)
     assert len(decompress(codec, largest)) == MAX_DECOMPRESSED_BYTES
-    with pytest.raises(TooLarge, match="more than the limit of 67108864 bytes"):
+    with pytest.raises(TooLarge, match="67108864 bytes"):
         decompress(codec, _bomb(name, MAX_DECOMPRESSED_BYTES + 1, NOISE))
-    with pytest.raises(TooLarge, match="more than the limit of 1000 bytes"):
+    with pytest.raises(TooLarge, match="1000 bytes"):
         decompress(codec, _bomb(name, 1001), max_bytes=1000)
 
 

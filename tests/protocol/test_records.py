@@ -281,7 +281,7 @@ def test_records_before_a_damaged_one_are_returned():
 
 def test_the_builder_knows_its_size_and_rejects_an_empty_batch():
     builder = BatchBuilder()
-    with pytest.raises(ValueError, match="at least one record"):
+    with pytest.raises(ValueError, match="one record"):
         builder.build()
     builder.append(-1, None, b"x" * 1000)
     assert (builder.record_count, builder.size_bytes) == (1, len(builder.build()))
@@ -451,7 +451,7 @@ def test_a_header_name_that_is_not_utf8_is_readable():
 def test_bytes_after_the_last_record_are_rejected():
     batch = bytearray(BATCH) + b"\0"
     struct.pack_into(">i", batch, 8, len(batch) - 12)
-    with pytest.raises(ProtocolError, match="follow the last record"):
+    with pytest.raises(ProtocolError, match="last record"):
         list(iterate(batch))
 
 

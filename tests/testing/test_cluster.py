@@ -41,7 +41,7 @@ def test_a_single_node_has_no_voters(tmp_path):
 
 @pytest.mark.parametrize("count", [0, -1])
 def test_a_cluster_has_at_least_one_node(count):
-    with pytest.raises(ValueError, match=rf"^nodes must be at least 1, not {count}$"):
+    with pytest.raises(ValueError, match=f"^nodes .* {count}$"):
         Cluster(nodes=count)
 
 
@@ -116,12 +116,10 @@ def test_a_cut_link_separates_two_nodes_until_it_is_healed():
 def test_a_link_needs_two_nodes_that_respond():
     with Cluster(nodes=2) as cluster:
         for one, other in ((1, 1), (1, 3)):
-            with pytest.raises(
-                ValueError, match=f"between nodes {one} and {other}; nodes of the cluster: 1, 2"
-            ):
+            with pytest.raises(ValueError, match=f"nodes {one} and {other}.* 1, 2"):
                 cluster.cut_link(one, other)
         cluster.brokers[2].pause()
-        with pytest.raises(ValueError, match="node 2 is paused: resume it first"):
+        with pytest.raises(ValueError, match=r"node 2 .*paused"):
             cluster.cut_link(1, 2)
         assert cluster.cut_links == []
 

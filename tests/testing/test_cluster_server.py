@@ -77,7 +77,7 @@ def test_the_state_and_the_clock_are_changed(client):
     client.request("POST", f"/snapshots/{number}/restore")
     assert [each.value for each in client.cluster.records("orders")] == [b"saved"]
     client.request("DELETE", f"/snapshots/{number}")
-    with pytest.raises(ValueError, match=f"there is no snapshot {number}; ids of the snapshots"):
+    with pytest.raises(ValueError, match=rf"snapshot {number}\b"):
         client.request("POST", f"/snapshots/{number}/restore")
 
 

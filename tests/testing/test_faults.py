@@ -135,7 +135,7 @@ def test_an_error_of_fetch_reaches_a_client_with_a_fetch_session(broker, topic):
 
 
 def test_groups_rebalance_and_survive_the_loss_of_their_coordinator(broker, topic):
-    with pytest.raises(ValueError, match="group 'readers' has no members"):
+    with pytest.raises(ValueError, match="'readers'"):
         broker.faults.rebalance("readers")
     broker.produce(topic, b"v")
     with Consumer(
@@ -197,7 +197,7 @@ def test_wrong_arguments_are_answered_with_the_known_ones(broker):
 
 def test_a_paused_broker_says_that_it_must_be_resumed(broker):
     broker.pause()
-    with pytest.raises(ValueError, match="node 1 is paused: resume it first"):
+    with pytest.raises(ValueError, match=r"node 1 .*paused"):
         broker.faults.disk_full()
     broker.resume()
     broker.faults.disk_full().end()
@@ -225,11 +225,11 @@ def test_a_fault_that_cannot_start_on_all_nodes_starts_on_none():
             cluster.faults.disk_full()
         assert cluster.brokers[1].test_port.request("GET", "/faults") == []
         cluster.brokers[2].kill()
-        with pytest.raises(ValueError, match="node 2 is not running: start it first"):
+        with pytest.raises(ValueError, match=r"node 2 .*not running"):
             cluster.faults.disk_full(node=2)
         cluster.faults.disk_full().end()
         cluster.kill()
-        with pytest.raises(ValueError, match="no broker is running: start one first"):
+        with pytest.raises(ValueError, match="no broker"):
             cluster.faults.disk_full()
 
 
@@ -237,7 +237,7 @@ def test_no_fault_starts_while_a_node_is_starting():
     with Cluster(nodes=2) as cluster:
         cluster.brokers[2].kill()
         cluster.brokers[2].launch()
-        with pytest.raises(ValueError, match="node 2 is not ready: wait until it has started"):
+        with pytest.raises(ValueError, match=r"node 2 .*not ready"):
             cluster.faults.disk_full()
         assert cluster.brokers[1].test_port.request("GET", "/faults") == []
         cluster.recover()

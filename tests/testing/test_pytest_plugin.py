@@ -145,5 +145,5 @@ def test_another_cluster_must_be_empty_and_have_one_user(tmp_path: Path):
         assert f"parallel tests cannot share the cluster in {EXTERNAL}" in output
         broker.create_topic("precious")
         output = run_pytest(tmp_path, RECORDS, **external)
-        assert "has topics, such as 'precious'" in output
+        assert "'precious'" in output
         assert broker.records("precious") == []

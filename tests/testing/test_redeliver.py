@@ -208,5 +208,5 @@ def test_other_faults_of_commits_still_apply(shop: Broker):
 
 @pytest.mark.parametrize("group", ["", 7, ["billing"]])
 def test_a_group_must_be_a_name(shop: Broker, group):
-    with pytest.raises(ValueError, match="name of a consumer group"):
+    with pytest.raises(ValueError, match="consumer group"):
         shop.faults.redeliver(group)

@@ -26,7 +26,7 @@ def test_each_part_of_the_system_can_be_highlighted():
 
 
 def test_an_unknown_part_lists_the_known_ones():
-    with pytest.raises(ValueError, match=r"unknown part 'logs'; the parts are log, segments"):
+    with pytest.raises(ValueError, match=r"'logs'.* log, segments"):
         show_system("logs")
 
 

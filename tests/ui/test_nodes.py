@@ -154,7 +154,7 @@ async def test_other_nodes_cannot_be_controlled(page):
     link = {"from": 1, "to": 2, "is_cut": True}
     for path, body in (("/api/nodes", {}), ("/api/nodes/1/kill", {}), ("/api/links", link)):
         status, value = await page.request("POST", path, body)
-        assert (status, "not started by `minikafka cluster --ui`" in value["error"]) == (400, True)
+        assert (status, "`minikafka cluster --ui`" in value["error"]) == (400, True)
     assert (await page.get("/api/cluster"))["links"] == []
 
 

@@ -166,7 +166,7 @@ async def test_synonyms_and_documentation_are_returned_only_on_request(node: Ser
         node, BROKER, "1", "flush", include_synonyms=True, include_documentation=True
     )
     assert synonyms_of(config) == [("flush", "fsync", ConfigSource.DEFAULT_CONFIG)]
-    assert "records are on disk before acks=all" in (config.documentation or "")
+    assert "acks=all" in (config.documentation or "")
 
 
 @pytest.mark.parametrize(

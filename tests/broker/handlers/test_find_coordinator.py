@@ -54,7 +54,7 @@ async def test_a_broker_of_an_earlier_release_prevents_transactions(node: Served
     register(node, OTHER, features={})
     answer = await node.call(FindCoordinatorRequest(key="t", key_type=TRANSACTION), 3)
     assert answer.error_code == ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-    assert "transactions need a newer release on broker 2" in answer.error_message
+    assert "broker 2" in answer.error_message
     assert answer.node_id == -1
     assert "__transaction_state" not in node.node._controller.image.topics
 

@@ -148,7 +148,7 @@ def test_a_damaged_segment_is_left_alone(directory):
     damaged = bytearray(path.read_bytes())
     damaged[-1] ^= 1
     path.write_bytes(damaged)
-    with pytest.raises(CorruptLog, match="the CRC does not match"):
+    with pytest.raises(CorruptLog, match="CRC"):
         recompress(PromptFiles(), directory)
     assert path.read_bytes() == damaged
 

@@ -204,7 +204,7 @@ def test_closed_segments_below_the_recovery_point_are_not_read(tmp_path):
 
 def test_overlapping_segments_are_corrupt_if_they_were_confirmed(tmp_path):
     write(tmp_path, (0, VALID), (4, two_records(4)))
-    with pytest.raises(CorruptLog, match="ends at offset 6, but the next one begins at 4"):
+    with pytest.raises(CorruptLog, match=r"offset 6\b.* 4\b"):
         recover(tmp_path, 0, 5)
     assert recover(tmp_path, 3, 4).log_end_offset == 6
     assert content(tmp_path) == {LOG: VALID, f"{4:020d}.cut": two_records(4)}

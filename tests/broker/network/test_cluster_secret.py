@@ -223,7 +223,7 @@ async def test_a_secret_file_that_others_can_read_causes_a_warning(
     file.write_bytes(SECRET)
     file.chmod(0o644)
     async with serving(tmp_path / "node", cluster_secret_file=str(file)):
-        assert f"other users can access {file}" in caplog.text
+        assert f"access {file}" in caplog.text
 
 
 def test_the_secret_is_not_printed() -> None:

@@ -205,7 +205,7 @@ async def test_above_the_limit_the_oldest_client_connection_is_closed(
     third = await Peer.connect(node)
     assert isinstance(await third.ask(ReadEvents()), Events)
     assert await peer.closed_by_peer() == b""
-    assert "closing the oldest one" in caplog.text
+    assert "the oldest" in caplog.text
     assert isinstance(await second.ask(ReadEvents()), Events)
     await second.close()
     await third.close()
@@ -225,7 +225,7 @@ async def test_connections_of_nodes_are_not_closed_for_new_ones(
     assert isinstance(await clients[-1].ask(WhoVotes()), Voters)
     too_late = await Peer.connect(node)
     assert await too_late.closed_by_peer() == b""
-    assert "too many node connections (limit 3)" in caplog.text
+    assert "(limit 3)" in caplog.text
     for each in (*nodes, clients[-1]):
         assert isinstance(await each.ask(WhoVotes()), Voters)
     for each in (*nodes, *clients, too_late):

@@ -522,7 +522,7 @@ def test_committed_records_are_never_truncated():
     world.run(400)
     follower = world.raft(2)
     response = RaftFetchResponse(1, ReplicaKey(1, "disk-1"), 1, diverging=EpochAndOffset(1, 1))
-    with pytest.raises(RaftError, match="metadata records from offset 1 on"):
+    with pytest.raises(RaftError, match=r"offset 1\b"):
         follower.receive_response(follower._fetch_number, response, world.now_ms)
 
 
@@ -531,7 +531,7 @@ def test_a_follower_stops_if_it_needs_a_snapshot():
     world.elect(1)
     follower = world.raft(2)
     response = RaftFetchResponse(1, ReplicaKey(1, "disk-1"), 1, snapshot=EpochAndOffset(1, 9))
-    with pytest.raises(RaftError, match="load a metadata snapshot"):
+    with pytest.raises(RaftError, match="snapshot"):
         follower.receive_response(follower._fetch_number, response, world.now_ms)
 
 

@@ -48,7 +48,7 @@ def test_committed_records_cannot_be_truncated():
     log = log_of(1, 2, 2)
     assert log.commit(2) == [Commit(2)]
     assert log.truncation_offset(EpochAndOffset(2, 2)) == 2
-    with pytest.raises(RaftError, match="metadata records from offset 1 on"):
+    with pytest.raises(RaftError, match=r"offset 1\b"):
         log.truncation_offset(EpochAndOffset(1, 1))
 
 

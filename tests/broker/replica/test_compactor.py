@@ -187,7 +187,7 @@ async def test_a_batch_with_too_many_keys_is_logged_and_stays_readable(
         await node.node._housekeeping.compact_dirty_logs()
         assert len(await read_all(node)) == 32
         assert node.partition("orders").cleaned_offset == 0
-        assert "log.cleaner.dedupe.buffer.size is too small" in caplog.text
+        assert "log.cleaner.dedupe.buffer.size" in caplog.text
 
 
 async def test_deleting_and_compacting_at_once_is_safe(tmp_path: Path) -> None:

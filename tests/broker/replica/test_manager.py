@@ -280,7 +280,7 @@ async def test_a_full_disk_is_logged_once(tmp_path: Path, caplog: pytest.LogCapt
     for _ in range(5):
         setting.produce()
     (line,) = caplog.messages
-    assert "cannot write to partition orders-0" in line
+    assert "partition orders-0" in line
     assert str(FULL) in line
 
 

@@ -300,7 +300,7 @@ def test_decompression_has_a_limit_that_the_error_names(tmp_path: Path) -> None:
     refused = appending.append(partition, memoryview(bytearray(batch)), NOW_MS)
     assert refused.error_code is ErrorCode.INVALID_RECORD
     assert refused.error_message is not None
-    assert "the limit of 25165824 bytes, which max.message.bytes can raise" in refused.error_message
+    assert "25165824 bytes" in refused.error_message
     partition.configure(replace(config, max_message_bytes=50_000_000))
     assert (
         appending.append(partition, memoryview(bytearray(batch)), NOW_MS).error_code

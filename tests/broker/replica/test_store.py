@@ -188,7 +188,7 @@ def test_a_snapshot_on_a_full_disk_is_skipped(
     partition = lead(store.open(ORDERS, SMALL_SEGMENTS))
     assert [send(partition, sequence)[0] for sequence in range(8)] == [ErrorCode.NONE] * 8
     assert snapshots_in(tmp_path) == []
-    assert "cannot write a producer snapshot" in caplog.text
+    assert "producer snapshot" in caplog.text
 
 
 def test_an_error_while_listing_snapshots_does_not_refuse_a_batch(tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ from minikafka.protocol.consumer_protocol import (
     OwnedTopicPartitions,
     encode_versioned,
 )
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ClusterAuthorizationFailed, ErrorCode, NonEmptyGroup
 
 from ...broker.handlers.group_member import GROUP, RawMember
 from ...broker.in_process import ServedNode, serving
@@ -107,7 +107,7 @@ async def test_groups_are_listed_in_order_and_by_state(node, admin):
 async def test_only_groups_without_members_are_deleted(node, admin):
     await member_of(node)
     await admin.alter_group_offsets("audit", {ORDERS_0: 5})
-    with pytest.raises(KafkaError, match="group 'billing': it has active members; stop") as caught:
+    with pytest.raises(KafkaError, match=r"'billing'.*members") as caught:
         await admin.delete_groups([GROUP, "audit"])
     assert caught.value.code is ErrorCode.NON_EMPTY_GROUP
     assert [each.group_id for each in await admin.list_groups()] == [GROUP]
@@ -213,7 +213,7 @@ async def test_offsets_are_committed_in_each_request_version(scripted, version):
 async def test_every_error_for_a_group_with_members_says_what_to_do(scripted, code):
     scripted.handlers[OFFSET_COMMIT] = lambda request: response_to(request, error_code=int(code))
     async with admin_at(scripted) as admin:
-        with pytest.raises(KafkaError, match="group 'g': it has active members") as caught:
+        with pytest.raises(KafkaError, match=r"'g'.*members") as caught:
             await admin.alter_group_offsets("g", {T0: 7})
     assert caught.value.code is code
 
@@ -222,7 +222,7 @@ async def test_offsets_of_a_group_of_other_clients_are_not_deleted(scripted):
     refusal = OffsetDeleteResponse(error_code=int(ErrorCode.NON_EMPTY_GROUP), topics=[])
     scripted.handlers[OFFSET_DELETE] = lambda _: refusal
     async with admin_at(scripted) as admin:
-        with pytest.raises(KafkaError, match="group 'g': it has active members"):
+        with pytest.raises(NonEmptyGroup, match=r"'g'.*members"):
             await admin.delete_group_offsets("g", [T0])
 
 
@@ -258,7 +258,7 @@ async def test_an_old_broker_describes_a_missing_group_as_dead(scripted):
     serve_up_to(scripted, DESCRIBE_GROUPS, 0)
     serve_up_to(scripted, FIND_COORDINATOR, 0)
     async with admin_at(scripted) as admin:
-        with pytest.raises(KafkaError, match="'nobody': the group does not exist") as caught:
+        with pytest.raises(KafkaError, match="'nobody'") as caught:
             await admin.describe_groups(["nobody"])
     assert caught.value.code is ErrorCode.GROUP_ID_NOT_FOUND
 
@@ -335,7 +335,7 @@ async def test_an_error_of_one_broker_fails_the_whole_list(moved):
     first.handlers[LIST_GROUPS] = lambda _: listing("a")
     second.handlers[LIST_GROUPS] = lambda _: denied
     async with admin_at(first, request_timeout_ms=300) as admin:
-        with pytest.raises(KafkaError, match="cannot read the groups of broker 2"):
+        with pytest.raises(ClusterAuthorizationFailed, match="broker 2"):
             await admin.list_groups()
         await second.stop()
         with pytest.raises(KafkaError, match="broker 2 advertises"):

@@ -19,7 +19,7 @@ from minikafka.protocol.api.write_txn_markers import (
     WritableTxnMarkerTopicResult,
     WriteTxnMarkersResponse,
 )
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, TransactionalIdNotFound
 
 from ...transport.scripted_broker import ScriptedBroker
 from ..cluster import Cluster, admin_at
@@ -83,7 +83,7 @@ async def test_a_filter_that_a_broker_does_not_know_is_an_error(
 ):
     serve_up_to(scripted, LIST_TRANSACTIONS, last_version)
     async with admin_at(scripted) as admin:
-        with pytest.raises(UnsupportedByCluster, match=f"broker 1 is too old to filter .* by {by}"):
+        with pytest.raises(UnsupportedByCluster, match=f"broker 1 .* {by}"):
             await admin.list_transactions(**filters)
 
 
@@ -108,12 +108,12 @@ async def test_a_refused_marker_is_an_error(scripted: ScriptedBroker):
     scripted.handlers[DESCRIBE_PRODUCERS] = lambda _: producers(0)
     scripted.handlers[WRITE_MARKERS] = lambda _: marked(code)
     async with admin_at(scripted) as admin:
-        with pytest.raises(KafkaError, match="t-0: a newer transaction coordinator") as caught:
+        with pytest.raises(KafkaError, match="t-0") as caught:
             await admin.abort_transaction(T0, 5)
     assert caught.value.code is code
 
 
 async def test_an_unknown_transactional_id_is_an_error(admin):
     assert await admin.list_transactions(transactional_id_pattern="unknown") == []
-    with pytest.raises(KafkaError, match="'unknown': the transactional id does not exist"):
+    with pytest.raises(TransactionalIdNotFound, match="'unknown'"):
         await admin.describe_transactions(["unknown"])

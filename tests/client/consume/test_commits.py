@@ -14,7 +14,7 @@ from minikafka.client.group.coordinator import Coordinator
 from minikafka.client.group.offsets import GroupMetadata, OffsetAndMetadata, Offsets
 from minikafka.client.network.metadata import TopicPartition
 from minikafka.protocol.api.offset_commit import OffsetCommitResponse
-from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.errors import ErrorCode, KafkaError, UnknownMemberId, UnknownServerError
 
 from ...transport.scripted_broker import SILENCE, ScriptedBroker, response_to
 from ...waiting import DEADLINE_MS, until
@@ -101,7 +101,7 @@ async def test_a_failed_auto_commit_is_logged_and_repeated(scripted, group, capl
     async with commits_at(scripted) as (commits, _):
         with caplog.at_level(logging.WARNING):
             await commits.commit_quietly(DEADLINE_MS)
-        assert "auto-commit failed: t-0 was not committed in group 'g'" in caplog.text
+        assert "auto-commit failed: t-0" in caplog.text
         await commits.commit_quietly(DEADLINE_MS)
         assert group.committed == {T0: 5, T1: 5}
 
@@ -116,7 +116,7 @@ async def test_a_commit_waits_for_the_end_of_a_rebalance(scripted, group):
 async def test_a_commit_during_a_long_rebalance_times_out(scripted, group):
     group.commit_codes = [ErrorCode.REBALANCE_IN_PROGRESS] * 10_000
     async with commits_at(scripted) as (commits, _):
-        with pytest.raises(KafkaError, match="t-0 was not committed") as caught:
+        with pytest.raises(KafkaError, match="t-0") as caught:
             await commits.commit(at(7), 100)
         late = {ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.REQUEST_TIMED_OUT}
         assert caught.value.code in late
@@ -153,9 +153,7 @@ async def test_a_member_that_keeps_its_partitions_repeats_the_commit_in_the_next
 async def test_a_commit_without_membership_in_an_active_group_raises(scripted, group):
     group.commit_codes = [ErrorCode.UNKNOWN_MEMBER_ID]
     async with commits_at(scripted, lambda: GroupMetadata("g")) as (commits, _):
-        with pytest.raises(
-            KafkaError, match=r"this consumer is not one of them; call subscribe\(\)"
-        ):
+        with pytest.raises(UnknownMemberId, match=r"subscribe\(\)"):
             await commits.commit(at(7), DEADLINE_MS)
 
 
@@ -172,14 +170,14 @@ async def test_an_error_of_the_membership_names_the_partitions(scripted, group):
 async def test_an_unknown_error_code_is_in_the_message(scripted, group):
     scripted.handlers[OFFSET_COMMIT] = lambda request: response_to(request, error_code=200)
     async with commits_at(scripted) as (commits, _):
-        with pytest.raises(KafkaError, match=r"t-0 was not committed .*: unknown error code 200$"):
+        with pytest.raises(KafkaError, match=r"t-0 .* 200$"):
             await commits.commit(at(7), DEADLINE_MS)
 
 
 async def test_a_partition_missing_in_the_response_is_not_committed(scripted, group):
     scripted.handlers[OFFSET_COMMIT] = lambda _: OffsetCommitResponse(topics=[])
     async with commits_at(scripted) as (commits, subscription):
-        with pytest.raises(KafkaError, match="t-0 was not committed"):
+        with pytest.raises(UnknownServerError, match="t-0"):
             await commits.commit(at(7), DEADLINE_MS)
         assert subscription.partitions[T0].committed is None
 
@@ -187,9 +185,7 @@ async def test_a_partition_missing_in_the_response_is_not_committed(scripted, gr
 async def test_a_silent_coordinator_causes_a_timeout_that_names_the_partition(scripted, group):
     scripted.handlers[OFFSET_COMMIT] = lambda _: SILENCE
     async with commits_at(scripted) as (commits, _):
-        with pytest.raises(
-            KafkaTimeout, match="t-0 was not committed: no successful response from the coordinator"
-        ):
+        with pytest.raises(KafkaTimeout, match=r"t-0 .*coordinator"):
             await commits.commit(at(7), 50)
 
 

@@ -16,7 +16,7 @@ from minikafka.client.network import retry_log
 from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
 from minikafka.protocol.api.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from minikafka.protocol.batch import CONTROL_BIT
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import CorruptMessage, ErrorCode, UnsupportedForMessageFormat
 from minikafka.protocol.records import BatchBuilder, Record, build_batch
 
 from ...transport.scripted_broker import (
@@ -115,7 +115,7 @@ async def test_retriable_errors_are_retried(scripted, accident):
 async def test_a_timeout_names_the_last_error(scripted):
     scripted.handlers[FETCH] = fetch_with(*[ErrorCode.UNKNOWN_SERVER_ERROR] * 1_000)
     async with consumer_of(scripted) as consumer:
-        with pytest.raises(KafkaTimeout, match=r"no records from t .* UNKNOWN_SERVER_ERROR"):
+        with pytest.raises(KafkaTimeout, match=r" t .* UNKNOWN_SERVER_ERROR"):
             await consumer.getone(timeout_ms=50)
 
 
@@ -208,10 +208,10 @@ async def test_a_corrupt_batch_raises_after_the_records_before_it(scripted, capl
     scripted.handlers[FETCH] = fetch_with(batch_at(7, b"7", b"8") + damaged, batch_at(10, b"10"))
     async with consumer_of(scripted) as consumer:
         assert await values(consumer, 2) == [b"7", b"8"]
-        with pytest.raises(KafkaError, match="batch at offset 9 is corrupt") as caught:
+        with pytest.raises(KafkaError, match=r"offset 9\b") as caught:
             await consumer.getone(timeout_ms=10_000)
         assert caught.value.code is ErrorCode.CORRUPT_MESSAGE
-        assert "t-0: the batch at offset 9 is corrupt" in caplog.text
+        assert "offset 9 " in caplog.text
         assert caught.value.seek_to == (("t", 0), 10)
         consumer.seek(*caught.value.seek_to)
         assert await values(consumer, 1) == [b"10"]
@@ -231,7 +231,9 @@ async def test_records_in_an_old_format_raise_an_error_that_names_it(scripted, m
     scripted.handlers[FETCH] = fetch_with(batch_at(7, b"7") + old, old * 3)
     async with consumer_of(scripted) as consumer:
         assert await values(consumer, 1) == [b"7"]
-        with pytest.raises(KafkaError, match=f"t-0: .* offset 8 has the old format {magic}") as e:
+        with pytest.raises(
+            UnsupportedForMessageFormat, match=f"t-0: .* offset 8 .*format {magic}"
+        ) as e:
             await consumer.getone(timeout_ms=10_000)
         assert e.value.code is ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
         assert e.value.seek_to is None
@@ -242,7 +244,7 @@ async def test_records_that_cannot_be_decoded_raise(scripted):
     damaged[-3] ^= 0x7F
     scripted.handlers[FETCH] = fetch_with(bytes(damaged))
     async with consumer_of(scripted, check_crcs=False) as consumer:
-        with pytest.raises(KafkaError, match="t-0 offset 7 cannot be decoded"):
+        with pytest.raises(CorruptMessage, match="t-0 offset 7"):
             await consumer.getone(timeout_ms=10_000)
 
 

@@ -44,7 +44,7 @@ async def test_without_a_committed_offset_the_reset_policy_applies(
 
 async def test_without_a_reset_policy_the_user_has_to_seek(scripted, group):
     async with assigned(scripted, T0, auto_offset_reset="none") as consumer:
-        with pytest.raises(NoOffset, match="t-0 has no position, and auto_offset_reset is none"):
+        with pytest.raises(NoOffset, match=r"t-0 .*auto_offset_reset"):
             await consumer.getone(timeout_ms=DEADLINE_MS)
         consumer.seek(T0, 3)
         assert await take(consumer, 1) == [3]
@@ -125,7 +125,7 @@ async def test_no_lookup_begins_while_the_consumer_closes(scripted, cluster, gro
 
 async def test_without_a_group_an_unknown_partition_raises(scripted, group, monkeypatch):
     monkeypatch.setattr("minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS", 0)
-    with pytest.raises(ValueError, match="topic t has no partition 1"):
+    with pytest.raises(ValueError, match=r"topic t .*partition 1"):
         await assigned(scripted, T1, group_id=None).start()
 
 

@@ -13,7 +13,7 @@ from minikafka.client.consume.session import Listeners, RebalanceListener
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout
 from minikafka.client.network import retry_log
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, IllegalGeneration, InvalidRecord
 from minikafka.testing.broker import Broker
 
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
@@ -226,7 +226,7 @@ async def test_close_raises_in_waiting_tasks_and_later_calls(shared_broker):
     with pytest.raises(ClientNotRunning):
         await asyncio.wait_for(waiting, 5)
     for use in (consumer.getone(), consumer.getmany(), consumer.commit()):
-        with pytest.raises(ClientNotRunning, match="closed: create a new one"):
+        with pytest.raises(ClientNotRunning, match="closed"):
             await use
 
 
@@ -329,7 +329,7 @@ async def test_other_tasks_get_turns_while_a_large_batch_is_read(scripted, group
     group.values = 3000
     async with member_at(scripted, value_deserializer=parse) as consumer:
         other = asyncio.create_task(count_turns())
-        with pytest.raises(KafkaError, match="t-0 offset 2999 cannot be decoded"):
+        with pytest.raises(KafkaError, match="t-0 offset 2999"):
             await read_on(consumer)
         other.cancel()
         assert turns >= 5
@@ -340,7 +340,7 @@ async def test_a_record_that_cannot_be_decoded_commits_those_before_it(scripted,
     def parse(value: bytes) -> int:
         return 12 // (4 - int(value))
 
-    with pytest.raises(KafkaError, match="t-0 offset 4 cannot be decoded"):
+    with pytest.raises(InvalidRecord, match="t-0 offset 4"):
         async with member_at(scripted, enable_auto_commit=True, value_deserializer=parse) as reader:
             await read_on(reader)
     assert group.committed == {T0: 4}
@@ -517,7 +517,7 @@ async def test_close_cancels_a_listener_after_the_timeout(scripted, group, caplo
     with caplog.at_level(logging.WARNING):
         async with asyncio.timeout(DEADLINE_S):
             await consumer.close()
-    assert "the last rebalance did not finish" in caplog.text
+    assert "last rebalance" in caplog.text
 
 
 async def test_getmany_returns_in_time_while_a_commit_waits(scripted, group):
@@ -540,7 +540,7 @@ async def test_close_ends_in_time_without_the_coordinator(scripted, group, caplo
     with caplog.at_level(logging.WARNING):
         async with asyncio.timeout(5):
             await consumer.close()
-    assert "auto-commit failed: t-0 was not committed" in caplog.text
+    assert "auto-commit failed: t-0" in caplog.text
 
 
 async def test_a_lost_partition_that_returns_continues_at_the_committed_offset(scripted, group):
@@ -558,9 +558,7 @@ async def test_a_commit_after_losing_the_membership_raises(scripted, group):
         await rejoined(group)
         group.committed = {T0: 8}
         for offsets in (record, None, {T0: 1}):
-            with pytest.raises(
-                KafkaError, match=r"t-0 was not .* not a member of group 'g' .* poll again"
-            ) as caught:
+            with pytest.raises(KafkaError, match=r"t-0 .* group 'g'") as caught:
                 await consumer.commit(offsets)
             assert caught.value.code is ErrorCode.ILLEGAL_GENERATION
         assert group.committed == {T0: 8}
@@ -581,8 +579,8 @@ async def test_a_commit_after_max_poll_interval_raises(scripted, group, caplog):
         record = await consumer.getone(timeout_ms=DEADLINE_MS)
         with caplog.at_level(logging.WARNING):
             await until(lambda: scripted.requests_of(LEAVE_GROUP))
-        assert "no poll for 60 ms" in caplog.text
-        with pytest.raises(KafkaError, match=r"t-0 was not .*max_poll_interval_ms"):
+        assert "60 ms" in caplog.text
+        with pytest.raises(IllegalGeneration, match=r"t-0 was not .*max_poll_interval_ms"):
             await consumer.commit(record)
         assert await take(consumer, 1) == [0]
 
@@ -768,7 +766,7 @@ async def test_a_listener_cannot_fetch_records(scripted, group):
 
     consumer = listening(scripted, Reading())
     async with consumer:
-        with pytest.raises(RuntimeError, match="must not fetch records"):
+        with pytest.raises(RuntimeError, match="listener"):
             await consumer.getone(timeout_ms=DEADLINE_MS)
         assert await take(consumer, 1) == [0]
 

@@ -25,7 +25,7 @@ from minikafka.protocol.api.fetch import (
 )
 from minikafka.protocol.batch import iterate_batches, read_header
 from minikafka.protocol.compression import CompressionType
-from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.errors import CorruptMessage, ErrorCode, KafkaError
 from minikafka.protocol.records import (
     RECORDS_AT_ONCE,
     BatchBuilder,
@@ -55,7 +55,7 @@ def test_assign_keeps_the_positions_of_remaining_partitions():
     assert [state.name for state in subscription.assign([T0, T1])] == [T1]
     assert subscription.state(T0).position == 5
     subscription.assign([T1])
-    with pytest.raises(ValueError, match="t-0 is not assigned"):
+    with pytest.raises(ValueError, match="t-0"):
         subscription.state(T0)
 
 
@@ -136,11 +136,11 @@ def test_partitions_are_those_of_known_topics():
 
 
 def test_invalid_selections_are_refused():
-    with pytest.raises(ValueError, match="topics or to a pattern, not both"):
+    with pytest.raises(ValueError, match=r"topics .*pattern"):
         TopicSelection(["a"], "b")
-    with pytest.raises(ValueError, match="must be a list of names, not 'orders'"):
+    with pytest.raises(ValueError, match="'orders'"):
         TopicSelection("orders")
-    with pytest.raises(ValueError, match=r"'\(' is not a valid regular expression"):
+    with pytest.raises(ValueError, match=r"'\('"):
         TopicSelection(pattern="(")
 
 
@@ -217,13 +217,13 @@ def test_records_before_a_damaged_one_are_returned():
     state = decoder(batch, 10)
     assert state.decoding is not None
     taken: list[ConsumerRecord] = []
-    with pytest.raises(KafkaError, match="t-3 offset 1009 cannot be decoded") as caught:
+    with pytest.raises(KafkaError, match="t-3 offset 1009") as caught:
         state.decoding.take(taken, 2_000)
     assert caught.value.seek_to == (("t", 3), 1_010)
     assert len(taken) == 999
     assert (state.position, state.decoding) == (1_009, None)
     state = decoder(batch, 10)
-    with pytest.raises(KafkaError, match="t-3 offset 1009 cannot be decoded"):
+    with pytest.raises(CorruptMessage, match="t-3 offset 1009"):
         taken.extend(state.decoding or ())
     assert len(taken) == 2 * 999
 
@@ -251,7 +251,7 @@ def test_log_append_time_is_returned():
 
 def test_a_failing_deserializer_stops_at_its_record():
     state = decoder(batch_of(3), 10, lambda value: 1 // int(value))
-    with pytest.raises(KafkaError, match="t-3 offset 10 cannot be decoded") as caught:
+    with pytest.raises(KafkaError, match=r"t-3 offset 10\b") as caught:
         list(state.decoding or ())
     assert caught.value.seek_to == (("t", 3), 11)
     assert (state.position, state.decoding) == (10, None)

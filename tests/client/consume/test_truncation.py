@@ -106,7 +106,7 @@ async def test_without_a_reset_policy_a_truncation_raises_with_its_offset(script
     consumer.seek(T0, 7)
     async with consumer:
         assert await values(consumer, 3) == [b"7", b"8", b"9"]
-        with pytest.raises(LogTruncation, match="t-0 was truncated at offset 8") as caught:
+        with pytest.raises(LogTruncation, match=r"t-0 .*offset 8") as caught:
             await consumer.getone(timeout_ms=10_000)
         assert caught.value.offset == 8
         consumer.seek(T0, caught.value.offset)

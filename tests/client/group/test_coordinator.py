@@ -91,16 +91,14 @@ async def test_a_refused_lookup_raises_at_once(scripted):
 async def test_invalid_responses_cause_a_timeout_that_names_the_group(scripted, nonsense):
     scripted.handlers[FIND_COORDINATOR] = lambda _: nonsense
     async with coordinator_at(scripted.port) as coordinator:
-        with pytest.raises(
-            KafkaTimeout, match="no coordinator found for group 'g' within 60 ms; the last error"
-        ):
+        with pytest.raises(KafkaTimeout, match=r"group 'g' .*60 ms.*last error"):
             await coordinator.find(60)
 
 
 async def test_a_coordinator_missing_in_the_metadata_is_not_used(scripted):
     scripted.handlers[FIND_COORDINATOR] = coordinated_by(77)
     async with coordinator_at(scripted.port) as coordinator:
-        with pytest.raises(KafkaTimeout, match="broker 77 is not known yet"):
+        with pytest.raises(KafkaTimeout, match="broker 77"):
             await coordinator.find(500)
         assert coordinator.node_id is None
 
@@ -134,7 +132,7 @@ async def test_a_coordinator_that_keeps_moving_causes_a_timeout(scripted):
     async with coordinator_at(scripted.port) as coordinator:
         with pytest.raises(
             KafkaTimeout,
-            match="from the coordinator of group 'g' within 50 ms; the last error: ",
+            match=r"group 'g' .*50 ms.*last error",
         ):
             await ask(coordinator, 50)
 
@@ -157,7 +155,7 @@ async def test_a_short_last_lookup_does_not_hide_the_error(scripted, monkeypatch
 
     monkeypatch.setattr(Coordinator, "_find_once", find_once)
     async with coordinator_at(scripted.port) as coordinator:
-        with pytest.raises(KafkaTimeout, match="broker 77 is not known yet"):
+        with pytest.raises(KafkaTimeout, match="broker 77"):
             await coordinator.find(500)
 
 

@@ -14,7 +14,7 @@ from minikafka.protocol.api.metadata import (
     MetadataRequestTopic,
     MetadataResponse,
 )
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, GroupMaxSizeReached
 
 from ...transport.scripted_broker import (
     FETCH,
@@ -157,7 +157,7 @@ async def test_a_refused_member_joins_again_at_the_next_poll(scripted, group):
             with pytest.raises(KafkaError, match="group 'g'") as caught:
                 await consumer.getmany(timeout_ms=DEADLINE_MS)
             assert caught.value.code is code
-        with pytest.raises(KafkaError, match="t-0 was not committed: group 'g'"):
+        with pytest.raises(GroupMaxSizeReached, match=r"t-0 .*group 'g'"):
             await consumer.commit({("t", 0): 1})
         scripted.handlers[JOIN_GROUP] = group.join
         assert await take(consumer, 1) == [0]

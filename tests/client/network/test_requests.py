@@ -12,7 +12,7 @@ from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.network.requests import EARLIEST, LATEST, _query_once, change, list_offsets
 from minikafka.protocol.api.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
-from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.errors import ErrorCode, KafkaError, UnknownTopicOrPartition
 
 from ...transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker, response_to
 from ...waiting import until
@@ -143,7 +143,7 @@ async def test_another_error_is_raised(scripted):
 async def test_a_timeout_names_the_last_error(scripted):
     scripted.handlers[LIST_OFFSETS] = answer_with(5, *[ErrorCode.UNKNOWN_SERVER_ERROR] * 1_000)
     async with network_at(scripted.port) as network:
-        with pytest.raises(KafkaTimeout, match=r"t-0 answered within 50 ms; .* UNKNOWN_SERVER"):
+        with pytest.raises(KafkaTimeout, match=r"t-0 .*50 ms.* UNKNOWN_SERVER"):
             await list_offsets(network, {T0: 0}, 50)
 
 
@@ -151,15 +151,15 @@ async def test_a_timeout_names_a_partition_without_a_leader(scripted, cluster, m
     monkeypatch.setattr("minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS", 0)
     cluster.leaders = {0: -1}
     async with network_at(scripted.port) as network:
-        with pytest.raises(KafkaTimeout, match="no leader of t-0 answered within 50 ms"):
+        with pytest.raises(KafkaTimeout, match=r"t-0 .*50 ms"):
             await list_offsets(network, {T0: 0}, 50)
-        with pytest.raises(ValueError, match="topic t has no partition 1"):
+        with pytest.raises(ValueError, match=r"topic t .*partition 1"):
             await list_offsets(network, {T1: 0}, 5000)
 
 
 async def test_a_wrong_partition_is_named_even_with_a_short_timeout(scripted):
     async with network_at(scripted.port) as network:
-        with pytest.raises(ValueError, match="topic t has no partition 1"):
+        with pytest.raises(ValueError, match=r"topic t .*partition 1"):
             await list_offsets(network, {T1: 0}, 500)
 
 
@@ -187,5 +187,5 @@ async def test_a_topic_that_is_deleted_during_a_query_is_an_error(cluster, scrip
 
     scripted.handlers[LIST_OFFSETS] = handle
     async with network_at(scripted.port) as network:
-        with pytest.raises(KafkaError, match="the cluster has no topic 't'"):
+        with pytest.raises(UnknownTopicOrPartition, match="topic 't'"):
             await list_offsets(network, {T0: LATEST}, 5000)

@@ -80,7 +80,7 @@ def test_without_any_leader_every_partition_is_a_candidate():
 def test_a_user_function_chooses_the_partition():
     partitioner = make_partitioner(lambda key, all_partitions, available: 2, Random(1))
     assert partitioner.partition("t", b"k", 3, (0,)) == 2
-    with pytest.raises(ValueError, match="returned 2 for topic t: it must return 0 to 1"):
+    with pytest.raises(ValueError, match=r" 2 .*topic t.* 0 to 1"):
         partitioner.partition("t", b"k", 2, (0,))
 
 

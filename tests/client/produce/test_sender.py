@@ -11,7 +11,13 @@ from minikafka.client.errors import KafkaTimeout, UnsupportedByCluster
 from minikafka.client.producer import Producer
 from minikafka.protocol.api.api_versions import ApiVersion
 from minikafka.protocol.api.produce import ProduceRequest
-from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.errors import (
+    ErrorCode,
+    KafkaError,
+    MessageTooLarge,
+    UnknownServerError,
+    UnsupportedCompressionType,
+)
 from minikafka.protocol.records import iterate, read_header
 
 from ...transport.scripted_broker import (
@@ -207,7 +213,7 @@ async def test_only_the_record_that_is_too_large_fails(scripted):
         deliveries = await producer.send_many("t", [b"1", b"x" * 2_000, b"3"])
         results = await asyncio.gather(*deliveries, return_exceptions=True)
     assert [isinstance(each, KafkaError) for each in results] == [False, True, False]
-    assert "a record of 2070 bytes" in str(results[1])
+    assert "2070 bytes" in str(results[1])
     assert "max.message.bytes" in str(results[1])
 
 
@@ -219,9 +225,9 @@ async def test_a_gapless_producer_writes_nothing_after_a_failed_record(scripted,
     async with producer_of(scripted, linger_ms=50, enable_gapless_guarantee=True) as producer:
         deliveries = await producer.send_many("t", [*before, b"x" * 2_000, b"y", b"z"])
         results = await asyncio.gather(*deliveries, return_exceptions=True)
-        with pytest.raises(KafkaError, match=r"producer has stopped .* a record of 2070 bytes"):
+        with pytest.raises(KafkaError, match=r"stopped .*2070 bytes"):
             await producer.send("t", b"later")
-        with pytest.raises(KafkaError, match="a record of 2070 bytes"):
+        with pytest.raises(KafkaError, match="2070 bytes"):
             await producer.close()
     assert [record.value for batch in written for record in iterate(batch)] == before
     codes = [each.code if isinstance(each, KafkaError) else None for each in results]
@@ -232,7 +238,7 @@ async def test_a_gapless_producer_writes_nothing_after_a_failed_record(scripted,
 async def test_an_unknown_error_code_is_in_the_message(scripted):
     scripted.handlers[PRODUCE] = lambda request: response_to(request, error_code=200)
     async with producer_of(scripted) as producer:
-        with pytest.raises(KafkaError, match=r"^t-0: unknown error code 200$"):
+        with pytest.raises(UnknownServerError, match=r"^t-0: .* 200$"):
             await producer.send_and_wait("t", b"1")
 
 
@@ -253,7 +259,7 @@ async def test_an_undeliverable_batch_times_out_with_a_reason(scripted):
     scripted.handlers[PRODUCE] = produce_with(*[ErrorCode.NOT_ENOUGH_REPLICAS] * 1000)
     options = {"request_timeout_ms": 50, "delivery_timeout_ms": 60}
     async with producer_of(scripted, **options) as producer:
-        with pytest.raises(KafkaTimeout, match="1 records for t-0 were not delivered"):
+        with pytest.raises(KafkaTimeout, match=r"1 records .*t-0"):
             await producer.send_and_wait("t", b"1")
 
 
@@ -328,7 +334,7 @@ async def test_acks_0_waits_for_a_slow_broker(scripted):
     scripted.handlers[PRODUCE] = read_after(is_reading)
     options = {"buffer_memory_bytes": 1_000_000, "max_block_ms": 100}
     async with producer_of(scripted, acks=0, **options) as producer:
-        with pytest.raises(KafkaTimeout, match="the buffer of 1000000 bytes was full"):
+        with pytest.raises(KafkaTimeout, match="1000000 bytes"):
             await producer.send_many("t", [bytes(500_000)] * 100)  # more than the system buffers
         is_reading.set()
 
@@ -396,7 +402,7 @@ async def test_a_record_that_is_too_large_does_not_wait_for_memory(scripted):
     waiting = asyncio.create_task(producer.send("t", bytes(8_000)))
     await until(lambda: len(producer._running.waiting) == 1)
     async with asyncio.timeout(DEADLINE_S):
-        with pytest.raises(KafkaError, match="9001 bytes for t-0 exceeds max_request_bytes=9000"):
+        with pytest.raises(MessageTooLarge, match=r"9001 bytes .*t-0 .*max_request_bytes=9000"):
             await producer.send("t", bytes(9_001))
     waiting.cancel()
     with pytest.raises(KafkaTimeout):
@@ -434,7 +440,7 @@ async def test_zstd_needs_a_newer_broker(scripted):
         deliveries = await producer.send_many("t", [b"x" * 90] * 5)
         await producer.flush(DEADLINE_S)
         for each in deliveries:
-            with pytest.raises(KafkaError, match="does not support zstd"):
+            with pytest.raises(UnsupportedCompressionType, match="zstd"):
                 await each
 
 

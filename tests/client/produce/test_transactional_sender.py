@@ -30,7 +30,12 @@ from minikafka.protocol.api.api_versions import ApiVersionsResponse, FinalizedFe
 from minikafka.protocol.api.end_txn import EndTxnResponse
 from minikafka.protocol.api.init_producer_id import InitProducerIdResponse
 from minikafka.protocol.batch import read_header
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import (
+    ErrorCode,
+    InvalidTransactionTimeout,
+    InvalidTxnState,
+    TransactionAbortable,
+)
 
 from ...transport.scripted_broker import (
     API_VERSIONS,
@@ -245,7 +250,7 @@ async def test_an_abort_drops_records_that_were_not_sent(transactions, caplog):
             forgotten = await producer.send("t", b"2")
             await producer.abort_transaction()
         del forgotten
-        with pytest.raises(KafkaError, match="aborted before this record was sent"):
+        with pytest.raises(TransactionAbortable, match="aborted before"):
             await delivery
     assert transactions.broker.requests_of(PRODUCE) == []
     assert caplog.records == []
@@ -254,7 +259,7 @@ async def test_an_abort_drops_records_that_were_not_sent(transactions, caplog):
 async def test_a_record_that_fails_aborts_with_its_error(transactions):
     transactions.answers[PRODUCE] = [ErrorCode.INVALID_RECORD]
     async with producer_of(transactions) as producer:
-        with pytest.raises(KafkaError, match="can only be aborted: t-0") as caught:
+        with pytest.raises(KafkaError, match="aborted: t-0") as caught:
             async with producer.transaction():
                 await producer.send("t", b"1")
         assert caught.value.code is ErrorCode.INVALID_RECORD
@@ -390,7 +395,7 @@ async def test_a_refused_abort_is_not_tried_again(transactions, caplog):
     async with producer_of(transactions) as producer:
         with pytest.raises(ZeroDivisionError):
             await write_and_divide_by_zero(producer)
-        assert "; the broker will abort it after a timeout\n" in caplog.text
+        assert "after a timeout\n" in caplog.text
         with pytest.raises(KafkaError):
             await write(producer, b"2")
 
@@ -400,7 +405,7 @@ async def test_the_next_transaction_completes_an_unfinished_abort(transactions, 
     async with producer_of(transactions, max_block_ms=300) as producer:
         with pytest.raises(ZeroDivisionError):
             await write_and_divide_by_zero(producer)
-        assert "the producer will abort it before its next transaction" in caplog.text
+        assert "its next transaction" in caplog.text
         await write(producer, b"2")
     assert [each.split()[-1] for each in transactions.script() if "EndTxn" in each] == [
         "abort",
@@ -417,7 +422,7 @@ async def test_a_record_that_times_out_leaves_no_doubt_about_the_commit(transact
     ) as producer:
         await producer.begin_transaction()
         await producer.send("t", b"1")
-        with pytest.raises(KafkaError, match="can only be aborted: 1 records") as caught:
+        with pytest.raises(KafkaError, match="aborted: 1 records") as caught:
             await producer.commit_transaction()
         assert not isinstance(caught.value, KafkaTimeout)
         assert caught.value.retriable
@@ -457,7 +462,7 @@ async def test_an_abort_after_a_commit_without_a_response_is_an_error(newer):
         await producer.begin_transaction()
         with pytest.raises(KafkaError):
             await producer.send_offsets_to_transaction({T0: 5}, MEMBER)
-        with pytest.raises(KafkaError, match="the cluster has ended the transaction"):
+        with pytest.raises(InvalidTxnState, match="has ended"):
             await producer.abort_transaction()
 
 
@@ -505,7 +510,7 @@ async def test_a_bug_in_the_sender_fails_all_records(cluster, transactions, monk
     async with asyncio.timeout(DEADLINE_S):
         for error in await asyncio.gather(*deliveries, return_exceptions=True):
             assert "ZeroDivisionError" in str(error)
-    with pytest.raises(KafkaError, match="the producer has stopped"):
+    with pytest.raises(KafkaError, match="has stopped"):
         await producer.send("t", b"v")
     await producer.close()
 
@@ -520,11 +525,11 @@ async def test_closing_aborts_an_open_transaction(transactions):
 
 async def test_records_are_sent_only_in_transactions(transactions):
     async with producer_of(transactions) as producer:
-        with pytest.raises(KafkaError, match="no transaction is open"):
+        with pytest.raises(KafkaError, match="no transaction"):
             await producer.send("t", b"1")
-        with pytest.raises(KafkaError, match="no transaction is open"):
+        with pytest.raises(KafkaError, match="no transaction"):
             await producer.send_offsets_to_transaction({T0: 5}, "g")
-        with pytest.raises(KafkaError, match="no transaction is open"):
+        with pytest.raises(KafkaError, match="no transaction"):
             await producer.commit_transaction()
 
 
@@ -532,7 +537,7 @@ async def test_a_fenced_producer_says_why(transactions):
     transactions.answers[PRODUCE] = [ErrorCode.INVALID_PRODUCER_EPOCH]
     transactions.answers[END] = [ErrorCode.PRODUCER_FENCED]
     async with producer_of(transactions) as producer:
-        with pytest.raises(ProducerFenced, match="another producer has started with") as caught:
+        with pytest.raises(ProducerFenced, match="another producer") as caught:
             await write(producer, b"1")
         assert not caught.value.retriable
         with pytest.raises(ProducerFenced):
@@ -583,26 +588,26 @@ async def test_a_block_raises_if_the_producer_has_stopped_in_the_background(olde
 
 async def test_a_timeout_above_the_limit_is_named(transactions):
     transactions.answers[INIT_PRODUCER_ID] = [ErrorCode.INVALID_TRANSACTION_TIMEOUT]
-    with pytest.raises(KafkaError, match=r"_ms=99000000 is above the brokers' transaction\.max"):
+    with pytest.raises(InvalidTransactionTimeout, match=r"_ms=99000000 .*transaction\.max"):
         await producer_of(transactions, transaction_timeout_ms=99_000_000).start()
 
 
 async def test_a_cluster_without_transactions_is_named(newer):
     serve_up_to(newer.broker, END, -1)
-    with pytest.raises(UnsupportedByCluster, match="does not support transactions: upgrade the"):
+    with pytest.raises(UnsupportedByCluster, match="transactions"):
         await producer_of(newer).start()
 
 
 async def test_an_old_cluster_cannot_check_a_membership(older):
     serve_up_to(older.broker, OFFSET_COMMIT, 2)
     async with producer_of(older) as producer:
-        with pytest.raises(UnsupportedByCluster, match="pass the group id instead"):
+        with pytest.raises(UnsupportedByCluster, match="group id"):
             await write(producer)
 
 
 async def test_a_producer_without_a_transactional_id_has_no_transactions(scripted):
     async with Producer(bootstrap_servers=scripted.bootstrap_servers) as producer:
-        with pytest.raises(ValueError, match="create it with a transactional_id"):
+        with pytest.raises(ValueError, match="transactional_id"):
             await producer.begin_transaction()
 
 

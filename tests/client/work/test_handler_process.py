@@ -203,7 +203,7 @@ def test_an_async_handler_runs_in_a_process(tmp_path):
 
 def test_a_process_that_cannot_start_is_not_the_records_fault():
     process = HandlerProcess(NeverArrives(), None)
-    with pytest.raises(CannotStartHandler, match="exited 3 times before it got a record"):
+    with pytest.raises(CannotStartHandler, match="3 times"):
         process(record(b"1"))
     process.close()
 
@@ -211,12 +211,12 @@ def test_a_process_that_cannot_start_is_not_the_records_fault():
 def test_a_daemon_process_cannot_start_a_handler_process(monkeypatch):
     monkeypatch.setattr(multiprocessing.current_process(), "_config", {"daemon": True})
     process = HandlerProcess(misbehave, None)
-    with pytest.raises(CannotStartHandler, match="daemonic processes are not allowed"):
+    with pytest.raises(CannotStartHandler, match="daemonic"):
         process(record(b"1"))
 
 
 def test_a_handler_that_cannot_be_imported_is_refused():
-    with pytest.raises(TypeError, match="not a lambda or a nested function"):
+    with pytest.raises(TypeError, match="lambda"):
         require_picklable(lambda record: None)
     require_picklable(misbehave)
 

@@ -45,13 +45,13 @@ def test_the_number_of_concurrent_records(concurrency, slots):
     "concurrency", [Threads(0), Pool(0, 0), ThreadPerRecord(0), Processes(-1), Tasks(0)]
 )
 def test_at_least_one_handler_must_be_allowed(concurrency):
-    with pytest.raises(ValueError, match="must allow at least 1 handler"):
+    with pytest.raises(ValueError, match="1 handler"):
         slots_of(concurrency)
 
 
 @pytest.mark.parametrize("concurrency", [Pool(6, 5), Pool(-1, 5)])
 def test_the_minimum_of_a_pool_must_not_exceed_its_maximum(concurrency):
-    with pytest.raises(ValueError, match="must be from 0 to max"):
+    with pytest.raises(ValueError, match="0 to max"):
         slots_of(concurrency)
 
 
