@@ -13,6 +13,7 @@ from struct import Struct
 from struct import error as struct_error
 from typing import NamedTuple
 
+from .api import ApiKey
 from .primitives import (
     Buffer,
     ProtocolError,
@@ -22,7 +23,7 @@ from .primitives import (
 )
 from .schema import schema_of
 
-API_VERSIONS_KEY = 18
+API_VERSIONS_KEY = ApiKey.API_VERSIONS.value
 REQUEST_START = Struct(">hhi")  # api_key, api_version, correlation_id
 FRAME_SIZE = Struct(">i")
 _RESPONSE_START = Struct(">ii")  # frame size, correlation_id

@@ -27,6 +27,7 @@ from ...broker.config import BrokerConfig
 from ...broker.kafka_directory import refuse_kafka_directory
 from ...broker.options import ConfigError
 from ...broker.raft.peers import ForeignDirectory
+from ...protocol.api import ApiKey
 from ..failure import WRONG_USAGE
 from ..kafka_properties import read_properties
 from ..main import run
@@ -56,7 +57,7 @@ READY_LINES: Final = (
     "[KafkaServer id={0}] started",
 )
 HEALTH_TIMEOUT_S: Final = 3.0
-API_VERSIONS_REQUEST: Final = Struct(">ihhih").pack(10, 18, 0, 1, -1)
+API_VERSIONS_REQUEST: Final = Struct(">ihhih").pack(10, ApiKey.API_VERSIONS, 0, 1, -1)
 """ApiVersions version 0, without a client id."""
 
 
