@@ -7,7 +7,7 @@ replica/      partitions: appending, replication, retention, and waiting request
 log/          the files of a partition: segments, indexes, recovery, compaction
 group/        consumer groups and their committed offsets
 transaction/  transactional producers
-coordinator/  loads and stores the state of groups and transactions
+coordinator/  the registry of coordinators; loads and stores their state
 controller/   the cluster's metadata: topics, brokers, leaders, options
 raft/         replicates the metadata log between the controllers
 

@@ -28,7 +28,6 @@ import logging
 import signal
 from collections.abc import Callable, Coroutine
 from dataclasses import replace
-from functools import partial
 from random import Random, SystemRandom
 from typing import TYPE_CHECKING, TypeAlias, cast
 
@@ -37,7 +36,6 @@ from .addresses import (
     check_cluster_options,
     check_exposure,
     check_listeners,
-    peer_address,
 )
 from .checkpointer import Checkpointer
 from .config import Address, BrokerConfig
@@ -48,7 +46,8 @@ from .controller.controller import Controller
 from .controller.features import SUPPORTED_FEATURES
 from .controller.producer_ids import ProducerIds
 from .controller.records import BrokerConfigsChanged, BrokerState, FormatUpgraded
-from .controller.topics import TRANSACTIONS_TOPIC
+from .coordinator.coordinators import Coordinators
+from .coordinator.node_parts import NodeParts
 from .data_dir import LOCK_FILE as LOCK_FILE
 from .data_dir import CannotLock, DataDir
 from .events import DECIDED_BY, RecentEvents
@@ -83,11 +82,7 @@ from .replica_host import ReplicaHost
 if TYPE_CHECKING:
     from .cluster_member import ClusterMember
     from .controller.broker_lifecycle import BrokerLifecycle
-    from .group.coordinator import GroupCoordinator
     from .metrics.endpoints import Endpoints
-    from .transaction.brokers import Brokers
-    from .transaction.coordinator import TransactionCoordinator
-    from .transaction.participation import Participation
 
 _DAMAGED = (CorruptLog, checkpoints.CorruptCheckpoint, UnknownRecord)
 _UNUSABLE = (StorageError, ForeignDirectory, OSError, RaftError, *_DAMAGED)
@@ -129,8 +124,6 @@ class Node:
         self._member: ClusterMember | None = None
         """This node's registration, heartbeats and replication; None for a standalone node."""
         self._broker_lifecycle: BrokerLifecycle | None = None
-        self._brokers: Brokers | None = None
-        self._participation: Participation | None = None
         self._has_parts = False
         """Whether the start has got as far as `_create_parts`."""
 
@@ -206,7 +199,7 @@ class Node:
             await self._member.finish_start()
         self._housekeeping.start()
         if self._endpoints is not None:
-            self._endpoints.started(self._replica_host)
+            self._endpoints.started()
 
     async def _shut_down(self, *, is_clean: bool) -> None:
         """Stop all parts. An incomplete start ends without the steps that write or respond."""
@@ -218,9 +211,7 @@ class Node:
         await self._control.stop()
         if self._has_parts:
             await self._housekeeping.stop()
-            self._replica_host.resign()
-            if self._brokers is not None:
-                await self._brokers.stop()
+            await self._coordinators.stop()
             if is_clean:
                 await self._replicas.flush_all()
             self._replicas.stop()
@@ -286,15 +277,9 @@ class Node:
             topic_names=controller.image.topic_names,
         )
         self._housekeeping = Housekeeping(lambda: live.config, files, replicas, store, self._clock)
+        self._coordinators = self._new_coordinators()
         self._replica_host = ReplicaHost(
-            node_id,
-            controller.image,
-            live,
-            store,
-            replicas,
-            self._new_groups,
-            self._new_transactions,
-            self.fail,
+            node_id, controller.image, live, store, replicas, self._coordinators, self.fail
         )
         self._checkpointer = Checkpointer(
             live,
@@ -307,6 +292,21 @@ class Node:
             self.fail,
         )
         self._has_parts = True
+
+    def _new_coordinators(self) -> Coordinators:
+        parts = NodeParts(
+            config=self.config,
+            image=self._controller.image,
+            replicas=self._replicas,
+            clock=self._clock,
+            expiration_clock=self._expiration_clock,
+            random=self._random,
+            loop=self._loop,
+            group_loop=self._group_loop,
+            take_producer_id=self._producer_ids.take,
+        )
+        self._controller.listeners.append(lambda _record, _offset: parts.metadata_changed())
+        return Coordinators(parts)
 
     def _quorum_config(self) -> QuorumConfig:
         config, identity = self.config, self._dir.identity
@@ -337,9 +337,7 @@ class Node:
             self._store,
             self._housekeeping,
             FetchSessions(self.config.max_incremental_fetch_session_cache_slots, self._random),
-            self._replica_host.start_groups,
-            self._replica_host.start_transactions,
-            self._start_participation,
+            self._coordinators,
             self._clock,
             RefusalLog(self._loop.time),
             self.ports.clients,
@@ -480,64 +478,6 @@ class Node:
 
             node_id = self.config.node_id
             self._broker_lifecycle = BrokerLifecycle(self._controller, self._live, node_id)
-
-    def _new_transactions(self) -> "TransactionCoordinator":
-        from .transaction.coordinator import TransactionCoordinator  # Imported on use.
-        from .transaction.markers import MarkerWriter
-
-        return TransactionCoordinator(
-            self._replicas,
-            self._clock,
-            self._expiration_clock,
-            self._loop,
-            self.config,
-            self._producer_ids.take,
-            MarkerWriter(
-                self.config.node_id,
-                self._controller.image,
-                self._replicas,
-                self._clock,
-                self._start_brokers(),
-                self._loop,
-            ),
-        )
-
-    def _start_participation(self) -> "Participation":
-        """Return the object that asks transaction coordinators; create it if necessary."""
-        if self._participation is None:
-            from .transaction.participation import Participation  # Imported on use.
-
-            self._participation = Participation(
-                self.config.node_id,
-                lambda: self._controller.image.topics.get(TRANSACTIONS_TOPIC),
-                self._replica_host.start_transactions,
-                self._start_brokers(),
-            )
-        return self._participation
-
-    def _start_brokers(self) -> "Brokers":
-        """Return the connections to other brokers for transactions; create them if necessary."""
-        if self._brokers is None:
-            from .transaction.brokers import Brokers  # Imported on use.
-
-            brokers, routes = self._controller.image.brokers, self.config.routes
-            address_of = partial(peer_address, brokers=brokers, routes=routes)
-            created = self._brokers = Brokers(self.config.node_id, address_of, self._loop)
-            self._controller.listeners.append(lambda _record, _offset: created.leaders_changed())
-        return self._brokers
-
-    def _new_groups(self) -> "GroupCoordinator":
-        from .group.coordinator import GroupCoordinator  # Imported on use.
-
-        return GroupCoordinator(
-            self._replicas,
-            self._clock,
-            self._expiration_clock,
-            self._random,
-            self.config,
-            self._controller.image.topics,
-            self._group_loop,
-        )
 
     @property
     def _group_loop(self) -> asyncio.AbstractEventLoop:

@@ -1,4 +1,4 @@
-"""Applies changes of the cluster to the partitions and groups on this node.
+"""Applies changes of the cluster to the partitions and coordinators on this node.
 
     at the start             deletes partitions whose topics were deleted while the node was down,
                              and opens every partition of the image with a replica on this node
@@ -11,15 +11,12 @@ damaged one is kept under another name and fetched again from the leader. This h
 the controller has removed this replica from ISR and ELR; otherwise it could be elected without its
 records. A node with such a replica registers as one that may have lost records
 (`has_damaged_replica`).
-
-The coordinators of groups and of transactions are created when this node first leads a partition of
-their internal topic, or receives a request for them.
 """
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence, Set
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ..protocol.errors import ErrorCode
 from .config import TopicConfig
@@ -32,7 +29,7 @@ from .controller.records import (
     TopicConfigsChanged,
     TopicDeleted,
 )
-from .controller.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from .coordinator.coordinators import Coordinators
 from .log.checkpoints import CorruptCheckpoint
 from .log.files import StorageError, StorageFailed
 from .log.offset_checkpoints import LogName, directory_name
@@ -45,10 +42,7 @@ from .replica.partition import Partition
 from .replica.store import PartitionIdentity, PartitionStore
 
 if TYPE_CHECKING:
-    from .coordinator.coordinator import Coordinator
-    from .group.coordinator import GroupCoordinator
     from .replica.fetcher import ReplicaFetcher
-    from .transaction.coordinator import TransactionCoordinator
 
 DELETE_BATCH_SIZE = 50
 """Number of partitions to delete before other tasks run."""
@@ -59,10 +53,9 @@ log = logging.getLogger("minikafka.hosting")
 
 
 class ReplicaHost:
-    """The partitions and groups on one node, kept in line with the cluster's metadata.
+    """The partitions and coordinators on one node, kept in line with the cluster's metadata.
 
-    `create_groups` and `create_transactions` create the coordinators. `fail` is called when the
-    disk fails.
+    `fail` is called when the disk fails.
     """
 
     def __init__(
@@ -72,14 +65,9 @@ class ReplicaHost:
         live: LiveConfig,
         store: PartitionStore,
         replicas: ReplicaManager,
-        create_groups: Callable[[], "GroupCoordinator"],
-        create_transactions: Callable[[], "TransactionCoordinator"],
+        coordinators: Coordinators,
         fail: Callable[[StorageFailed], None],
     ) -> None:
-        self.groups: GroupCoordinator | None = None
-        """The group coordinator; None until this node needs it."""
-        self.transactions: TransactionCoordinator | None = None
-        """The transaction coordinator; None until this node needs it."""
         self.fetcher: ReplicaFetcher | None = None
         """Fetches the partitions that this node follows; None for a node that was started alone."""
         self.has_damaged_replica = False
@@ -89,8 +77,7 @@ class ReplicaHost:
         self._live = live
         self._store = store
         self._replicas = replicas
-        self._create_groups = create_groups
-        self._create_transactions = create_transactions
+        self._coordinators = coordinators
         self._fail = fail
 
     async def remove_deleted(
@@ -192,12 +179,7 @@ class ReplicaHost:
             for name in [*self._replicas.partitions, *self._replicas.unserved]
             if not self._is_placed_here(name)
         ]
-        for topic in {topic for topic, _ in names if topic not in self._image.topics}:
-            coordinator = self._coordinator_of(topic)
-            if coordinator is not None:  # Clients cannot do that; the test kit's `reset` does.
-                coordinator.resign()
-        if self.groups is not None:
-            self.groups.forget_deleted_topics()
+        self._coordinators.forget_deleted_topics()
         for first in range(0, len(names), DELETE_BATCH_SIZE):
             some = names[first : first + DELETE_BATCH_SIZE]
             for name in some:
@@ -257,9 +239,7 @@ class ReplicaHost:
             self._open_and_add(topic, image, self._live.of_topic(topic))
 
     def _remove(self, name: LogName) -> None:
-        coordinator = self._coordinator_of(name[0])
-        if coordinator is not None:
-            coordinator.resign_partition(name[1])
+        self._coordinators.resign_partition(*name)
         removed = self._replicas.remove(*name)
         if removed is not None:
             if self.fetcher is not None:
@@ -334,15 +314,7 @@ class ReplicaHost:
         self._replicas.changed_role(partition)
         if self.fetcher is not None:
             self.fetcher.assign(partition)
-        if partition.is_led_here:
-            if topic.name == OFFSETS_TOPIC:
-                self.start_groups().lead(partition, len(topic.partitions))
-            elif topic.name == TRANSACTIONS_TOPIC:
-                self.start_transactions().lead(partition, len(topic.partitions))
-        else:
-            coordinator = self._coordinator_of(topic.name)
-            if coordinator is not None:
-                coordinator.resign_partition(partition.index)
+        self._coordinators.role_changed(partition, len(topic.partitions))
 
     def _mark_unavailable(self, identity: PartitionIdentity, code: ErrorCode, reason: str) -> None:
         message = f"partition {directory_name(identity.log_name)} is unavailable: {reason}"
@@ -357,28 +329,6 @@ class ReplicaHost:
             topic = self._image.topics.get(name)
             if topic is not None and unserved.error_code is ErrorCode.KAFKA_STORAGE_ERROR:
                 self._update_partition(topic, topic.partitions[index])
-
-    def _coordinator_of(self, topic: str) -> "Coordinator[Any] | None":
-        """Return the coordinator whose state an internal topic stores, if there is one."""
-        return {OFFSETS_TOPIC: self.groups, TRANSACTIONS_TOPIC: self.transactions}.get(topic)
-
-    def resign(self) -> None:
-        """Stop coordinating groups and transactions, because the node stops."""
-        for coordinator in (self.groups, self.transactions):
-            if coordinator is not None:
-                coordinator.resign()
-
-    def start_groups(self) -> "GroupCoordinator":
-        """Return the group coordinator; create it if necessary."""
-        if self.groups is None:
-            self.groups = self._create_groups()
-        return self.groups
-
-    def start_transactions(self) -> "TransactionCoordinator":
-        """Return the transaction coordinator; create it if necessary."""
-        if self.transactions is None:
-            self.transactions = self._create_transactions()
-        return self.transactions
 
 
 def _summary(names: Sequence[LogName]) -> str:

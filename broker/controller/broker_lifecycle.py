@@ -7,9 +7,10 @@
     AlterPartition           alter_partition                               AlteredPartitions
     ReportLogEnds            elect_longest_logs                            Done
     ReserveProducerIds       reserve_producer_ids                          ReservedProducerIds
-    CreateOffsetsTopic       create_offsets_topic, unless it exists        Done
-    CreateTransactionsTopic  create_transactions_topic, unless it exists   Done
-    AutoCreateTopics         create_topic for each that does not exist     Done
+    AutoCreateTopics         create_topic or create_internal_topic,        Done
+                             for each that does not exist
+    CreateOffsetsTopic,      the same for the topics of the coordinators   Done
+    CreateTransactionsTopic  that 0.2.0 has
     (session expired)        change_broker_state
     (every five minutes)     balance
 
@@ -40,6 +41,7 @@ from ...protocol.control import (
 )
 from ...protocol.errors import ErrorCode
 from ..config import format_address
+from ..coordinator.registry import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ..raft.records import MetadataRecord
 from .brokers import (
     Liveness,
@@ -63,9 +65,8 @@ from .topics import (
     OFFSETS_TOPIC,
     TRANSACTIONS_TOPIC,
     NewTopic,
-    create_offsets_topic,
+    create_internal_topic,
     create_topic,
-    create_transactions_topic,
 )
 
 RETRY_S = 0.5
@@ -214,29 +215,32 @@ class BrokerLifecycle:
 
     async def _create_offsets_topic(self, request: CreateOffsetsTopic, connection: Any) -> Any:
         del request, connection
-        return await self._create_topic(OFFSETS_TOPIC, create_offsets_topic)
+        return await self._create_topic(OFFSETS_TOPIC)
 
     async def _create_transactions_topic(
         self, request: CreateTransactionsTopic, connection: Any
     ) -> Any:
         del request, connection
-        return await self._create_topic(TRANSACTIONS_TOPIC, create_transactions_topic)
+        return await self._create_topic(TRANSACTIONS_TOPIC)
 
     async def _create_topics(self, request: AutoCreateTopics, connection: Any) -> Any:
         del connection
         refused: list[Refused] = []
         for name in request.names:
-            response = await self._create_topic(name, partial(create_topic, topic=NewTopic(name)))
+            response = await self._create_topic(name)
             refused += [response] if isinstance(response, Refused) else []
         return refused[0] if refused else self._done()
 
-    async def _create_topic(self, name: str, create: Callable[..., CommandResult]) -> Any:
-        """Execute the command `create`, unless there is a topic with this name."""
+    async def _create_topic(self, name: str) -> Any:
+        """Create a missing topic with the default options, or with those of its coordinator."""
 
         def command(image: Image) -> CommandResult:
+            config, random = self._live.config, self._controller.random
             if name in image.topics:
                 return CommandResult([])
-            return create(image, self._live.config, random=self._controller.random)
+            if name in INTERNAL_TOPICS:
+                return create_internal_topic(image, config, name, random)
+            return create_topic(image, config, NewTopic(name), random)
 
         return await self._execute(command, lambda _: self._done())
 

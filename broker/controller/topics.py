@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig, TopicConfig
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..options import ConfigError, canonical_texts
 from ..raft.messages import METADATA_TOPIC
 from ..raft.records import MetadataRecord
@@ -26,9 +27,6 @@ if TYPE_CHECKING:
 MAX_TOPIC_NAME_LENGTH = 249
 MAX_PARTITIONS_PER_TOPIC = 10_000
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
-OFFSETS_TOPIC = "__consumer_offsets"
-TRANSACTIONS_TOPIC = "__transaction_state"
-INTERNAL_TOPICS = frozenset({OFFSETS_TOPIC, TRANSACTIONS_TOPIC})
 _TOPIC_NAME = re.compile(r"[a-zA-Z0-9._-]+", re.ASCII)
 
 
@@ -110,45 +108,28 @@ def create_partitions(image: Image, new: NewPartitions) -> CommandResult:
     return partitions if isinstance(partitions, CommandResult) else CommandResult(partitions)
 
 
-def create_offsets_topic(image: Image, config: BrokerConfig, random: "Random") -> CommandResult:
-    """Create `__consumer_offsets`; clients cannot create it themselves."""
-    topic = NewTopic(
-        OFFSETS_TOPIC,
-        config.offsets_topic_num_partitions,
-        config.offsets_topic_replication_factor,
-        configs={"segment.bytes": str(config.offsets_topic_segment_bytes)},
-    )
-    return _create_internal_topic(image, config, topic, random)
-
-
-def create_transactions_topic(
-    image: Image, config: BrokerConfig, random: "Random"
+def create_internal_topic(
+    image: Image, config: BrokerConfig, name: str, random: "Random"
 ) -> CommandResult:
-    """Create `__transaction_state`; clients cannot create it themselves."""
-    configs: dict[str, str | None] = {
-        "segment.bytes": str(config.transaction_state_log_segment_bytes)
-    }
-    if config.transaction_state_log_min_isr > 0:
-        configs[MIN_INSYNC_REPLICAS] = str(config.transaction_state_log_min_isr)
-    topic = NewTopic(
-        TRANSACTIONS_TOPIC,
-        config.transaction_state_log_num_partitions,
-        config.transaction_state_log_replication_factor,
-        configs=configs,
-    )
-    return _create_internal_topic(image, config, topic, random)
+    """Create the topic of a coordinator; clients cannot create it themselves."""
+    partitions, replication_factor, configs = INTERNAL_TOPICS[name].options(config)
+    if replication_factor > 0:  # As the default, it is limited to the number of nodes.
+        config = replace(config, default_replication_factor=replication_factor)
+    configs = {"cleanup.policy": "compact", "compression.type": "producer", **configs}
+    return create_topic(image, config, NewTopic(name, partitions, configs=configs), random)
 
 
-def _create_internal_topic(
-    image: Image, config: BrokerConfig, topic: NewTopic, random: "Random"
-) -> CommandResult:
-    """Create a compacted topic; its replication factor is limited to the number of nodes."""
-    if topic.replication_factor > 0:
-        config = replace(config, default_replication_factor=topic.replication_factor)
-    configs = {"cleanup.policy": "compact", "compression.type": "producer", **(topic.configs or {})}
-    return create_topic(
-        image, config, replace(topic, replication_factor=-1, configs=configs), random
-    )
+def refuse_coordinator(image: Image, topic: str) -> tuple[ErrorCode, str] | None:
+    """Return the reason why this cluster cannot use the coordinator of an internal topic."""
+    feature = INTERNAL_TOPICS[topic].feature
+    if feature is None:
+        return None
+    brokers = sorted(image.brokers.items())
+    old = ", ".join(str(number) for number, each in brokers if feature.name not in each.features)
+    if not old:
+        return None
+    message = f"{feature.subject} need a newer release on broker {old}: upgrade or unregister it"
+    return feature.error_code, message
 
 
 def delete_topic(image: Image, topic_id: bytes) -> CommandResult:

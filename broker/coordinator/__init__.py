@@ -1,6 +1,10 @@
-"""The parts that the coordinators of groups and of transactions have in common.
+"""What all coordinators have in common, and the registry that connects them to the node.
 
-coordinator   finds the shard of a group or transactional id; starts and ends shards with leadership
-shard         one partition of an internal topic: loads the state from it, and writes changes to it
-table         the state that its log describes, with open, committed and aborted transactions
+registry       the coordinators by their internal topic: one row for each
+coordinators   creates them at their first use, and tells them which partitions this node leads
+node_parts     the parts of the node that a coordinator may use
+coordinator    finds the shard of a key, such as a group id; starts and ends shards with leadership
+shard          one partition of an internal topic: loads the state from it, and writes changes to it
+table          the state that a compacted log describes, with open and ended transactions
+brokers        requests to other brokers
 """

@@ -17,9 +17,8 @@ from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ..log.files import StorageError
 from ..log.scan import CorruptLog
-from ..process import WallClock
-from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
+from .node_parts import NodeParts
 from .shard import Shard, partition_of
 
 ShardT = TypeVar("ShardT", bound=Shard)
@@ -28,22 +27,25 @@ log = logging.getLogger("minikafka.coordinator")
 
 
 class Coordinator(ABC, Generic[ShardT]):
-    """The shards of an internal topic that this node leads."""
+    """The shards of an internal topic that this node leads.
+
+    `Coordinators` creates a subclass with one argument, the `NodeParts`.
+    """
 
     def __init__(
         self,
-        replicas: ReplicaManager,
-        clock: WallClock,
-        loop: asyncio.AbstractEventLoop,
-        regular_work: Mapping[Callable[[], None], int],
+        parts: NodeParts,
+        regular_work: Mapping[Callable[[], None], int] | None = None,
+        loop: asyncio.AbstractEventLoop | None = None,
     ) -> None:
+        """Begin without shards; `loop` runs the timers in place of the node's event loop."""
         self._partition_count = 0
         """The number of partitions of the internal topic; 0 while it does not exist."""
         self._shards: dict[int, ShardT] = {}
-        self._replicas = replicas
-        self._clock = clock
-        self._loop = loop
-        self._regular_work = regular_work
+        self._replicas = parts.replicas
+        self._clock = parts.clock
+        self._loop = loop or parts.loop
+        self._regular_work = regular_work or {}
         """Functions that run regularly while this node leads a shard, with their interval in ms."""
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         """The next run of each of these functions."""
@@ -80,6 +82,9 @@ class Coordinator(ABC, Generic[ShardT]):
         for timer in self._timers.values():
             timer.cancel()
         self._timers.clear()
+
+    def forget_deleted_topics(self) -> None:
+        """Delete the state that belongs to topics that no longer exist, if there can be any."""
 
     @abstractmethod
     def _new_shard(self, partition: Partition) -> ShardT:

@@ -1,17 +1,20 @@
 """One partition of an internal topic, which stores the state of a coordinator.
 
-    load      reads the partition from its start; the newest record of each key is the current state
-              (see `table.py`)
+    load      reads the partition from its start, and replays its records in the order of the log
     append    writes records, and reports in the order of the log when they are replicated
+
+A `Shard` gets every record, so a state may be a snapshot and the updates after it; its topic must
+not be compacted then. A `CompactedShard` gets only the records that compaction keeps.
 
 A shard exists for one leader epoch of the partition; the next leader reads the log again. All
 changes that an earlier leader has acknowledged are in the log, but possibly above the high
 watermark known here. So loading first waits until the high watermark reaches the log's end at the
 start of the leader epoch.
 
-State in memory never runs ahead of the replicated log: a coordinator applies a change when its
-append is complete. If replication takes long, the client gets a timeout in time, and its change
-still applies later. While a shard loads, its coordinator answers no requests.
+Offsets and transactions never run ahead of the replicated log: their coordinator applies a change
+when its append is complete. Members of groups change at once, and their responses wait for the
+append (see docs/groups.md). If replication takes long, the client gets a timeout in time, and its
+change still applies later. While a shard loads, its coordinator answers no requests.
 """
 
 import asyncio
@@ -72,12 +75,15 @@ class Shard(ABC):
         self._loop = loop
 
     @abstractmethod
-    def replay(self, key: bytes, value: bytes, producer_id: int) -> None:
-        """Apply the newest record of a key while the shard loads; may raise ProtocolError.
+    def replay(self, key: bytes, value: bytes | None, producer_id: int) -> None:
+        """Apply the next record of the log while the shard loads; may raise ProtocolError.
 
-        `producer_id` is that of the open transaction to which the record belongs, or
-        NO_PRODUCER_ID.
+        `value` is None in a tombstone. `producer_id` is that of the transaction to which the record
+        belongs, or NO_PRODUCER_ID.
         """
+
+    def replay_marker(self, producer_id: int, *, is_commit: bool) -> None:  # noqa: B027
+        """End a transaction while the shard loads, if its topic can have transactions."""
 
     @property
     def is_empty(self) -> bool:
@@ -95,18 +101,7 @@ class Shard(ABC):
         While it is read, the log may grow by the markers of transactions that end.
         """
         await self._wait_for_high_watermark()
-        table: Table[bytes, bytes] = Table()
-        offset = self.partition.log.log_start_offset
-        while offset < self.partition.high_watermark:
-            part = self.partition.read(offset, READ_BYTES, True)
-            if part is None:
-                break
-            for batch in iterate_batches(part.read()):
-                offset = _read_batch(batch, table)
-            await asyncio.sleep(0)
-        for key, value, producer_id in table.records():
-            if value is not None:
-                self._replay(key, value, producer_id)
+        await self._replay_log()
         self.is_loaded = True
 
     def append(
@@ -153,12 +148,74 @@ class Shard(ABC):
             finally:
                 self._replicas.cancel(number)
 
-    def _replay(self, key: bytes, value: bytes, producer_id: int) -> None:
-        """Apply a record; log and skip one that cannot be decoded."""
+    async def _replay_log(self) -> None:
+        """Replay the log up to the high watermark; only READ_BYTES of it are in memory at once."""
+        offset = self.partition.log.log_start_offset
+        while offset < self.partition.high_watermark:
+            part = self.partition.read(offset, READ_BYTES, True)
+            if part is None:
+                break
+            for batch in iterate_batches(part.read()):
+                offset = self._replay_batch(batch)
+            await asyncio.sleep(0)
+
+    def _replay_batch(self, batch: Buffer) -> int:
+        """Replay a batch of the log, and return the offset after it."""
+        header = read_header(batch)
+        if header.is_control:
+            marker = read_marker(batch, header)
+            if marker is not None:
+                self.replay_marker(header.producer_id, is_commit=marker.is_commit)
+            return header.next_offset
+        producer_id = header.producer_id if header.is_transactional else NO_PRODUCER_ID
+        for record in iterate(batch, header):
+            try:
+                self.replay(record.key or b"", record.value, producer_id)
+            except ProtocolError as error:
+                self._skip(error)
+        return header.next_offset
+
+    def _skip(self, error: ProtocolError) -> None:
+        log.error("ignoring an invalid record in %s: %s", self.partition, error)
+
+
+class CompactedShard(Shard):
+    """A shard whose state is the newest record of each key, whether or not the log is compacted.
+
+    It collects these records in a `Table`, so it never decodes one that a later one replaces.
+    """
+
+    _table: Table[bytes, bytes]
+    """The records that count so far; it exists only while the shard loads."""
+
+    @abstractmethod
+    def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
+        """Apply the newest record of a key, in the order of the log; may raise ProtocolError.
+
+        `producer_id` is that of the open transaction to which the record belongs, or
+        NO_PRODUCER_ID.
+        """
+
+    def replay(self, key: bytes, value: bytes | None, producer_id: int) -> None:
+        """Keep a record until a later one replaces it."""
+        self._table.add(key, value, producer_id)
+
+    def replay_marker(self, producer_id: int, *, is_commit: bool) -> None:
+        """Keep or discard the records of a transaction."""
+        self._table.end_transaction(producer_id, is_commit=is_commit)
+
+    async def _replay_log(self) -> None:
+        self._table = table = Table[bytes, bytes]()
         try:
-            self.replay(key, value, producer_id)
-        except ProtocolError as error:
-            log.error("ignoring an invalid record in %s: %s", self.partition, error)
+            await super()._replay_log()
+        finally:
+            del self._table
+        for key, value, producer_id in table.records():
+            if value is not None:
+                try:
+                    self.restore(key, value, producer_id)
+                except ProtocolError as error:
+                    self._skip(error)
 
 
 class AppendWait:
@@ -219,20 +276,6 @@ class HighWatermarkWait:
         """Raise the error in the task that waits for the high watermark."""
         if not self._over.done():
             self._over.set_exception(error)
-
-
-def _read_batch(batch: Buffer, table: Table[bytes, bytes]) -> int:
-    """Add a batch of the log to the table, and return the offset after it."""
-    header = read_header(batch)
-    if header.is_control:
-        marker = read_marker(batch, header)
-        if marker is not None:
-            table.end_transaction(header.producer_id, is_commit=marker.is_commit)
-        return header.next_offset
-    producer_id = header.producer_id if header.is_transactional else NO_PRODUCER_ID
-    for record in iterate(batch, header):
-        table.add(record.key or b"", record.value, producer_id)
-    return header.next_offset
 
 
 @lru_cache(maxsize=256)

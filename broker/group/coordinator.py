@@ -9,19 +9,15 @@ are answered with NOT_COORDINATOR, which makes clients look for the new coordina
 operations count only if their records are in the log, which the next coordinator reads.
 """
 
-import asyncio
 import logging
-from collections.abc import Container, Iterable, Iterator, Sequence
-from random import Random
+from collections.abc import Iterable, Iterator, Sequence
 
 from ...protocol.consumer_protocol import CONSUMER_PROTOCOL_TYPE
 from ...protocol.errors import ErrorCode
-from ..config import BrokerConfig
 from ..coordinator.coordinator import Coordinator
+from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import Done
 from ..events import DECIDED_BY
-from ..process import ExpirationClock, WallClock
-from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from . import records
 from .group import (
@@ -63,24 +59,15 @@ log = logging.getLogger("minikafka.group")
 class GroupCoordinator(Coordinator[GroupShard]):
     """Coordinates all consumer groups for which this node is responsible."""
 
-    def __init__(
-        self,
-        replicas: ReplicaManager,
-        clock: WallClock,
-        expiration_clock: ExpirationClock,
-        random: Random,
-        config: BrokerConfig,
-        topics: Container[str],
-        loop: asyncio.AbstractEventLoop,
-    ) -> None:
-        """Create the coordinator; `topics` always has the names of all existing topics."""
+    def __init__(self, parts: NodeParts) -> None:
+        config = parts.config
         regular_work = {self.expire: config.offsets_retention_check_interval_ms}
-        super().__init__(replicas, clock, loop, regular_work)
-        self._expiration_clock = expiration_clock
-        self._random = random
+        super().__init__(parts, regular_work, parts.group_loop)
+        self._expiration_clock = parts.expiration_clock
+        self._random = parts.random
         self._limits = GroupLimits(config.group_max_size, config.group_initial_rebalance_delay_ms)
         self._retention_ms = config.offsets_retention_minutes * 60_000
-        self._topics = topics
+        self._topics = parts.image.topics
 
     def join(self, group_id: str, join: Join) -> None:
         """Add a member to a group; `join.handle` is called with the resulting `Joined`."""

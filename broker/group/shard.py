@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from ..coordinator.shard import Shard
+from ..coordinator.shard import CompactedShard
 from ..coordinator.table import NO_PRODUCER_ID
 from ..process import WallClock
 from ..replica.manager import ReplicaManager
@@ -41,7 +41,7 @@ class GroupState:
         return self.group.is_vacant and not self.writes and not self.offsets.partitions()
 
 
-class GroupShard(Shard):
+class GroupShard(CompactedShard):
     """The groups of one partition; `new_group(group_id)` creates a group."""
 
     def __init__(
@@ -83,7 +83,7 @@ class GroupShard(Shard):
             if state is not None:
                 state.offsets.end_transaction(producer_id, is_commit=is_commit)
 
-    def replay(self, key: bytes, value: bytes, producer_id: int) -> None:
+    def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
         """Restore an offset or a group's metadata; may raise ProtocolError."""
         match records.decode_key(key):
             case records.OffsetCommitKey(group=group_id, topic=topic, partition=partition):

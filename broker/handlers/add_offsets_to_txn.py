@@ -6,7 +6,7 @@ any other partition.
 
 from ...protocol.api.add_offsets_to_txn import AddOffsetsToTxnRequest, AddOffsetsToTxnResponse
 from ...protocol.errors import ErrorCode
-from ..controller.topics import OFFSETS_TOPIC
+from ..coordinator.registry import OFFSETS_TOPIC
 from ..coordinator.shard import partition_of
 from ..transaction.transaction import ProducerEpoch
 from .context import Context

@@ -19,7 +19,7 @@ from ...protocol.api.add_partitions_to_txn import (
 )
 from ...protocol.errors import ErrorCode
 from ..controller.image import Image
-from ..controller.topics import INTERNAL_TOPICS
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..transaction.transaction import ProducerEpoch, TopicPartition
 from .context import Context
 from .exchange import Exchange

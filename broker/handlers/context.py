@@ -1,6 +1,6 @@
 """The parts of a node that request handlers use: `handle(exchange, request, context)`."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -8,6 +8,8 @@ from ..config import BrokerConfig
 from ..controller.configs import LiveConfig
 from ..controller.controller import Controller
 from ..controller.producer_ids import ProducerIds
+from ..coordinator.coordinators import Coordinators
+from ..coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ..process import WallClock
 from ..refusal_log import RefusalLog
 from ..replica.fetch_sessions import FetchSessions
@@ -19,7 +21,6 @@ from .exchange import Exchange
 if TYPE_CHECKING:
     from ..group.coordinator import GroupCoordinator
     from ..transaction.coordinator import TransactionCoordinator
-    from ..transaction.participation import Participation
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,12 +34,7 @@ class Context:
     store: PartitionStore
     housekeeping: Housekeeping
     fetch_sessions: FetchSessions
-    start_groups: Callable[[], "GroupCoordinator"]
-    """Returns the group coordinator, and creates it at the first call."""
-    start_transactions: Callable[[], "TransactionCoordinator"]
-    """The same for the transaction coordinator."""
-    start_participation: Callable[[], "Participation"]
-    """Returns the object that asks transaction coordinators, and creates it at the first call."""
+    coordinators: Coordinators
     clock: WallClock
     refusals: RefusalLog
     listeners: Mapping[str, tuple[str, int]]
@@ -53,17 +49,12 @@ class Context:
     @property
     def groups(self) -> "GroupCoordinator":
         """The group coordinator; the first use creates it."""
-        return self.start_groups()
+        return self.coordinators.start(OFFSETS_TOPIC)
 
     @property
     def transactions(self) -> "TransactionCoordinator":
         """The transaction coordinator; the first use creates it."""
-        return self.start_transactions()
-
-    @property
-    def participation(self) -> "Participation":
-        """Asks the coordinators of transactions; the first use creates it."""
-        return self.start_participation()
+        return self.coordinators.start(TRANSACTIONS_TOPIC)
 
     @property
     def config(self) -> BrokerConfig:

@@ -22,7 +22,7 @@ from ...protocol.api.delete_records import (
     DeleteRecordsResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.topics import INTERNAL_TOPICS
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..log.files import StorageError, StorageFailed
 from ..replica.manager import Unserved
 from ..replica.partition import Partition

@@ -12,7 +12,8 @@ from ...protocol.api.describe_topic_partitions import (
 )
 from ...protocol.errors import ErrorCode
 from ..controller.image import Image, PartitionImage, TopicImage
-from ..controller.topics import INTERNAL_TOPICS, refuse_topic_name
+from ..controller.topics import refuse_topic_name
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..raft.messages import NO_NODE
 from .context import Context
 from .exchange import Exchange

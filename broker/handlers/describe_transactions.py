@@ -7,7 +7,7 @@ from ...protocol.api.describe_transactions import (
     TransactionState,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.topics import TRANSACTIONS_TOPIC
+from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..transaction.transaction import TransactionMetadata, indexes_by_topic
 from .context import Context
 from .exchange import Exchange

@@ -1,33 +1,29 @@
 """FindCoordinator: the leader of a partition of an internal topic is the coordinator of its keys.
 
-    a group              `__consumer_offsets`
-    a transactional id   `__transaction_state`
+`coordinator/registry.py` has the topic for each type of key.
 
 The first request creates the topic. While this is impossible, or the partition has no leader, the
 response is COORDINATOR_NOT_AVAILABLE, and the client retries. If a broker of an earlier release
-prevents transactions, the error ends the producer at once, since it would retry forever otherwise.
+lacks the coordinator, the registry has the error.
 """
 
 from collections.abc import Coroutine
 from typing import Any
 
 from ...protocol.api.find_coordinator import (
-    GROUP,
-    TRANSACTION,
     Coordinator,
     FindCoordinatorRequest,
     FindCoordinatorResponse,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.features import refuse_transactions
-from ..controller.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from ..controller.topics import refuse_coordinator
+from ..coordinator.registry import find_topic_of
 from ..coordinator.shard import partition_of
 from .context import Context
 from .exchange import Exchange
 from .shared.topics import alive_endpoint, create_internal_topic
 
 FIRST_VERSION_WITH_KEYS = 4
-TOPICS = {GROUP: OFFSETS_TOPIC, TRANSACTION: TRANSACTIONS_TOPIC}
 NO_SUCH_KIND = "coordinators are supported only for consumer groups and transactions"
 
 
@@ -38,8 +34,8 @@ def handle(
 
     The response is immediate, unless the internal topic has to be created first.
     """
-    image, name = context.controller.image, TOPICS.get(request.key_type)
-    if name is None or name in image.topics or _refuse(request.key_type, context) is not None:
+    image, name = context.controller.image, find_topic_of(request.key_type)
+    if name is None or name in image.topics or _refuse(name, context) is not None:
         return _answer(exchange, request, context)
     return _create_and_answer(name, exchange, request, context)
 
@@ -70,11 +66,12 @@ def _answer(
 
 
 def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coordinator:
-    refused = _refuse(key_type, context)
+    name = find_topic_of(key_type)
+    refused = _refuse(name, context)
     if refused is not None:
         error, message = refused
         return Coordinator(key=key, error_code=error, error_message=message)
-    topic = context.controller.image.topics.get(TOPICS[key_type])
+    topic = context.controller.image.topics.get(name or "")
     endpoint = None
     if topic is not None:
         partition = topic.partitions[partition_of(key, len(topic.partitions))]
@@ -86,9 +83,8 @@ def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coor
     return Coordinator(key=key, node_id=node_id, host=host, port=port)
 
 
-def _refuse(key_type: int, context: Context) -> tuple[ErrorCode, str] | None:
-    """Return the reason why keys of this type have no coordinators."""
-    if key_type not in TOPICS:
+def _refuse(name: str | None, context: Context) -> tuple[ErrorCode, str] | None:
+    """Return the reason why there are no coordinators; `name` is None for an unknown key type."""
+    if name is None:
         return ErrorCode.INVALID_REQUEST, NO_SUCH_KIND
-    reason = refuse_transactions(context.controller.image) if key_type == TRANSACTION else None
-    return None if reason is None else (ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, reason)
+    return refuse_coordinator(context.controller.image, name)

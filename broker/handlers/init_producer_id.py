@@ -13,7 +13,8 @@ from typing import Any
 
 from ...protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from ...protocol.errors import ErrorCode
-from ..controller.features import refuse_transactions
+from ..controller.topics import refuse_coordinator
+from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..transaction.transaction import ProducerEpoch
 from .context import Context
 from .exchange import Exchange
@@ -31,7 +32,7 @@ def handle(
         return _refuse(ErrorCode.INVALID_REQUEST)
     if request.transactional_id is None:
         return _give(context)
-    if refuse_transactions(context.controller.image) is not None:
+    if refuse_coordinator(context.controller.image, TRANSACTIONS_TOPIC) is not None:
         return _refuse(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
 
     def done(error: ErrorCode, producer: ProducerEpoch) -> None:

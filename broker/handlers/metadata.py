@@ -22,7 +22,8 @@ from ...protocol.api.metadata import (
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..controller.image import Image, PartitionImage, TopicImage
-from ..controller.topics import INTERNAL_TOPICS, refuse_topic_name
+from ..controller.topics import refuse_topic_name
+from ..coordinator.registry import INTERNAL_TOPICS
 from .context import Context
 from .exchange import Exchange
 from .shared import topics

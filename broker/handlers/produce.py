@@ -32,7 +32,7 @@ from ...protocol.batch import CODEC_MASK, CRC_END, TRANSACTIONAL_BIT
 from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import Buffer
-from ..controller.topics import INTERNAL_TOPICS
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..options import shown
 from ..replica.manager import Unserved
 from ..replica.partition import AppendResult, Partition

@@ -36,7 +36,7 @@ from ...protocol.primitives import (
     decode_length,
     encode_varint,
 )
-from ..controller.topics import INTERNAL_TOPICS
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..replica.partition import AppendResult, Partition
 from .context import Context
 from .exchange import Exchange, Route

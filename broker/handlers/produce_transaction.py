@@ -24,6 +24,7 @@ from ...protocol.errors import ErrorCode
 from ..replica.partition import AppendResult, Partition
 from ..replica.producers import Producer
 from ..transaction.markers import Results
+from ..transaction.participation import Participation
 from ..transaction.transaction import ProducerEpoch, TopicPartition
 from .context import Context
 from .exchange import Exchange
@@ -113,7 +114,7 @@ class BeginningRequest:
             self._continue(dict.fromkeys(self._first, ErrorCode.INVALID_PRODUCER_ID_MAPPING))
             return
         transactional_id = self._request.transactional_id or ""
-        self._context.participation.ensure(
+        Participation(self._context.coordinators).ensure(
             transactional_id, producer, self._first.keys(), self._is_adding, self._continue
         )
         if self._is_waiting:

@@ -28,6 +28,7 @@ from ...protocol.errors import ErrorCode
 from ..group.group import Identity
 from ..replica.partition import Partition
 from ..transaction.markers import Results
+from ..transaction.participation import Participation
 from ..transaction.transaction import ProducerEpoch
 from .context import Context
 from .exchange import Exchange
@@ -99,4 +100,6 @@ def _admit(
             log.producers.admit(producer, known, has_own_epoch=is_adding)
         done(error)
 
-    context.participation.ensure(transactional_id, producer, [log.log_name], is_adding, answered)
+    Participation(context.coordinators).ensure(
+        transactional_id, producer, [log.log_name], is_adding, answered
+    )

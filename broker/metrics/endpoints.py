@@ -15,7 +15,7 @@ from typing import Final
 from ..config import Address
 from ..http_server import Response
 from ..network.server import Server
-from ..replica_host import ReplicaHost
+from .http_server import PROMETHEUS_TEXT, Response
 from .node_metrics import SHUTTING_DOWN, NodeMetrics
 from .page_server import PROMETHEUS_TEXT, PageServer
 from .request_times import RequestTimes
@@ -44,9 +44,9 @@ class Endpoints:
         """Start to accept requests, and return the address; OSError if it is not available."""
         return await self._http.serve(host, port)
 
-    def started(self, replica_host: ReplicaHost) -> None:
+    def started(self) -> None:
         """Report the node as ready, and serve its metrics."""
-        self._metrics = NodeMetrics(self._server, replica_host, self._times)
+        self._metrics = NodeMetrics(self._server, self._times)
 
     def stopping(self) -> None:
         """Report the node as not ready, because it shuts down."""

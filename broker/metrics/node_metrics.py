@@ -7,11 +7,12 @@ the other nodes report 0, so that a sum over all nodes is correct.
 
 from collections import Counter
 from collections.abc import Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ...protocol.api.describe_quorum import missing_votes
 from ..controller.image import Image
 from ..controller.records import BrokerState
+from ..coordinator.registry import OFFSETS_TOPIC
 from ..durations import Durations
 from ..network.server import Server
 from ..process import stopwatch_s, thread_cpu_s
@@ -20,13 +21,15 @@ from ..raft.messages import NO_NODE
 from ..replica.counters import PartitionCounters, add_up
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
-from ..replica_host import ReplicaHost
 from . import families
 from .consumer_lag import ConsumerLag
 from .exposition import Page, format_labels
 from .families import Family
 from .other_leaders import OtherLeaders
 from .request_times import RequestTimes
+
+if TYPE_CHECKING:
+    from ..group.coordinator import GroupCoordinator
 
 RUNNING: Final = 3
 SHUTTING_DOWN: Final = 6
@@ -45,10 +48,9 @@ COUNTS: Final = {
 class NodeMetrics:
     """Creates the page with the metrics of a running node."""
 
-    def __init__(self, server: Server, replica_host: ReplicaHost, times: RequestTimes) -> None:
+    def __init__(self, server: Server, times: RequestTimes) -> None:
         self.state = RUNNING
         self._server = server
-        self._replica_host = replica_host
         self._times = times
         self._load = EventLoopLoad()
         context = server.context
@@ -62,7 +64,7 @@ class NodeMetrics:
         await _add_partitions(page, context.replicas)
         await _add_cluster(page, context.controller.image, context.controller.is_active)
         page.add(families.MISSING_VOTES, _count_missing_votes(context.controller.quorum))
-        coordinator = self._replica_host.groups
+        coordinator: GroupCoordinator | None = context.coordinators.find(OFFSETS_TOPIC)
         groups = [] if coordinator is None else coordinator.loaded_groups()
         page.add(families.GROUPS, len(groups))
         await self._lag.add(page, groups, context.clock.now_ms())

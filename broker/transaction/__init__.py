@@ -6,5 +6,4 @@ shard           the transactional ids of one partition of `__transaction_state`
 records         the format of the records
 markers         writes the markers of ending transactions, through the leaders of the partitions
 participation   asks the coordinator whether a partition belongs to a transaction
-brokers         requests to other brokers
 """

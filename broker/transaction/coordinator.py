@@ -20,18 +20,17 @@ have no leader. The decision is final by then, and the markers follow.
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterator
+from collections.abc import Callable, Collection, Coroutine, Iterator
 from functools import partial
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
-from ..config import BrokerConfig
 from ..coordinator.coordinator import Coordinator
+from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import Done
 from ..coordinator.table import NO_PRODUCER_ID
-from ..process import ExpirationClock, WallClock
-from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
+from .markers import MarkerWriter
 from .shard import IdState, TransactionShard, log_failure
 from .transaction import (
     NO_EPOCH,
@@ -40,9 +39,6 @@ from .transaction import (
     TransactionMetadata,
     TransactionStateMachine,
 )
-
-if TYPE_CHECKING:
-    from .markers import MarkerWriter
 
 NO_PRODUCER = ProducerEpoch(NO_PRODUCER_ID, NO_EPOCH)
 IDS_PER_BATCH = 30
@@ -61,29 +57,20 @@ log = logging.getLogger("minikafka.transaction")
 
 
 class TransactionCoordinator(Coordinator[TransactionShard]):
-    """Coordinates all transactional ids for which this node is responsible.
+    """Coordinates all transactional ids for which this node is responsible."""
 
-    `take_producer_id` returns an unused producer id, or an error.
-    """
-
-    def __init__(
-        self,
-        replicas: ReplicaManager,
-        clock: WallClock,
-        expiration_clock: ExpirationClock,
-        loop: asyncio.AbstractEventLoop,
-        config: BrokerConfig,
-        take_producer_id: Callable[[], Awaitable[int | ErrorCode]],
-        markers: "MarkerWriter",
-    ) -> None:
+    def __init__(self, parts: NodeParts) -> None:
+        config = parts.config
         abort_ms = config.transaction_abort_timed_out_transaction_cleanup_interval_ms
         expiration_ms = config.transaction_remove_expired_transaction_cleanup_interval_ms
         regular_work = {self.abort_timed_out: abort_ms, self.remove_expired: expiration_ms}
-        super().__init__(replicas, clock, loop, regular_work)
-        self._expiration_clock = expiration_clock
+        super().__init__(parts, regular_work)
+        self._expiration_clock = parts.expiration_clock
         self._config = config
-        self._take_producer_id = take_producer_id
-        self._markers = markers
+        self._take_producer_id = parts.take_producer_id
+        self._markers = MarkerWriter(
+            config.node_id, parts.image, parts.replicas, parts.clock, parts.brokers, parts.loop
+        )
         self._tasks: set[asyncio.Task[None]] = set()
 
     def init_producer_id(

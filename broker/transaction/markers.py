@@ -29,11 +29,11 @@ from ...protocol.api.write_txn_markers import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
+from ..coordinator.brokers import Brokers
 from ..process import WallClock
 from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
-from .brokers import Brokers
 from .transaction import ProducerEpoch, TopicPartition, TransactionMetadata, indexes_by_topic
 
 if TYPE_CHECKING:

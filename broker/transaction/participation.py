@@ -19,33 +19,26 @@ from ...protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnTransaction,
 )
 from ...protocol.errors import ErrorCode
+from ..coordinator.coordinators import Coordinators
+from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..coordinator.shard import partition_of
-from .brokers import Brokers
 from .markers import Results
 from .transaction import ProducerEpoch, TopicPartition, indexes_by_topic
 
 if TYPE_CHECKING:
-    from ..controller.image import TopicImage
     from .coordinator import TransactionCoordinator
 
 
 class Participation:
-    """Asks the coordinator of a transactional id, on this node or on another one.
+    """Asks the coordinator of a transactional id, on this node or on another one."""
 
-    `find_topic` returns the topic `__transaction_state`, or None if it does not exist.
-    """
+    def __init__(self, coordinators: Coordinators) -> None:
+        self._coordinators = coordinators
+        self._parts = coordinators.parts
 
-    def __init__(
-        self,
-        node_id: int,
-        find_topic: "Callable[[], TopicImage | None]",
-        start_transactions: "Callable[[], TransactionCoordinator]",
-        brokers: Brokers,
-    ) -> None:
-        self._node_id = node_id
-        self._find_topic = find_topic
-        self._start_transactions = start_transactions
-        self._brokers = brokers
+    @property
+    def _coordinator(self) -> "TransactionCoordinator":
+        return self._coordinators.start(TRANSACTIONS_TOPIC)
 
     def ensure(
         self,
@@ -59,16 +52,16 @@ class Participation:
 
         `done` gets NONE or the coordinator's error for each partition, maybe before the return.
         """
-        topic = self._find_topic()
+        topic = self._parts.image.topics.get(TRANSACTIONS_TOPIC)
         if topic is None:
             done(dict.fromkeys(partitions, ErrorCode.COORDINATOR_NOT_AVAILABLE))
             return
         index = partition_of(transactional_id, len(topic.partitions))
         coordinator_id = topic.partitions[index].leader
-        if coordinator_id != self._node_id:
+        if coordinator_id != self._parts.config.node_id:
             request = _request(transactional_id, producer, partitions, is_adding)
             answered = partial(_answered, partitions, done)
-            self._brokers.send(
+            self._parts.brokers.send(
                 coordinator_id,
                 request,
                 AddPartitionsToTxnResponse,
@@ -76,14 +69,14 @@ class Participation:
                 lambda: topic.partitions[index].leader == coordinator_id,
             )
         elif is_adding:
-            self._start_transactions().add_partitions(
+            self._coordinator.add_partitions(
                 transactional_id,
                 producer,
                 partitions,
                 lambda error: done(dict.fromkeys(partitions, error)),
             )
         else:
-            results = self._start_transactions().verify(transactional_id, producer, partitions)
+            results = self._coordinator.verify(transactional_id, producer, partitions)
             done(dict(results))
 
 

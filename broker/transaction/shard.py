@@ -15,7 +15,7 @@ import logging
 from collections.abc import Callable, Collection
 
 from ...protocol.errors import ErrorCode
-from ..coordinator.shard import Done, Shard
+from ..coordinator.shard import CompactedShard, Done
 from ..process import WallClock
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
@@ -88,7 +88,7 @@ class IdState:
         return waiting
 
 
-class TransactionShard(Shard):
+class TransactionShard(CompactedShard):
     """The transactional ids of one partition."""
 
     def __init__(
@@ -150,7 +150,7 @@ class TransactionShard(Shard):
 
         self.append([(records.encode_key(each), None) for each in transactional_ids], written)
 
-    def replay(self, key: bytes, value: bytes, producer_id: int) -> None:
+    def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
         """Restore a transactional id; may raise ProtocolError."""
         del producer_id  # The records of this topic do not belong to transactions.
         saved = records.decode_transaction(key, value)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from ...broker.controller.topics import OFFSETS_TOPIC
+from ...broker.coordinator.registry import OFFSETS_TOPIC
 from ...broker.group.coordinator import GroupCoordinator
 from ...broker.group.group import Group, Identity, Join, Joined
 from ...protocol.api.find_coordinator import GROUP

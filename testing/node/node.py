@@ -11,6 +11,7 @@ from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command, Controller
 from ...broker.controller.image import Image
 from ...broker.controller.records import PartitionCreated, TopicDeleted
+from ...broker.coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
 from ...broker.network.server import Server
@@ -54,12 +55,12 @@ class TestedNode(node.Node):
     @property
     def groups(self) -> "GroupCoordinator | None":
         """The group coordinator, once it was needed."""
-        return self._replica_host.groups
+        return self._coordinators.find(OFFSETS_TOPIC)
 
     @property
     def transactions(self) -> "TransactionCoordinator | None":
         """The transaction coordinator, once it was needed."""
-        return self._replica_host.transactions
+        return self._coordinators.find(TRANSACTIONS_TOPIC)
 
     async def start(self) -> None:
         """Start the broker."""

@@ -45,7 +45,7 @@ from ...broker.controller.records import (
     TopicCreated,
     TopicDeleted,
 )
-from ...broker.controller.topics import TRANSACTIONS_TOPIC
+from ...broker.coordinator.registry import TRANSACTIONS_TOPIC
 from ...broker.group.group import Identity
 from ...broker.log.offset_checkpoints import directory_name
 from ...broker.raft.records import MetadataRecord, from_map

@@ -372,6 +372,8 @@ class Nemesis:
 
 def is_ending_transaction(machine: Machine) -> bool:
     """Whether a transaction coordinator on this machine is writing the end of a transaction."""
-    coordinator = machine.node._replica_host.transactions if machine.is_ready else None
+    coordinator = (
+        machine.node._coordinators.find("__transaction_state") if machine.is_ready else None
+    )
     states = coordinator.transactions() if coordinator else ()
     return not isinstance(states, int) and any(each.is_ending for each in states)

@@ -25,7 +25,7 @@ from ....protocol.errors import ErrorCode
 from ....protocol.primitives import ZERO_UUID
 from ...controller.controller import ControllerUnavailable
 from ...controller.image import BrokerImage, Image, PartitionImage, TopicImage
-from ...controller.topics import OFFSETS_TOPIC
+from ...coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...log.files import StorageError
 from ...log.scan import CorruptLog
 from ...options import shown
@@ -37,6 +37,8 @@ from ..exchange import Exchange
 
 CREATION_TIMEOUT_MS = 5_000
 UNKNOWN_EPOCH = -1
+_OWN_REQUESTS = {OFFSETS_TOPIC: CreateOffsetsTopic(), TRANSACTIONS_TOPIC: CreateTransactionsTopic()}
+"""A controller of 0.2.0 would create these like ordinary topics after AutoCreateTopics."""
 
 log = logging.getLogger("minikafka.topic_creation")
 
@@ -106,8 +108,7 @@ def unreadable(error: StorageError | CorruptLog) -> ErrorCode:
 
 async def create_internal_topic(name: str, context: Context) -> None:
     """Create the topic of a coordinator; return when this broker knows it, or after a failure."""
-    command = CreateOffsetsTopic() if name == OFFSETS_TOPIC else CreateTransactionsTopic()
-    await _create(name, command, context)
+    await _create(name, _OWN_REQUESTS.get(name, AutoCreateTopics((name,))), context)
 
 
 async def auto_create(names: Sequence[str], exchange: Exchange, context: Context) -> None:

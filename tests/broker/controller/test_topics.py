@@ -22,12 +22,13 @@ from minikafka.broker.controller.topics import (
     MAX_TOPIC_NAME_LENGTH,
     NewPartitions,
     NewTopic,
-    create_offsets_topic,
+    create_internal_topic,
     create_partitions,
     create_topic,
     delete_topic,
     refuse_topic_name,
 )
+from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.broker.raft.records import encode, unpack
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
@@ -73,7 +74,7 @@ def test_names_that_differ_only_in_case_collide_if_the_disk_ignores_case() -> No
         assert refused.error_code is ErrorCode.INVALID_TOPIC_EXCEPTION
         assert "ignore case" in (refused.message or "")
         assert create_topic(image, CONFIG, NewTopic(name), Random(1)).error_code is ErrorCode.NONE
-    commit(image, create_offsets_topic(image, config, Random(1)))
+    commit(image, create_internal_topic(image, config, OFFSETS_TOPIC, Random(1)))
 
 
 def test_the_life_of_a_cluster_in_records() -> None:
@@ -238,12 +239,12 @@ def test_the_default_replication_factor_needs_three_registered_brokers() -> None
     refused = create_topic(image, config, NewTopic("new"), Random(1))
     assert refused.error_code is ErrorCode.INVALID_REPLICATION_FACTOR
     assert (
-        create_offsets_topic(image, config, Random(1)).error_code
+        create_internal_topic(image, config, OFFSETS_TOPIC, Random(1)).error_code
         is ErrorCode.INVALID_REPLICATION_FACTOR
     )
     commit(image, registered(image, 3, 3))
     commit(image, create_topic(image, config, NewTopic("new"), Random(1)))
-    commit(image, create_offsets_topic(image, config, Random(2)))
+    commit(image, create_internal_topic(image, config, OFFSETS_TOPIC, Random(2)))
     for topic in image.topics.values():
         assert all(len(each.replicas) == 3 for each in topic.partitions.values())
 
@@ -253,7 +254,7 @@ def test_a_topic_with_default_replication_can_be_created_while_a_broker_is_fence
     image = image_of(brokers=(1, 2, 3))
     fence(image, 3)
     commit(image, create_topic(image, config, NewTopic("orders"), Random(1)))
-    commit(image, create_offsets_topic(image, config, Random(2)))
+    commit(image, create_internal_topic(image, config, OFFSETS_TOPIC, Random(2)))
     for topic in image.topics.values():
         for partition in topic.partitions.values():
             assert sorted(partition.replicas) == [1, 2, 3]
@@ -279,7 +280,7 @@ def test_the_offsets_topic_can_have_its_own_replication_factor() -> None:
             offsets_topic_replication_factor=factor,
             default_replication_factor=2,
         )
-        commit(image, create_offsets_topic(image, config, Random(1)))
+        commit(image, create_internal_topic(image, config, OFFSETS_TOPIC, Random(1)))
         partitions = image.topics["__consumer_offsets"].partitions.values()
         assert {len(each.replicas) for each in partitions} == {replicas}
 

@@ -3,7 +3,7 @@
 import asyncio
 from types import SimpleNamespace
 
-from minikafka.broker.coordinator.shard import Shard
+from minikafka.broker.coordinator.shard import CompactedShard
 from minikafka.protocol.records import BatchBuilder
 
 BATCHES = 2_000
@@ -36,10 +36,10 @@ class StoredPartition:
         return SimpleNamespace(read=lambda: b"".join(found))
 
 
-class KeptShard(Shard):
+class KeptShard(CompactedShard):
     """A shard that keeps the values as they are."""
 
-    def replay(self, key: bytes, value: bytes, producer_id: int) -> None:
+    def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
         self.state = {key: value}
 
 

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from random import Random
 from unittest.mock import Mock
 
 import pytest
@@ -14,7 +13,7 @@ from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.group.coordinator import GroupCoordinator
 from minikafka.broker.group.group import Identity, Join, Joined
 from minikafka.broker.group.offsets import Change, CommittedOffset
-from minikafka.broker.process import ExpirationClock, WallClock
+from minikafka.broker.process import WallClock
 from minikafka.protocol.api.delete_groups import DeleteGroupsRequest
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
@@ -36,12 +35,7 @@ def test_the_partition_of_a_group_is_that_of_javas_hash() -> None:
 
 async def test_a_group_keeps_its_partition_while_others_are_missing(node: ServedNode) -> None:
     await RawMember.of(node)
-    started = node.node
-    loop = asyncio.get_running_loop()
-    clock = SetClock()
-    coordinator = GroupCoordinator(
-        started._replicas, clock, ExpirationClock(clock), Random(1), started.config, (), loop
-    )
+    coordinator = GroupCoordinator(node.node._coordinators.parts)
     coordinator.lead(node.partition("__consumer_offsets", 0), 8)
     assert partition_of("hello", 8) != 0
     assert coordinator.find("hello") == ErrorCode.NOT_COORDINATOR
@@ -63,7 +57,7 @@ async def test_offsets_of_subscribed_topics_do_not_expire(tmp_path: Path) -> Non
     clock = SetClock()
     async with serving(tmp_path / "node", clock=clock) as node:
         await group_with_old_offset(node, clock)
-        node.node._replica_host.groups.expire()
+        node.node._server.context.groups.expire()
         assert await committed(node) == 7
 
 
@@ -73,16 +67,18 @@ async def test_an_empty_group_expires_after_the_retention_time(tmp_path: Path) -
         member = await group_with_old_offset(node, clock)
         await node.call(LeaveGroupRequest(group_id=GROUP, member_id=member.member_id), 2)
         clock.advance(6 * DAY_MS)
-        node.node._replica_host.groups.expire()
+        node.node._server.context.groups.expire()
         assert await committed(node) == 7
         clock.advance(2 * DAY_MS)
-        node.node._replica_host.groups.expire()
-        await until(lambda: node.node._replica_host.groups.find(GROUP) is None)
+        node.node._server.context.groups.expire()
+        await until(lambda: node.node._server.context.groups.find(GROUP) is None)
         assert await committed(node) == -1
     async with serving(tmp_path / "node", clock=clock) as node:
-        while node.node._replica_host.groups.find(GROUP) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
+        while (
+            node.node._server.context.groups.find(GROUP) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+        ):
             await asyncio.sleep(0)
-        assert node.node._replica_host.groups.find(GROUP) is None
+        assert node.node._server.context.groups.find(GROUP) is None
 
 
 async def test_offsets_of_a_group_without_members_expire_by_age(tmp_path: Path) -> None:
@@ -92,11 +88,11 @@ async def test_offsets_of_a_group_without_members_expire_by_age(tmp_path: Path) 
         outsider = await RawMember.of(node)
         assert await outsider.commit(7) == ErrorCode.NONE
         clock.now += 8 * DAY_MS  # A jump
-        node.node._replica_host.groups.expire()
-        assert not node.node._replica_host.groups.find(GROUP).writes
+        node.node._server.context.groups.expire()
+        assert not node.node._server.context.groups.find(GROUP).writes
         clock.advance(8 * DAY_MS)
-        node.node._replica_host.groups.expire()
-        await until(lambda: node.node._replica_host.groups.find(GROUP) is None)
+        node.node._server.context.groups.expire()
+        await until(lambda: node.node._server.context.groups.find(GROUP) is None)
 
 
 async def test_a_new_coordinator_knows_that_the_clock_has_jumped(tmp_path: Path) -> None:
@@ -107,7 +103,7 @@ async def test_a_new_coordinator_knows_that_the_clock_has_jumped(tmp_path: Path)
         assert await outsider.commit(7) == ErrorCode.NONE
         clock.now += 30 * DAY_MS
         await node.node._checkpointer.checkpoint()
-        next_leader = node.node._new_groups()
+        next_leader = GroupCoordinator(node.node._coordinators.parts)
         next_leader.lead(node.partition("__consumer_offsets"), 1)
         await until(lambda: next_leader.find(GROUP) != ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         next_leader.expire()
@@ -128,7 +124,7 @@ class Writes:
         """Create the topic `orders` and return its group's changes."""
         await node.create("orders")
         await RawMember.of(node)
-        return Writes(node.node._replica_host.groups)
+        return Writes(node.node._server.context.groups)
 
     def commit(self, offset: int, now_ms: int, index: int = 0) -> None:
         """Commit an offset of a partition of `orders` without being a member."""
@@ -156,7 +152,9 @@ class Writes:
 async def committed_after_restart(data_dir: Path, clock: SetClock) -> int:
     """Return the committed offset after a restart."""
     async with serving(data_dir, clock=clock) as node:
-        while node.node._replica_host.groups.find(GROUP) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
+        while (
+            node.node._server.context.groups.find(GROUP) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+        ):
             await asyncio.sleep(0)
         return await committed(node)
 
@@ -298,7 +296,7 @@ async def test_a_group_does_not_expire_between_the_two_joins_of_a_member(node: S
     member = await RawMember.of(node)
     answer = await member.client.call(member.join_request())
     assert answer.error_code == ErrorCode.MEMBER_ID_REQUIRED
-    node.node._replica_host.groups.expire()
+    node.node._server.context.groups.expire()
     member.member_id = answer.member_id
     assert (await member.join()).error_code == ErrorCode.NONE
 
@@ -307,7 +305,7 @@ async def test_a_group_without_members_and_offsets_ends_at_the_next_check(node: 
     member = await RawMember.of(node)
     await member.settle()
     await node.call(LeaveGroupRequest(group_id=GROUP, member_id=member.member_id), 2)
-    groups = node.node._replica_host.groups
+    groups = node.node._server.context.groups
     assert groups.find(GROUP) is not None
     groups.expire()
     await until(lambda: groups.find(GROUP) is None)
@@ -343,7 +341,7 @@ def test_a_session_expires_by_the_monotonic_clock(tmp_path: Path) -> None:
             clock.advance(DAY_MS)
             assert await member.heartbeat() == ErrorCode.NONE
             loop.advance(11)
-            group = node.node._replica_host.groups.find(GROUP).group
+            group = node.node._server.context.groups.find(GROUP).group
             await until(lambda: not group.roster.members)
             assert await member.heartbeat() == ErrorCode.UNKNOWN_MEMBER_ID
 
@@ -362,7 +360,7 @@ def test_a_member_survives_a_standstill_of_the_broker(tmp_path: Path) -> None:
             await asyncio.sleep(0)
             assert await member.heartbeat() == ErrorCode.NONE
             loop.advance(11)
-            group = node.node._replica_host.groups.find(GROUP).group
+            group = node.node._server.context.groups.find(GROUP).group
             await until(lambda: not group.roster.members)
 
     run_stepped(test)

@@ -38,7 +38,7 @@ PRODUCER = ProducerEpoch(7, 0)
 
 
 def groups_of(node: ServedNode) -> GroupCoordinator:
-    coordinator = node.node._replica_host.groups
+    coordinator = node.node._server.context.groups
     assert coordinator is not None
     return coordinator
 

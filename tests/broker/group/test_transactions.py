@@ -58,7 +58,7 @@ class Transactions:
     @property
     def groups(self) -> GroupCoordinator:
         """The coordinator of the node."""
-        return self.node.node._replica_host.groups
+        return self.node.node._server.context.groups
 
     @property
     def log(self) -> Partition:

@@ -134,7 +134,7 @@ async def test_offsets_are_deleted_with_a_topic_that_has_no_replica_on_their_coo
     register(node)
     change(node, "orders", replicas=[OTHER], isr=[OTHER], leader=OTHER)
     await deleted(node, "orders")
-    groups = node.node._replica_host.groups
+    groups = node.node._server.context.groups
     await until(lambda: not groups.find(GROUP).writes)
     assert await committed(node) == -1
 

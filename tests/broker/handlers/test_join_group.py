@@ -77,7 +77,7 @@ async def test_a_member_that_disconnects_while_joining_is_removed(
     second.client.send(second.join_request(), 3)
     while await first.heartbeat() == ErrorCode.NONE:
         await asyncio.sleep(0)
-    found = node.node._replica_host.groups.find(GROUP)
+    found = node.node._server.context.groups.find(GROUP)
     (joining,) = [each for each in found.group.roster.members.values() if each.is_new]
     late_ms = joining.expires_ms
     second.client.abort()

@@ -63,7 +63,7 @@ async def test_a_member_can_leave_and_disconnect_while_its_join_waits(node: Serv
     while await first.heartbeat() == ErrorCode.NONE:
         await asyncio.sleep(0)
     await second.client.close()
-    members = node.node._replica_host.groups.find(GROUP).group.roster.members
+    members = node.node._server.context.groups.find(GROUP).group.roster.members
 
     def has_left() -> bool:
         node.node._server._sweep_connections()

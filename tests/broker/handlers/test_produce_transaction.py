@@ -1,7 +1,6 @@
 """Transactional batches: the coordinator confirms each partition before the first one."""
 
 from collections.abc import AsyncIterator, Callable, Collection
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +9,7 @@ import pytest_asyncio
 
 from minikafka.broker.network import server as server_module
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers
+from minikafka.broker.transaction.participation import Participation
 from minikafka.broker.transaction.transaction import ProducerEpoch, TopicPartition
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.produce import ProduceRequest, ProduceResponsePartition
@@ -65,11 +65,10 @@ async def node(tmp_path: Path) -> AsyncIterator[ServedNode]:
 
 
 @pytest.fixture
-def coordinator(node: ServedNode) -> Coordinator:
+def coordinator(monkeypatch: pytest.MonkeyPatch) -> Coordinator:
     """The coordinator that the node asks."""
     coordinator = Coordinator()
-    server = node.node._server
-    server.context = replace(server.context, start_participation=lambda: coordinator)
+    monkeypatch.setattr(Participation, "ensure", coordinator.ensure)
     return coordinator
 
 

@@ -2,12 +2,11 @@
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers
+from minikafka.broker.transaction.participation import Participation
 from minikafka.broker.transaction.transaction import ProducerEpoch
 from minikafka.protocol.api.offset_fetch import (
     OffsetFetchRequest,
@@ -114,14 +113,13 @@ async def test_a_fenced_producer_commits_no_offsets(
 
 
 async def test_a_transaction_can_begin_before_the_last_one_has_its_marker(
-    node: ServedNode, producer: RawProducer
+    node: ServedNode, producer: RawProducer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """After a failover, the marker may arrive while the coordinator adds the partition."""
     assert await commit(producer, 7) == ErrorCode.NONE
     waiting: list[Callable[[Results], None]] = []
-    participation = SimpleNamespace(ensure=lambda *question: waiting.append(question[-1]))
+    monkeypatch.setattr(Participation, "ensure", lambda *question: waiting.append(question[-1]))
     server = node.node._server
-    server.context = replace(server.context, start_participation=lambda: participation)
     producer.epoch += 1
     answer = asyncio.create_task(commit(producer, 8))
     await until(lambda: waiting)

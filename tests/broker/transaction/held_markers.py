@@ -11,7 +11,7 @@ class HeldMarkers:
 
     def __init__(self, node: Node) -> None:
         self._waiting: list[Callable[[], None]] = []
-        coordinator = node._replica_host.transactions
+        coordinator = node._coordinators.find("__transaction_state")
         assert coordinator is not None
         coordinator._markers = self  # type: ignore[assignment]
 

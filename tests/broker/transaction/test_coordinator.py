@@ -31,7 +31,7 @@ DAY_MS = 24 * HOUR_MS
 
 def coordinator_of(node: ServedNode) -> TransactionCoordinator:
     """Return the transaction coordinator of a node."""
-    found = node.node._replica_host.transactions
+    found = node.node._coordinators.find("__transaction_state")
     assert found is not None
     return found
 

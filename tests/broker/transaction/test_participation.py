@@ -2,13 +2,14 @@
 
 import asyncio
 from collections.abc import Callable, Collection
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
 
 from minikafka.broker.controller.image import PartitionImage, TopicImage
+from minikafka.broker.coordinator.brokers import Brokers
 from minikafka.broker.raft.messages import NO_NODE
-from minikafka.broker.transaction.brokers import Brokers
 from minikafka.broker.transaction.markers import Results
 from minikafka.broker.transaction.participation import Participation
 from minikafka.broker.transaction.transaction import ProducerEpoch, TopicPartition
@@ -58,6 +59,13 @@ def led_by(broker_id: int) -> PartitionImage:
     return PartitionImage(0, (1, 2), (1, 2), broker_id, 0, 0)
 
 
+def participation_with(topic: TopicImage, brokers: Brokers) -> Participation:
+    """Return the participation of a broker that has only this topic."""
+    image, config = SimpleNamespace(topics={topic.name: topic}), SimpleNamespace(node_id=HERE)
+    parts = SimpleNamespace(image=image, config=config, brokers=brokers)
+    return Participation(cast(Any, SimpleNamespace(parts=parts, start=lambda _: Coordinator())))
+
+
 async def ask(
     is_adding: bool, coordinator_id: int, broker: ScriptedBroker | None = None
 ) -> Results:
@@ -65,7 +73,7 @@ async def ask(
     address = ("127.0.0.1", broker.port) if broker is not None else None
     brokers = Brokers(HERE, lambda _: address, asyncio.get_running_loop())
     topic = TopicImage("__transaction_state", bytes(16), {}, {0: led_by(coordinator_id)})
-    participation = Participation(HERE, lambda: topic, lambda: cast(Any, Coordinator()), brokers)
+    participation = participation_with(topic, brokers)
     answers: list[Results] = []
     participation.ensure("shop", PRODUCER, PARTITIONS, is_adding, answers.append)
     await until(lambda: answers)
@@ -115,7 +123,7 @@ async def test_a_hanging_coordinator_delays_no_batch_after_it_is_replaced() -> N
     topic = TopicImage("__transaction_state", bytes(16), {}, {0: led_by(ELSEWHERE)})
     async with ScriptedBroker({ADD_PARTITIONS: lambda _: SILENCE}) as broker:
         brokers = Brokers(HERE, lambda _: ("127.0.0.1", broker.port), asyncio.get_running_loop())
-        participation = Participation(HERE, lambda: topic, lambda: cast(Any, None), brokers)
+        participation = participation_with(topic, brokers)
         answers: list[Results] = []
         participation.ensure("shop", PRODUCER, PARTITIONS, True, answers.append)
         await until(lambda: broker.requests_of(ADD_PARTITIONS))

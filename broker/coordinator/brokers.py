@@ -32,7 +32,7 @@ RESPONSE_TIMEOUT_MS = 30_000
 T = TypeVar("T")
 BrokerNotAvailable = error_class(ErrorCode.BROKER_NOT_AVAILABLE)
 
-log = logging.getLogger("minikafka.transaction")
+log = logging.getLogger("minikafka.coordinator")
 
 
 class Brokers:
@@ -44,7 +44,7 @@ class Brokers:
         address_of: Callable[[int], Address | None],
         loop: asyncio.AbstractEventLoop,
     ) -> None:
-        self._client_id = f"broker-{node_id}-transactions"
+        self._client_id = f"broker-{node_id}-coordinators"
         self._address_of = address_of
         self._loop = loop
         self._connections: dict[tuple[int, type], asyncio.Task[Connection]] = {}

@@ -1,0 +1,58 @@
+"""The parts of a node that a coordinator gets when it is created."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from functools import partial
+from random import Random
+from typing import TYPE_CHECKING
+
+from ...protocol.errors import ErrorCode
+from ..addresses import peer_address
+from ..config import BrokerConfig
+from ..process import ExpirationClock, WallClock
+from ..replica.manager import ReplicaManager
+
+if TYPE_CHECKING:
+    from ..controller.image import Image
+    from .brokers import Brokers
+
+
+@dataclass(slots=True, kw_only=True)
+class NodeParts:
+    """What all coordinators of a node share."""
+
+    config: BrokerConfig
+    image: "Image"
+    """The cluster's metadata, which is always up to date."""
+    replicas: ReplicaManager
+    clock: WallClock
+    expiration_clock: ExpirationClock
+    random: Random
+    loop: asyncio.AbstractEventLoop
+    group_loop: asyncio.AbstractEventLoop
+    """Runs the timers of groups; the test kit can advance its time."""
+    take_producer_id: Callable[[], Awaitable[int | ErrorCode]]
+    """Returns an unused producer id, or an error."""
+    _brokers: "Brokers | None" = field(default=None, init=False)
+
+    @property
+    def brokers(self) -> "Brokers":
+        """Sends requests to other brokers; the first use creates it."""
+        if self._brokers is None:
+            from .brokers import Brokers  # Imported on use, for a fast start.
+
+            brokers, routes = self.image.brokers, self.config.routes
+            address_of = partial(peer_address, brokers=brokers, routes=routes)
+            self._brokers = Brokers(self.config.node_id, address_of, self.loop)
+        return self._brokers
+
+    def metadata_changed(self) -> None:
+        """End the requests to brokers that no longer lead their partitions."""
+        if self._brokers is not None:
+            self._brokers.leaders_changed()
+
+    async def disconnect(self) -> None:
+        """Drop the requests to other brokers, and close the connections."""
+        if self._brokers is not None:
+            await self._brokers.stop()

@@ -1,0 +1,90 @@
+"""The coordinators of a node, by the internal topic that stores their state. PURE.
+
+A row of `INTERNAL_TOPICS` is all that the rest of the broker knows of a coordinator:
+
+    FindCoordinator   finds the row by the key type, and has the controller create the topic
+    the controller    creates it with the row's options; clients cannot write to it or delete it
+    `Coordinators`    imports and creates the class at its first use, and gives it the partitions
+                      of the topic that this node leads
+"""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from ...protocol.errors import ErrorCode
+from ..config import BrokerConfig
+
+OFFSETS_TOPIC: Final = "__consumer_offsets"
+TRANSACTIONS_TOPIC: Final = "__transaction_state"
+TRANSACTION_VERSION: Final = "transaction.version"
+
+
+class TopicOptions(NamedTuple):
+    """How an internal topic is created. It is compacted unless `configs` says otherwise."""
+
+    partitions: int
+    replication_factor: int
+    """Limited to the number of nodes; -1 means the default for topics."""
+    configs: Mapping[str, str]
+
+
+class NeededFeature(NamedTuple):
+    """A feature that all brokers must support, because any of them may become the coordinator."""
+
+    name: str
+    subject: str
+    """What needs the feature, in the plural, for the error message."""
+    error_code: ErrorCode
+    """The error of FindCoordinator while a broker lacks the feature."""
+
+
+@dataclass(frozen=True, slots=True)
+class InternalTopic:
+    """The registration of a coordinator."""
+
+    coordinator: str
+    """The subclass of `Coordinator`, as "module:class"; a relative module starts at `broker`."""
+    key_type: int
+    """The type of its keys in FindCoordinator."""
+    options: Callable[[BrokerConfig], TopicOptions]
+    feature: NeededFeature | None = None
+
+
+def _offsets_options(config: BrokerConfig) -> TopicOptions:
+    configs = {"segment.bytes": str(config.offsets_topic_segment_bytes)}
+    return TopicOptions(
+        config.offsets_topic_num_partitions, config.offsets_topic_replication_factor, configs
+    )
+
+
+def _transactions_options(config: BrokerConfig) -> TopicOptions:
+    configs = {"segment.bytes": str(config.transaction_state_log_segment_bytes)}
+    if config.transaction_state_log_min_isr > 0:
+        configs["min.insync.replicas"] = str(config.transaction_state_log_min_isr)
+    return TopicOptions(
+        config.transaction_state_log_num_partitions,
+        config.transaction_state_log_replication_factor,
+        configs,
+    )
+
+
+INTERNAL_TOPICS: Final[dict[str, InternalTopic]] = {
+    OFFSETS_TOPIC: InternalTopic(
+        ".group.coordinator:GroupCoordinator", key_type=0, options=_offsets_options
+    ),
+    TRANSACTIONS_TOPIC: InternalTopic(
+        ".transaction.coordinator:TransactionCoordinator",
+        key_type=1,
+        options=_transactions_options,
+        # This error ends a producer at once; after others, it would retry forever.
+        feature=NeededFeature(
+            TRANSACTION_VERSION, "transactions", ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        ),
+    ),
+}
+
+
+def find_topic_of(key_type: int) -> str | None:
+    """Return the internal topic for a key type of FindCoordinator, None if there is none."""
+    return next((name for name, each in INTERNAL_TOPICS.items() if each.key_type == key_type), None)
