@@ -61,13 +61,7 @@ from .image import BrokerImage, Image
 from .isr import alter_partition
 from .producer_ids import PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
 from .records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered, TopicDeleted
-from .topics import (
-    OFFSETS_TOPIC,
-    TRANSACTIONS_TOPIC,
-    NewTopic,
-    create_internal_topic,
-    create_topic,
-)
+from .topics import NewTopic, create_internal_topic, create_topic
 
 RETRY_S = 0.5
 """Time after which a failed change of a broker's state is requested again."""

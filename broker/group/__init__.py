@@ -1,8 +1,11 @@
 """Consumer groups: their members, generations and committed offsets.
 
-coordinator   finds the group of a request, and performs the effects of its state machine
-group         the state machine of one group: joins, the assignment strategy, timeouts
-shard         the groups of one partition of `__consumer_offsets`: loading and writing
-offsets       the committed offsets of one group, and those of open transactions
-records       the format of the records
+coordinator      the groups that this node coordinates; gives requests to one of the next two
+classic          the classic protocol: performs the effects of a group's state machine
+offset_manager   commits, deletes and expires the offsets of groups of any kind
+group            the state machine of one classic group: joins, the assignment strategy, timeouts
+kind             what every kind of group offers: checks of commits, and its description
+shard            the groups of one partition of `__consumer_offsets`: loading and writing
+offsets          the committed offsets of one group, and those of open transactions
+records          the format of the records
 """

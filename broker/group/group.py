@@ -1,4 +1,4 @@
-"""The state machine of one consumer group: members, generations, rebalances and timeouts. PURE.
+"""The state machine of one classic group: members, generations, rebalances and timeouts. PURE.
 
     Empty                 no members; committed offsets stay
     PreparingRebalance    members join; their responses wait for the other members or the timeout
@@ -34,7 +34,7 @@ first request is answered with REBALANCE_IN_PROGRESS (Kafka never answers it).
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, NamedTuple, TypeAlias
@@ -47,11 +47,13 @@ from ...protocol.consumer_protocol import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
+from .kind import NO_GENERATION, GroupDescription, Identity, MemberDescription, loggable
+from .offsets import Change
 from .records import GroupMetadataValue, MemberMetadata
 
 NEW_MEMBER_TIMEOUT_MS = 300_000
 """How long a member may wait for its first response before the group removes it."""
-NO_GENERATION = -1
+GROUP_TYPE = "classic"
 MAX_REASONS = 3
 """Maximum number of reasons for a rebalance that the log names."""
 RANDOM_PART = re.compile(r"-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$")
@@ -74,14 +76,6 @@ class GroupLimits:
 
     max_size: int
     initial_rebalance_delay_ms: int
-
-
-class Identity(NamedTuple):
-    """The member id, instance id and generation that a member sends in its requests."""
-
-    member_id: str
-    instance_id: str | None = None
-    generation: int = NO_GENERATION
 
 
 Protocols: TypeAlias = tuple[tuple[str, bytes], ...]
@@ -295,8 +289,9 @@ class Group:
             if member.joining is handle and member.is_new:
                 self._renew_session(member, now_ms)
 
-    def check_commit(self, identity: Identity, now_ms: int) -> ErrorCode:
+    def check_commit(self, identity: Identity, commits: Sequence[Change], now_ms: int) -> ErrorCode:
         """Return NONE if the sender may commit: a member, or any client if the group is empty."""
+        del commits  # The broker does not know which partitions a member has.
         if self.state is State.DEAD:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
         is_outsider = identity.generation < 0 and not identity.member_id
@@ -312,19 +307,89 @@ class Group:
         is_completing = self.state is State.COMPLETING
         return ErrorCode.REBALANCE_IN_PROGRESS if is_completing else ErrorCode.NONE
 
-    def check_transactional_commit(self, identity: Identity) -> ErrorCode:
+    def check_transactional_commit(
+        self, identity: Identity, commits: Sequence[Change]
+    ) -> ErrorCode:
         """Return NONE if a producer may commit offsets for this member (TxnOffsetCommit, KIP-447).
 
         A member of an earlier generation is refused: its partitions have another owner, which reads
         the same records. During a rebalance, members may still finish their transactions. Producers
         before Kafka 2.5 do not name the member, and are always accepted.
         """
+        del commits
         if self.state is State.DEAD:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
         is_unnamed = identity == Identity("")
         if is_unnamed or (identity.generation < 0 and self.state is State.EMPTY):
             return ErrorCode.NONE
         return self._check_identity(identity)
+
+    def subscribed_topics(self) -> set[str] | None:
+        """Return the topics that the members subscribe to; None if they are not consumers.
+
+        None also stands for subscriptions in an unknown format.
+        """
+        if not self.is_empty and self.roster.protocol_type != CONSUMER_PROTOCOL_TYPE:
+            return None
+        topics: set[str] = set()
+        for view in self.roster.views():
+            wanted = topics_of(view.subscription)
+            if wanted is None:
+                return None
+            topics |= wanted
+        return topics
+
+    def describe(self) -> GroupDescription:
+        """Return the state and the members."""
+        roster = self.roster
+        members = tuple(
+            MemberDescription(
+                each.member_id,
+                each.instance_id,
+                each.client_id,
+                each.client_host,
+                each.subscription(roster.protocol_name),
+                each.assignment,
+            )
+            for each in roster.members.values()
+        )
+        return GroupDescription(
+            self.group_id,
+            GROUP_TYPE,
+            self.state.value,
+            self.state is State.STABLE,
+            roster.protocol_type or "",
+            roster.protocol_name or "",
+            members,
+        )
+
+    def has_assigned(self, identity: Identity) -> bool:
+        """Whether this is a member of the current generation, and that has its assignment."""
+        return self.state is not State.COMPLETING and not self._check_identity(identity)
+
+    def awaits_assignment_from(self, member_id: str, generation: int) -> bool:
+        """Whether this is the leader of the current generation, which has no assignment yet."""
+        is_leader = (member_id, generation) == (self.roster.leader, self.generation)
+        return is_leader and self.state is State.COMPLETING
+
+    def join_like_others(self, handle: object, client_id: str) -> Join | None:
+        """Return a first join with the protocols and timeouts of a member; None without members."""
+        member = next(iter(self.roster.members.values()), None)
+        if member is None:
+            return None
+        timeouts_ms = member.session_timeout_ms, member.rebalance_timeout_ms
+        protocols = self.roster.protocol_type or "", member.protocols
+        return Join(handle, "", None, client_id, "", *timeouts_ms, *protocols, needs_id_first=True)
+
+    def extend_sessions(self, start_ms: int) -> None:
+        """Let no session end sooner than one that starts at this time."""
+        for member in self.roster.members.values():
+            member.expires_ms = max(member.expires_ms, start_ms + member.session_timeout_ms)
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether the group has no members."""
+        return self.state is State.EMPTY
 
     @property
     def is_vacant(self) -> bool:
@@ -852,11 +917,6 @@ class Roster:
 def member_name(member_id: str, instance_id: str | None) -> str:
     """Return the name of a member for the log."""
     return f"member {loggable(instance_id or RANDOM_PART.sub('', member_id))}"
-
-
-def loggable(name: str) -> str:
-    """Return a client's name for the log, quoted if it could imitate further log lines."""
-    return name if name.isprintable() else repr(name)
 
 
 def new_member(join: Join, member_id: str, expires_ms: int) -> Member:

@@ -9,7 +9,9 @@ transactions. A marker ends the transaction in all groups to which its producer 
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import TypeAlias
 
+from ...protocol.errors import ErrorCode
 from ..coordinator.shard import CompactedShard
 from ..coordinator.table import NO_PRODUCER_ID
 from ..process import WallClock
@@ -17,6 +19,7 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from . import records
 from .group import Group
+from .kind import AnyGroup
 from .offsets import Change, Offsets
 
 
@@ -24,7 +27,7 @@ from .offsets import Change, Offsets
 class GroupState:
     """A group, its committed offsets, and when its last member left (wall time, ms)."""
 
-    group: Group
+    group: AnyGroup
     empty_since_ms: int
     offsets: Offsets = field(default_factory=Offsets)
     is_saved: bool = False
@@ -42,7 +45,7 @@ class GroupState:
 
 
 class GroupShard(CompactedShard):
-    """The groups of one partition; `new_group(group_id)` creates a group."""
+    """The groups of one partition; `new_group(group_id)` creates a classic group."""
 
     def __init__(
         self,
@@ -59,7 +62,7 @@ class GroupShard(CompactedShard):
         self._new_group = new_group
 
     def state_of(self, group_id: str) -> GroupState:
-        """Return the group with this id, and create it if necessary."""
+        """Return the group with this id, and create a classic one if there is none."""
         state = self.groups.get(group_id)
         if state is None:
             state = GroupState(self._new_group(group_id), self._clock.now_ms())
@@ -99,7 +102,12 @@ class GroupShard(CompactedShard):
     def _replay_group(self, group_id: str, value: bytes) -> None:
         saved = records.decode_group(value)
         state = self.state_of(group_id)
-        state.group.replay(saved, int(self._loop.time() * 1000))
+        state.group = group = self._new_group(group_id)
+        group.replay(saved, int(self._loop.time() * 1000))
         state.is_saved = True
         if saved.current_state_timestamp >= 0:
             state.empty_since_ms = saved.current_state_timestamp
+
+
+FindShard: TypeAlias = Callable[[str], GroupShard | ErrorCode]
+"""Returns the shard of a group id, or an error for the client."""

@@ -25,7 +25,7 @@ async def handle(
     for group_id in request.groups_names:
         if group_id not in ends:
             ends[group_id] = loop.create_future()
-            context.groups.delete(group_id, ends[group_id].set_result)
+            context.groups.offsets.delete_group(group_id, ends[group_id].set_result)
     return DeleteGroupsResponse(
         results=[_result(group_id, await end) for group_id, end in ends.items()]
     )

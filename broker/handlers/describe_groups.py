@@ -10,7 +10,8 @@ from ...protocol.api.describe_groups import (
     DescribeGroupsResponseMember,
 )
 from ...protocol.errors import ErrorCode
-from ..group.group import Group, Member, State
+from ..group.group import State
+from ..group.kind import MemberDescription
 from .context import Context
 from .exchange import Exchange
 from .shared import topics
@@ -39,15 +40,14 @@ def _describe(group_id: str, version: int, context: Context) -> DescribeGroupsRe
         if version >= FIRST_VERSION_WITH_NOT_FOUND:
             error = ErrorCode.GROUP_ID_NOT_FOUND
         return _absent(group_id, State.DEAD.value, error)
-    group, roster = found.group, found.group.roster
-    is_stable = group.state is State.STABLE
+    group = found.group.describe()
     return DescribeGroupsResponseGroup(
         error_code=ErrorCode.NONE,
         group_id=group_id,
-        group_state=group.state.value,
-        protocol_type=roster.protocol_type or "",
-        protocol_data=(roster.protocol_name or "") if is_stable else "",
-        members=[_member(member, group) for member in roster.members.values()],
+        group_state=group.state,
+        protocol_type=group.protocol_type,
+        protocol_data=group.protocol_name if group.is_stable else "",
+        members=[_member(member, is_stable=group.is_stable) for member in group.members],
     )
 
 
@@ -63,19 +63,17 @@ def _absent(group_id: str, state: str, error: ErrorCode) -> DescribeGroupsRespon
     )
 
 
-def _member(member: Member, group: Group) -> DescribeGroupsResponseMember:
+def _member(member: MemberDescription, *, is_stable: bool) -> DescribeGroupsResponseMember:
     """Return a group's member as the response describes it.
 
     The subscription is empty unless the group is stable, because it depends on the protocol that a
     rebalance chooses.
     """
-    is_stable = group.state is State.STABLE
-    subscription = member.subscription(group.roster.protocol_name) if is_stable else b""
     return DescribeGroupsResponseMember(
         member_id=member.member_id,
         group_instance_id=member.instance_id,
         client_id=member.client_id,
         client_host=member.client_host,
-        member_metadata=subscription,
+        member_metadata=member.subscription if is_stable else b"",
         member_assignment=member.assignment,
     )

@@ -1,7 +1,7 @@
 """Heartbeat: keeps a member's session alive, and tells the member when to rejoin."""
 
 from ...protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
-from ..group.group import Identity
+from ..group.kind import Identity
 from .context import Context
 from .exchange import Exchange
 
@@ -10,4 +10,6 @@ def handle(exchange: Exchange, request: HeartbeatRequest, context: Context) -> H
     """Extend the member's session; the error code says whether it must join again."""
     del exchange
     identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
-    return HeartbeatResponse(error_code=context.groups.heartbeat(request.group_id, identity))
+    return HeartbeatResponse(
+        error_code=context.groups.classic.heartbeat(request.group_id, identity)
+    )

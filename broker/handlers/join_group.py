@@ -51,8 +51,8 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
         needs_id_first=exchange.version >= FIRST_VERSION_WITH_ID_FIRST,
         can_skip_assignment=exchange.version >= FIRST_VERSION_THAT_SKIPS,
     )
-    exchange.when_lost(lambda: context.groups.connection_lost(request.group_id, answer))
-    context.groups.join(request.group_id, join)
+    exchange.when_lost(lambda: context.groups.classic.connection_lost(request.group_id, answer))
+    context.groups.classic.join(request.group_id, join)
 
 
 def _response(joined: Joined, version: int) -> JoinGroupResponse:

@@ -6,7 +6,7 @@ from ...protocol.api.leave_group import (
     LeaveGroupResponseMember,
 )
 from ...protocol.errors import ErrorCode
-from ..group.group import Identity
+from ..group.kind import Identity
 from .context import Context
 from .exchange import Exchange
 
@@ -19,10 +19,10 @@ def handle(exchange: Exchange, request: LeaveGroupRequest, context: Context) -> 
     The response has one error for the whole request, or a result for each member.
     """
     if exchange.version < FIRST_VERSION_WITH_MEMBERS:
-        left = context.groups.leave(request.group_id, [Identity(request.member_id)])
+        left = context.groups.classic.leave(request.group_id, [Identity(request.member_id)])
         return LeaveGroupResponse(error_code=left if isinstance(left, ErrorCode) else left[0])
     leaving = [Identity(each.member_id, each.group_instance_id) for each in request.members]
-    left = context.groups.leave(request.group_id, leaving)
+    left = context.groups.classic.leave(request.group_id, leaving)
     if isinstance(left, ErrorCode):
         return LeaveGroupResponse(error_code=left)
     return LeaveGroupResponse(

@@ -11,7 +11,7 @@ from ...protocol.api.offset_commit import (
     OffsetCommitResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..group.group import Identity
+from ..group.kind import Identity
 from .context import Context
 from .exchange import Exchange
 from .shared.commits import RequestedCommits
@@ -37,4 +37,4 @@ def handle(exchange: Exchange, request: OffsetCommitRequest, context: Context) -
     identity = Identity(
         request.member_id, request.group_instance_id, request.generation_id_or_member_epoch
     )
-    context.groups.commit(request.group_id, identity, requested.commits, done)
+    context.groups.offsets.commit(request.group_id, identity, requested.commits, done)

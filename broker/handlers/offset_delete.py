@@ -11,7 +11,6 @@ from ...protocol.api.offset_delete import (
 from ...protocol.errors import ErrorCode
 from ..controller.image import Image
 from ..group.coordinator import GroupCoordinator
-from ..group.group import State
 from ..group.offsets import TopicPartition
 from .context import Context
 from .exchange import Exchange
@@ -71,13 +70,12 @@ async def _delete(
         return ErrorCode.GROUP_ID_NOT_FOUND
     if isinstance(found, ErrorCode):
         return found
-    is_empty = found.group.state is State.EMPTY
-    subscribed = set[str]() if is_empty else groups.subscribed_topics(found.group)
+    subscribed = found.group.subscribed_topics()
     if subscribed is None:  # The protocol hides the topics, so any may be in use.
         return ErrorCode.NON_EMPTY_GROUP
     allowed = [each for each in partitions if each[0] not in subscribed]
     done: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
-    groups.delete_offsets(group_id, allowed, done.set_result)
+    groups.offsets.delete(group_id, allowed, done.set_result)
     error = await done
     if error:
         return error

@@ -2,7 +2,8 @@
 
 from ...protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
 from ...protocol.errors import ErrorCode
-from ..group.group import Identity, Sync, Synced
+from ..group.group import Sync, Synced
+from ..group.kind import Identity
 from .context import Context
 from .exchange import Exchange
 
@@ -29,4 +30,4 @@ def handle(exchange: Exchange, request: SyncGroupRequest, context: Context) -> N
     identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
     assignments = {each.member_id: bytes(each.assignment) for each in request.assignments}
     sync = Sync(answer, identity, request.protocol_type, request.protocol_name, assignments)
-    context.groups.sync(request.group_id, sync)
+    context.groups.classic.sync(request.group_id, sync)

@@ -25,7 +25,7 @@ from ...protocol.api.txn_offset_commit import (
     TxnOffsetCommitResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..group.group import Identity
+from ..group.kind import Identity
 from ..replica.partition import Partition
 from ..transaction.markers import Results
 from ..transaction.participation import Participation
@@ -68,7 +68,9 @@ def handle(exchange: Exchange, request: TxnOffsetCommitRequest, context: Context
             done(error)
             return
         identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
-        groups.commit_in_transaction(request.group_id, identity, producer, requested.commits, done)
+        groups.offsets.commit_in_transaction(
+            request.group_id, identity, producer, requested.commits, done
+        )
 
     groups, producer = context.groups, ProducerEpoch(request.producer_id, request.producer_epoch)
     log = groups.log_of(request.group_id) if requested.commits else ErrorCode.NONE

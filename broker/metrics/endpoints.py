@@ -15,7 +15,6 @@ from typing import Final
 from ..config import Address
 from ..http_server import Response
 from ..network.server import Server
-from .http_server import PROMETHEUS_TEXT, Response
 from .node_metrics import SHUTTING_DOWN, NodeMetrics
 from .page_server import PROMETHEUS_TEXT, PageServer
 from .request_times import RequestTimes

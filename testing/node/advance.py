@@ -55,8 +55,7 @@ def _keep_sessions(groups: "GroupCoordinator", group_ids: list[object], end_ms: 
     """Let the sessions in these groups start again at `end_ms`, in the time of the group timers."""
     for state in groups.loaded_groups():
         if state.group.group_id in group_ids:
-            for member in state.group.roster.members.values():
-                member.expires_ms = max(member.expires_ms, end_ms + member.session_timeout_ms)
+            state.group.extend_sessions(end_ms)
 
 
 async def _do_regular_work(node: TestedNode) -> None:

@@ -172,12 +172,7 @@ class GroupTimers(asyncio.AbstractEventLoop):
 
 async def wait_for_writes(groups: "GroupCoordinator") -> None:
     """Wait until the groups are loaded, and their changes are replicated."""
-
-    def are_written() -> bool:
-        states = groups.groups()
-        return not isinstance(states, int) and not any(state.writes for state in states)
-
-    await wait_until(are_written)
+    await wait_until(groups.is_idle)
 
 
 async def wait_until(condition: Callable[[], bool]) -> None:

@@ -1,10 +1,11 @@
 """Faults of consumer groups: their coordinator is lost, or they have to rebalance."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ...broker.coordinator.registry import OFFSETS_TOPIC
 from ...broker.group.coordinator import GroupCoordinator
-from ...broker.group.group import Group, Identity, Join, Joined
+from ...broker.group.group import Group, Joined
+from ...broker.group.kind import Identity
 from ...protocol.api.find_coordinator import GROUP
 from ...protocol.errors import ErrorCode
 from .fault import Fault
@@ -70,32 +71,19 @@ class RebalanceFault(Fault):
         if coordinator is None or isinstance(states, ErrorCode):
             return
         for group in [state.group for state in states]:
-            if group.roster.members and self.group in (None, group.group_id):
-                join_and_leave(coordinator, group)
+            is_named = self.group in (None, group.group_id)
+            if is_named and isinstance(group, Group) and join_and_leave(coordinator, group):
                 self.fire()
 
 
-def join_and_leave(coordinator: GroupCoordinator, group: Group) -> None:
-    """Let a member join that supports what the others support, and let it leave at once."""
-    member = next(iter(group.roster.members.values()))
+def join_and_leave(coordinator: GroupCoordinator, group: Group) -> bool:
+    """Let a member like the others join and leave at once; return False if there are no others."""
     answers: list[Joined] = []
-
-    def join(member_id: str) -> None:
-        request = Join(
-            answers.append,
-            member_id,
-            None,
-            CLIENT_ID,
-            "",
-            member.session_timeout_ms,
-            member.rebalance_timeout_ms,
-            group.roster.protocol_type or "",
-            member.protocols,
-            needs_id_first=True,
-        )
-        coordinator.join(group.group_id, request)
-
-    join("")
+    join = group.join_like_others(answers.append, CLIENT_ID)
+    if join is None:
+        return False
+    coordinator.classic.join(group.group_id, join)
     member_id = answers[0].member_id
-    join(member_id)
-    coordinator.leave(group.group_id, [Identity(member_id)])
+    coordinator.classic.join(group.group_id, replace(join, member_id=member_id))
+    coordinator.classic.leave(group.group_id, [Identity(member_id)])
+    return True

@@ -31,7 +31,8 @@ from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from ...broker.controller.image import TopicImage
-from ...broker.group.group import Group, Identity, MemberView, State
+from ...broker.group.group import Group
+from ...broker.group.kind import AnyGroup, Identity, MemberDescription
 from ...broker.group.offsets import NO_EPOCH, Change, CommittedOffset, TopicPartition
 from ...broker.group.shard import GroupState
 from ...broker.handlers.context import Context
@@ -158,7 +159,7 @@ class RedeliverFault(Fault):
 
     def _find_crash(self, group_id: str, context: Context) -> tuple[Group, Crash] | None:
         state = self._find(group_id, context)
-        if state is None or state.group not in self._crashes:
+        if state is None or not isinstance(state.group, Group) or state.group not in self._crashes:
             return None
         return state.group, self._crashes[state.group]
 
@@ -181,30 +182,30 @@ class RedeliverFault(Fault):
             self._reach(message.group_id, Stage.NO_SUBSCRIPTION)
             return False
         state = self._find(message.group_id, request.context)
-        if state is None:
+        if state is None or not isinstance(group := state.group, Group):
             return False
-        crash = self._crashes.get(state.group)
+        crash = self._crashes.get(group)
         if crash is None:
-            request.hooks.run(self._crash_at_progress(request, state))
+            request.hooks.run(self._crash_at_progress(request, state, group))
             return True
         is_late = message.generation_id_or_member_epoch < (crash.generation or 0)
         if is_late or not crash.is_rewound:
             _drop(request, state, crash)
             return True
-        if crash.lost and _is_from_member(message, state.group):
+        if crash.lost and group.has_assigned(_identity(message)):
             self._note_repeated(request, crash)
         return False
 
-    async def _crash_at_progress(self, request: Request, state: GroupState) -> None:
+    async def _crash_at_progress(self, request: Request, state: GroupState, group: Group) -> None:
         """Drop this commit and start the rebalance, unless the commit covers no records."""
-        message, groups, group = request.message, request.context.groups, state.group
+        message, groups = request.message, request.context.groups
         starts = await self._starts(state, request.context)
         if group in self._crashes:  # Another member has committed meanwhile.
             _drop(request, state, self._crashes[group])
             return
         self._reach(group.group_id, Stage.NO_PROGRESS)
         lost = _progress(request, starts | _committed(state))
-        if not (lost and _is_from_member(message, group)):
+        if not (lost and group.has_assigned(_identity(message))):
             request.handle()
             return
         self._crashes[group] = Crash(lost)
@@ -215,7 +216,7 @@ class RedeliverFault(Fault):
             for partition in starts.keys() - state.offsets.partitions()
         ]
         if changes:
-            groups.commit(group.group_id, _identity(message), changes, lambda _: None)
+            groups.offsets.commit(group.group_id, _identity(message), changes, lambda _: None)
         join_and_leave(groups, group)
         _drop(request, state, self._crashes[group])
 
@@ -224,7 +225,7 @@ class RedeliverFault(Fault):
         topics, committed = context.controller.image.topics, state.offsets.partitions()
         wanted = {
             (topics[name].topic_id.hex(), each.index): (name, each)
-            for name in context.groups.subscribed_topics(state.group) or ()
+            for name in state.group.subscribed_topics() or ()
             if name in topics
             for each in topics[name].partitions.values()
             if (name, each.index) not in committed
@@ -246,18 +247,16 @@ class RedeliverFault(Fault):
         if found is None:
             return
         group, crash = found
-        is_leader = (message.member_id, message.generation_id) == (
-            group.roster.leader,
-            group.generation,
-        )
-        if not is_leader or group.state is not State.COMPLETING or crash.generation is not None:
+        is_due = group.awaits_assignment_from(message.member_id, message.generation_id)
+        if not is_due or crash.generation is not None:
             return
-        members = group.roster.views()
+        described = group.describe()
+        members = described.members
         if crash.is_emptied and not any(_owns_partitions(each) for each in members):
             crash.generation = group.generation
-        elif group.roster.protocol_name == STREAMS:
+        elif described.protocol_name == STREAMS:
             leaving = [Identity(each.member_id, each.instance_id) for each in members]
-            request.context.groups.leave(group.group_id, leaving)
+            request.context.groups.classic.leave(group.group_id, leaving)
         else:
             for each in message.assignments:
                 each.assignment = NO_PARTITIONS
@@ -269,11 +268,11 @@ class RedeliverFault(Fault):
         if found is None:
             return
         group, crash = found
-        if crash.is_rewound or group.state is not State.STABLE:
+        if crash.is_rewound or not group.describe().is_stable:
             return
         if crash.generation is not None:
             crash.heartbeats += 1
-            if crash.heartbeats < PATIENCE_HEARTBEATS * len(group.roster.members):
+            if crash.heartbeats < PATIENCE_HEARTBEATS * len(group.describe().members):
                 return
             if crash.attempt == MAX_ATTEMPTS:
                 self._crashes[group] = Crash(lost={}, generation=0, is_rewound=True)
@@ -329,8 +328,8 @@ def _drop(request: Request, state: GroupState, crash: Crash) -> None:
     request.exchange.answer(success or OffsetCommitResponse(topics=[]))
 
 
-def _client_ids(group: Group) -> set[str]:
-    return {member.client_id for member in group.roster.members.values()}
+def _client_ids(group: AnyGroup) -> set[str]:
+    return {member.client_id for member in group.describe().members}
 
 
 def _committed(state: GroupState) -> Offsets:
@@ -359,16 +358,7 @@ def _identity(message: OffsetCommitRequest) -> Identity:
     return Identity(message.member_id, message.group_instance_id, generation)
 
 
-def _is_from_member(message: OffsetCommitRequest, group: Group) -> bool:
-    """Return whether the group would accept this commit."""
-    return (
-        group.state in (State.STABLE, State.PREPARING)
-        and message.generation_id_or_member_epoch == group.generation
-        and not group.roster.check(message.member_id, message.group_instance_id)
-    )
-
-
-def _owns_partitions(member: MemberView) -> bool:
+def _owns_partitions(member: MemberDescription) -> bool:
     """Return whether a cooperative member has kept partitions through the rebalance (KIP-429)."""
     try:
         subscription = decode_versioned(ConsumerProtocolSubscription, member.subscription)

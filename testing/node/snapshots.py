@@ -46,7 +46,7 @@ from ...broker.controller.records import (
     TopicDeleted,
 )
 from ...broker.coordinator.registry import TRANSACTIONS_TOPIC
-from ...broker.group.group import Identity
+from ...broker.group.kind import Identity
 from ...broker.log.offset_checkpoints import directory_name
 from ...broker.raft.records import MetadataRecord, from_map
 from ...protocol.errors import ErrorCode
@@ -262,8 +262,7 @@ async def _remove_members(node: TestedNode) -> None:
     states = groups.groups()
     for state in [] if isinstance(states, int) else list(states):
         members = [
-            Identity(each.member_id, each.instance_id)
-            for each in state.group.roster.members.values()
+            Identity(each.member_id, each.instance_id) for each in state.group.describe().members
         ]
-        groups.leave(state.group.group_id, members)
+        groups.classic.leave(state.group.group_id, members)
     await wait_for_writes(groups)

@@ -562,7 +562,7 @@ MUTATIONS = (
     ),
     _mutation(
         "group: a commit is answered before the replicas have it",
-        "broker/group/coordinator.py",
+        "broker/group/offset_manager.py",
         "            shard.append(entries, appended, done, producer)\n",
         "            shard.append(entries, appended, None, producer)\n"
         "            done(ErrorCode.NONE)\n",
@@ -570,7 +570,7 @@ MUTATIONS = (
     ),
     _mutation(
         "group: a commit counts before the replicas have it",
-        "broker/group/coordinator.py",
+        "broker/group/offset_manager.py",
         "        state.writes += 1\n        for change in changes:\n",
         "        for change in changes:\n"
         "            state.offsets.apply(change)\n"
@@ -649,8 +649,8 @@ MUTATIONS = (
     ),
     _mutation(
         "transactions: a former member of the group commits offsets",
-        "broker/group/coordinator.py",
-        "        error = state.group.check_transactional_commit(identity)\n",
+        "broker/group/offset_manager.py",
+        "        error = state.group.check_transactional_commit(identity, commits)\n",
         "        error = ErrorCode.NONE\n",
         f"{GROUP_TRANSACTIONS}::test_a_former_member_commits_no_offsets",
     ),

@@ -19,16 +19,8 @@ names (A), which are also the handles of their requests. A client remembers its 
     tick                      time passes
 """
 
-from minikafka.broker.group.group import (
-    Group,
-    GroupLimits,
-    Identity,
-    Join,
-    Joined,
-    Save,
-    Sync,
-    Synced,
-)
+from minikafka.broker.group.group import Group, GroupLimits, Join, Joined, Save, Sync, Synced
+from minikafka.broker.group.kind import Identity
 from minikafka.protocol.errors import ErrorCode
 
 LIMITS = GroupLimits(max_size=10, initial_rebalance_delay_ms=0)
@@ -138,19 +130,19 @@ class Player:
         return [f"{flags[0]}: {error.name}", *effects]
 
     def commit(self, now_ms, flags, options):
-        return [f"{flags[0]}: {self.group.check_commit(self.identity(flags[0]), now_ms).name}"]
+        return [f"{flags[0]}: {self.group.check_commit(self.identity(flags[0]), (), now_ms).name}"]
 
     def outsider_commit(self, now_ms, flags, options):
-        return [self.group.check_commit(Identity(""), now_ms).name]
+        return [self.group.check_commit(Identity(""), (), now_ms).name]
 
     def txn_commit(self, now_ms, flags, options):
         identity = self.identity(flags[0])
         if "generation" in options:
             identity = identity._replace(generation=int(options["generation"]))
-        return [f"{flags[0]}: {self.group.check_transactional_commit(identity).name}"]
+        return [f"{flags[0]}: {self.group.check_transactional_commit(identity, ()).name}"]
 
     def outsider_txn_commit(self, now_ms, flags, options):
-        return [self.group.check_transactional_commit(Identity("")).name]
+        return [self.group.check_transactional_commit(Identity(""), ()).name]
 
     def lost(self, now_ms, flags, options):
         self.group.connection_lost(flags[0], now_ms)

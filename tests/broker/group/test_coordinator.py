@@ -11,7 +11,8 @@ import uvloop
 
 from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.group.coordinator import GroupCoordinator
-from minikafka.broker.group.group import Identity, Join, Joined
+from minikafka.broker.group.group import Join, Joined
+from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.broker.process import WallClock
 from minikafka.protocol.api.delete_groups import DeleteGroupsRequest
@@ -131,17 +132,17 @@ class Writes:
         self.count += 1
         committed = CommittedOffset(offset, -1, "", now_ms)
         commits = [Change(("orders", index), committed)]
-        self.groups.commit(GROUP, Identity(""), commits, self.ends.append)
+        self.groups.offsets.commit(GROUP, Identity(""), commits, self.ends.append)
 
     def delete(self) -> None:
         """Delete the group."""
         self.count += 1
-        self.groups.delete(GROUP, self.ends.append)
+        self.groups.offsets.delete_group(GROUP, self.ends.append)
 
     def delete_offset(self) -> None:
         """Delete the offset of orders-0."""
         self.count += 1
-        self.groups.delete_offsets(GROUP, [("orders", 0)], self.ends.append)
+        self.groups.offsets.delete(GROUP, [("orders", 0)], self.ends.append)
 
     async def end(self) -> None:
         """Wait until all changes are in the log."""
@@ -322,8 +323,8 @@ def test_members_join_at_once_on_uvloop(tmp_path: Path) -> None:
         async with serving(tmp_path / "node", group_initial_rebalance_delay_ms=0) as node:
             groups = (await Writes.of(node)).groups
             answers: list[Joined] = []
-            groups.join(GROUP, join(answers))
-            groups.join(GROUP, join(answers))
+            groups.classic.join(GROUP, join(answers))
+            groups.classic.join(GROUP, join(answers))
             await until(lambda: len(answers) == 2)
             assert {answer.error_code for answer in answers} == {ErrorCode.NONE}
 

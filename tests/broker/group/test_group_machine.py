@@ -11,17 +11,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from minikafka.broker.group.group import (
-    Group,
-    GroupLimits,
-    Identity,
-    Join,
-    Joined,
-    Save,
-    State,
-    Sync,
-    Synced,
-)
+from minikafka.broker.group.group import Group, GroupLimits, Join, Joined, Save, State, Sync, Synced
+from minikafka.broker.group.kind import Identity
 from minikafka.protocol.errors import ErrorCode
 
 NAMES = ("A", "B", "C", "D")
@@ -138,7 +129,7 @@ class GroupMachine(RuleBasedStateMachine):
     def commit_in_transaction(self, name):
         client = self.clients[name]
         identity = Identity(client.member_id, client.static, client.generation)
-        if self.group.check_transactional_commit(identity) == ErrorCode.NONE:
+        if self.group.check_transactional_commit(identity, ()) == ErrorCode.NONE:
             is_current = client.generation == self.group.generation
             assert is_current or client.generation < 0
 

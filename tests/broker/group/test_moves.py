@@ -9,7 +9,7 @@ import pytest_asyncio
 
 from minikafka.broker.coordinator.shard import WRITE_TIMEOUT_MS, partition_of
 from minikafka.broker.group.coordinator import GroupCoordinator
-from minikafka.broker.group.group import Identity
+from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.broker.replica import following, leading
 from minikafka.broker.replica.partition import Partition
@@ -72,7 +72,7 @@ def commit(node: ServedNode, offset: int) -> list[ErrorCode]:
     """Start a commit from outside the group; the list gets the response."""
     answers: list[ErrorCode] = []
     commits = [Change(("orders", 0), CommittedOffset(offset, -1, "", 0))]
-    groups_of(node).commit(GROUP, OUTSIDER, commits, answers.append)
+    groups_of(node).offsets.commit(GROUP, OUTSIDER, commits, answers.append)
     return answers
 
 
@@ -229,7 +229,7 @@ def commit_as(node: ServedNode, member: RawMember, offset: int) -> list[ErrorCod
     answers: list[ErrorCode] = []
     identity = Identity(member.member_id, None, member.generation)
     commits = [Change(("orders", 0), CommittedOffset(offset, -1, "", 0))]
-    groups_of(node).commit(GROUP, identity, commits, answers.append)
+    groups_of(node).offsets.commit(GROUP, identity, commits, answers.append)
     return answers
 
 
@@ -302,7 +302,9 @@ async def committed_in_transaction(node: ServedNode, offset: int) -> None:
     answers: list[ErrorCode] = []
     commits = [Change(("orders", 0), CommittedOffset(offset, -1, "", 0))]
     offsets_partition(node).producers.admit(PRODUCER, None)
-    groups_of(node).commit_in_transaction(GROUP, OUTSIDER, PRODUCER, commits, answers.append)
+    groups_of(node).offsets.commit_in_transaction(
+        GROUP, OUTSIDER, PRODUCER, commits, answers.append
+    )
     await until(lambda: answers)
     assert answers == [ErrorCode.NONE]
 

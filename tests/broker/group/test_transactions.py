@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.group.coordinator import GroupCoordinator
-from minikafka.broker.group.group import Identity
+from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import NO_TRANSACTION
@@ -81,11 +81,11 @@ class Transactions:
         commits = [Change(("orders", partition), committed)]
         done: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
         if producer is None:
-            self.groups.commit(GROUP, identity, commits, done.set_result)
+            self.groups.offsets.commit(GROUP, identity, commits, done.set_result)
         else:
             producers = self.log.producers
             producers.admit((producer, epoch), producers.find(producer))
-            self.groups.commit_in_transaction(
+            self.groups.offsets.commit_in_transaction(
                 GROUP, identity, (producer, epoch), commits, done.set_result
             )
         return await done
@@ -269,9 +269,9 @@ async def test_a_deletion_includes_pending_offsets(node: ServedNode, what: str) 
     done: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
     match what:
         case "group":
-            group.groups.delete(GROUP, done.set_result)
+            group.groups.offsets.delete_group(GROUP, done.set_result)
         case "offset":
-            group.groups.delete_offsets(GROUP, [ORDERS], done.set_result)
+            group.groups.offsets.delete(GROUP, [ORDERS], done.set_result)
         case _:
             await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 5)
             done.set_result(ErrorCode.NONE)

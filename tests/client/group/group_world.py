@@ -5,16 +5,8 @@ I/O, so the test decides when each message arrives and how time passes. The part
 TOPIC.
 """
 
-from minikafka.broker.group.group import (
-    Group,
-    GroupLimits,
-    Identity,
-    Join,
-    Joined,
-    Save,
-    Sync,
-    Synced,
-)
+from minikafka.broker.group.group import Group, GroupLimits, Join, Joined, Save, Sync, Synced
+from minikafka.broker.group.kind import Identity
 from minikafka.client.group.assignors import ASSIGNORS
 from minikafka.client.group.membership import (
     FindPartitionCounts,

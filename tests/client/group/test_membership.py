@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.group.group import Identity
+from minikafka.broker.group.kind import Identity
 from minikafka.client.group.assignors import ASSIGNORS
 from minikafka.client.group.membership import (
     MemberSettings,
