@@ -82,11 +82,16 @@ class BrokerSession:
     """This broker's session with the active controller: registration, heartbeats and lease."""
 
     def __init__(
-        self, controller: Controller, config: BrokerConfig, registration: RegisterBroker
+        self,
+        controller: Controller,
+        config: BrokerConfig,
+        registration: RegisterBroker,
+        *,
+        on_replaced: Callable[[BrokerIdTaken], None] = _raise,
     ) -> None:
         self.epoch = -1
         """The epoch of this broker's registration; -1 before it is registered."""
-        self.on_replaced: Callable[[BrokerIdTaken], None] = _raise
+        self._on_replaced = on_replaced
         """Called when another process has registered with this broker id."""
         self._controller = controller
         self._config = config
@@ -182,7 +187,7 @@ class BrokerSession:
                     await self._send_heartbeat()
                 await self._wait_for_next_heartbeat()
         except BrokerIdTaken as taken:
-            self.on_replaced(taken)
+            self._on_replaced(taken)
 
     async def _wait_for_next_heartbeat(self) -> None:
         """Wait until the next heartbeat is due, at most until this broker begins to leave."""
@@ -249,7 +254,10 @@ class ClusterMember:
         clock: WallClock,
         random: Random,
         loop: asyncio.AbstractEventLoop,
+        *,
+        on_replaced: Callable[[BrokerIdTaken], None],
     ) -> None:
+        self._on_replaced = on_replaced
         self._live = live
         self._config = live.config
         self._controller = controller
@@ -336,7 +344,6 @@ class ClusterMember:
         *,
         is_lossless: bool,
         previous_epoch: int | None,
-        on_replaced: Callable[[BrokerIdTaken], None],
     ) -> None:
         """Register this broker, as soon as there is a controller; raises BrokerIdTaken.
 
@@ -366,8 +373,9 @@ class ClusterMember:
             features=tuple(SupportedFeature(*each) for each in ANNOUNCED_FEATURES.items()),
             directory_id=directory_id,
         )
-        self._session = session = BrokerSession(self._controller, config, registration)
-        session.on_replaced = on_replaced
+        self._session = session = BrokerSession(
+            self._controller, config, registration, on_replaced=self._on_replaced
+        )
         self._changes = IsrChanges(
             config.node_id, lambda: session.epoch, self._ask, replicas, self._loop
         )

@@ -57,8 +57,6 @@ from .installation import how_to_install
 from .log import checkpoints
 from .log.files import Files, StorageError, StorageFailed
 from .log.log import FlushMode
-from .log.offset_checkpoints import LogName, OffsetCheckpoints
-from .log.recovery import Confirmed
 from .log.scan import CorruptLog
 from .network.control_port import ControlContext, ControlServer
 from .network.server import Server
@@ -256,13 +254,12 @@ class Node:
             self._random,
             self._dir.checkpoints.find(METADATA_LOG),
             self._quorum_config(),
+            on_failure=self.fail,
         )
-        controller.on_failure = self.fail
         controller.before_request = self._start_broker_lifecycle
         controller.listeners.append(self._reload_options)
         self._producer_ids = ProducerIds(controller, node_id)
-        self._replicas = replicas = ReplicaManager(files, self._loop)
-        replicas.on_failure = self.fail
+        self._replicas = replicas = ReplicaManager(files, self._loop, self.fail)
         config = replace(self.config, ignores_case=self._dir.ignores_case())
         self._live = live = LiveConfig(config, controller.image)
         self._store = store = PartitionStore(
@@ -358,6 +355,7 @@ class Node:
             self._clock,
             self._random,
             self._loop,
+            on_replaced=self.fail,
         )
         self._controller.request_handlers[Forward] = lambda question, _: answer_forwarded(
             question, self._server.dispatcher, context
@@ -396,7 +394,6 @@ class Node:
                 self.ports.advertised,
                 is_lossless=is_lossless,
                 previous_epoch=previous_epoch,
-                on_replaced=self.fail,
             )
         # A partition that could not be opened still has the derived files of the other release.
         self._store.is_foreign &= bool(self._replicas.unserved)
@@ -453,13 +450,6 @@ class Node:
 
     async def _checkpoint(self) -> None:
         await self._checkpointer.checkpoint()
-
-    def _checkpoint_rows(self) -> dict[LogName, Confirmed]:
-        return self._checkpointer._rows()  # pyright: ignore[reportPrivateUsage]
-
-    @property
-    def _offset_checkpoints(self) -> OffsetCheckpoints:
-        return self._dir.checkpoints
 
     def _broker_epoch(self) -> int:
         """Return the epoch of this broker's registration."""

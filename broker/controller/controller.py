@@ -139,6 +139,8 @@ class Controller:
         random: Random,
         confirmed: Confirmed,
         config: QuorumConfig | None = None,
+        *,
+        on_failure: Callable[[Exception], None] = _raise,
     ) -> "Controller":
         """Open the metadata log, and apply the records that are known to be committed.
 
@@ -157,6 +159,7 @@ class Controller:
         except ForeignDirectory:
             log.close()
             raise
+        controller.on_failure = on_failure
         return controller
 
     async def start(self) -> None:

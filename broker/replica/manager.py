@@ -59,14 +59,23 @@ class Unserved(NamedTuple):
     message: str | None = None
 
 
+def _raise_failure(error: StorageFailed) -> None:
+    raise error
+
+
 class ReplicaManager:
     """All partitions of a node: writes and flushes them, and finishes the requests that wait."""
 
-    def __init__(self, files: Files, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self,
+        files: Files,
+        loop: asyncio.AbstractEventLoop,
+        on_failure: Callable[[StorageFailed], None] = _raise_failure,
+    ) -> None:
         self.partitions: dict[tuple[str, int], Partition] = {}
         self.unserved: dict[tuple[str, int], Unserved] = {}
         """Partitions that could not be opened: damaged, or no room on the disk."""
-        self.on_failure: Callable[[StorageFailed], None] = _raise_failure
+        self.on_failure = on_failure
         self.on_isr_proposal: Callable[[Partition], None] = _ignore_proposal
         """Called when a partition has a new `isr_proposal` for the controller."""
         self.is_full = False
@@ -469,7 +478,3 @@ class ReplicaManager:
 
 def _ignore_proposal(partition: Partition) -> None:
     """Do nothing with a proposed ISR: a node without a cluster has no followers."""
-
-
-def _raise_failure(error: StorageFailed) -> None:
-    raise error

@@ -71,8 +71,7 @@ class TestedNode(node.Node):
 
     def save_checkpoints(self, rows: Mapping[LogName, Confirmed]) -> None:
         """Save the offsets of logs that will be opened now, beside those of the open ones."""
-        rows = {**self._checkpoint_rows(), **rows}
-        self._offset_checkpoints.save_now(rows, self._replicas.unserved)
+        self._checkpointer.save_now(rows)
 
     async def _open_partitions(self) -> None:
         await super()._open_partitions()

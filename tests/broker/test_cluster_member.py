@@ -125,9 +125,9 @@ async def test_a_replaced_broker_is_notified(begin, monkeypatch):
     monkeypatch.setattr(brokers, "CLOSED_SESSION_MS", 100)
     cluster = await begin(CONFIG)
     member = Member(cluster)
-    session = member.session(2)
     told: list[BrokerIdTaken] = []
-    session.on_replaced = told.append
+    session = BrokerSession(member, CONFIG, cluster.registration(2), on_replaced=told.append)
+    cluster.sessions.append(session)
     await session.register()
     await until(lambda: not session.is_fenced)
     member.is_cut = True

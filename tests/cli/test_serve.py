@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.broker.data_dir import LOCK_FILE
 from minikafka.broker.log.files import Files
-from minikafka.broker.node import LOCK_FILE
 from minikafka.testing.broker import Broker
 
 from .conftest import Command, run_process
