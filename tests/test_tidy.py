@@ -2,8 +2,8 @@
 
     size        columns of a line
     words       docstrings, forbidden names, nothing left for later
-    shape       relative imports, PURE modules, empty doors (`__init__.py`) that list their modules,
-                the list of packages
+    shape       relative imports without cycles, PURE modules, empty doors (`__init__.py`) that list
+                their modules, the list of packages
     promises    a test file for each module, links and `path::symbol` in the documents,
                 a decision for each dependency, a change log for each version
 
@@ -239,12 +239,15 @@ def test_pure_modules_do_not_reach_the_outside_world():
 
 
 def test_no_module_imports_itself_through_others():
-    graph = build_graph("minikafka", exclude_type_checking_imports=True, cache_dir=None)
+    """Imports for the type checker and imports inside functions count too."""
+    graph = build_graph("minikafka", cache_dir=None)
+    # For `__version__`. Python loads a package before its modules, so this adds no dependency.
+    graph.remove_import(importer="minikafka.transport.connection", imported="minikafka")
     none_of(
-        f"{module} and {imported} import each other"
+        f"an import cycle: {module} -> {' -> '.join(chain)}"
         for module in sorted(graph.modules)
         for imported in graph.find_modules_directly_imported_by(module)
-        if graph.chain_exists(importer=imported, imported=module)
+        if (chain := graph.find_shortest_chain(importer=imported, imported=module))
     )
 
 
