@@ -1,6 +1,6 @@
 """`minikafka tutorial`: write your own broker, chapter by chapter.
 
-start   writes the broker as it is at the end of a chapter     tutorials/stages.py
+start   writes the broker of a chapter, finished or unsolved   tutorials/stages.py
 check   tests a reader's broker against a chapter              tutorials/checks
 """
 
@@ -12,7 +12,8 @@ import click
 
 from ..tutorials.checks.check import check as run_checks
 from ..tutorials.checks.missing import Missing
-from ..tutorials.stages import CHAPTERS, RUNS_FROM, stage
+from ..tutorials.stages import CHAPTERS, RUNS_FROM, CannotEdit, stage
+from ..tutorials.workshop import prepare
 from .failure import Failure
 
 CHAPTER: Final = click.IntRange(CHAPTERS[0], CHAPTERS[-1])
@@ -24,7 +25,7 @@ def tutorial() -> None:
 
     \b
     Examples:
-      minikafka tutorial start 4
+      minikafka tutorial start 5 --exercise
       minikafka tutorial check 5 my_broker.py
     """
 
@@ -40,22 +41,35 @@ def tutorial() -> None:
     help="File to write.",
 )
 @click.option("--force", is_flag=True, help="Overwrite the file if it exists.")
-def start(chapter: int, output: Path, force: bool) -> None:
+@click.option("--exercise", is_flag=True, help="Leave the chapter's ideas for you to write.")
+def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
     """Write the tutorial's broker, as it is after CHAPTER, to a file.
 
-    CHAPTER is a number from 1 to 8.
+    CHAPTER is a number from 1 to 8. With --exercise, a file that has the chapter before gets the
+    given code of this one, and keeps what you have written.
 
     \b
     Examples:
-      minikafka tutorial start 4
+      minikafka tutorial start 1 --exercise
       minikafka tutorial start 8 --output finished.py
     """
     try:
+        if exercise:
+            if force:
+                output.unlink(missing_ok=True)
+            click.echo(prepare(output, chapter))
+            click.echo(f"Test it: minikafka tutorial check {chapter} {output}")
+            return
         with output.open("w" if force else "x", encoding="utf-8") as file:
             file.write(stage(chapter))
     except FileExistsError as error:
         raise Failure(
             f"{output} exists; choose another --output, or add --force to overwrite it"
+        ) from error
+    except CannotEdit as error:
+        raise Failure(
+            f"chapter {chapter} does not fit into {output}: {error}; choose another --output, or "
+            "add --force to overwrite it"
         ) from error
     except OSError as error:
         raise Failure(f"cannot write {output}: {error.strerror}") from error
@@ -72,8 +86,11 @@ def check(chapter: int, file: Path) -> None:
 
     The names and formats must be those of the file that `minikafka tutorial start` writes.
 
-    The command prints what works. At the first thing that is missing or wrong, it ends with exit
-    status 1. The broker runs in a temporary directory, on a free port, and is killed at the end.
+    The command kills your brokers under load, drops responses, replaces leaders and imitates power
+    failures. It prints what works. At the first thing that is missing or wrong, such as a lost
+    record, it tells what happened and ends with exit status 1.
+
+    The broker runs in a temporary directory, on a free port, and is killed at the end.
 
     \b
     Examples:
@@ -85,6 +102,7 @@ def check(chapter: int, file: Path) -> None:
         for claim in run_checks(chapter, file):
             click.echo(f"ok  {claim}")
     except Missing as missing:
+        click.echo(missing.told(), nl=False)
         raise Failure(f"{missing.problem} Hint: {missing.hint}") from missing
     finally:
         signal.signal(signal.SIGTERM, before)

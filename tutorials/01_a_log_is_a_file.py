@@ -21,8 +21,8 @@ try:
         check,
         check_chapter,
         disk_directory,
-        finish_chapter,
         load_my_broker,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -145,108 +145,86 @@ begin_chapter(1)
 # %% [markdown]
 '''
 Open `my_broker.py` in an editor beside the notebook. In JupyterLab, double-click it in the file
-browser on the left, and drag its tab to the right edge of the window. Then type or copy the
-following pieces into it. Save the file before you run a cell that uses it.
+browser on the left, and drag its tab to the right edge of the window. Save the file before you run
+a cell that uses it.
 
-The file starts with its imports:
+The routine code is given. The functions that hold the idea of a chapter are yours: they only have a
+docstring and a `raise`. You may add imports and functions of your own. Later
+chapters add their code to your file, and keep yours.
 
-```py
-import os
-import struct
-from collections.abc import Iterator
-from pathlib import Path
-from typing import BinaryIO
-
-# --- chapter 1: a log is a file ---
-```
-
-A `Log` opens its file, and creates it if necessary. The mode `r+b` allows reading and writing, and
-keeps the content. `size` is the position at which the next entry starts:
+`ENTRY_START` packs and unpacks the two numbers before a body, and `ENTRY_START.size` is 12:
 
 ```py
-class Log:
-    """A file that only grows. Each entry has an offset: 0, 1, 2 and so on."""
-
-    def __init__(self, path: Path) -> None:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.touch()
-        self.file = path.open("r+b")
-        self.size = 0
-        self.next_offset = 0
+ENTRY_START = struct.Struct(">qi")
 ```
 
-The next method updates both numbers when there is a new entry. It is a method of its own because
-chapter 2 also needs it for entries that are already in the file:
+A `Log` has its open `file`, its `size` in bytes, and the `next_offset`. The given method `advance`
+updates both numbers. Later chapters extend it, so call it for every new entry:
 
 ```py
     def advance(self, offset: int, body: bytes) -> None:
         """Move the end of the log past an entry that is in the file."""
-        self.size += 12 + len(body)
+        self.size += ENTRY_START.size + len(body)
         self.next_offset = offset + 1
 ```
 
-**Now it is your turn.** Write the method that appends an entry:
-
-```py
-    def append(self, body: bytes) -> int:
-        """Write an entry to the end of the file, wait for the disk, and return its offset."""
-        ...
-```
-
-1. Go to the position `self.size` with `self.file.seek`. (Reading will move the file's position.)
-2. Write the offset `self.next_offset`, the length and the body, as `make_entry` does above.
-3. Call `self.file.flush()`, and then `os.fsync(self.file.fileno())`.
-4. Call `self.advance`, and return the offset of the new entry.
-
-Then write the function that reads a log. It is not a method, because chapter 8 uses it for entries
-that come from another broker:
+### Your turn: read and append
 
 ```py
 def read_entries(file: BinaryIO) -> Iterator[tuple[int, bytes]]:
-    """Return the offset and the body of each entry, up to the first one that is not complete."""
-    file.seek(0)
+    """Yield the offset and the body of each entry, from the file's start up to a torn write."""
     ...
 ```
 
-In a loop, read 12 bytes, decode them with `struct.unpack(">qi", ...)`, read the body, and `yield`
-the offset and the body. At the end of a file, `read` returns fewer bytes than you asked for. Stop
-when this happens, both for the 12 bytes and for the body.
+A file can end anywhere, even inside the two numbers; `read` then returns fewer bytes than you ask
+for. Earlier calls may have left the file at any position. This is not a method, because the broker
+also uses it for entries that come from the network.
+
+```py
+    def append(self, body: bytes) -> int:
+        """Add an entry to the log, so that it survives a power failure, and return its offset."""
+        ...
+```
+
+When `append` returns, the broker acknowledges the record. The table above says where the record
+must be by then. Reading moves the position of the file, but a new entry belongs at the end.
+
+The cell after the solution tests your file, and it does so with failures: it imitates a power
+failure right after your `append`. It names the first problem, with a hint. Run it as often as you
+like. In a terminal, `minikafka tutorial check 1 my_broker.py` does the same.
 
 <details><summary>Solution</summary>
 
 ```py
-    def append(self, body: bytes) -> int:
-        """Write an entry to the end of the file, wait for the disk, and return its offset."""
-        offset = self.next_offset
-        self.file.seek(self.size)
-        self.file.write(struct.pack(">qi", offset, len(body)) + body)
-        self.file.flush()
-        os.fsync(self.file.fileno())
-        self.advance(offset, body)
-        return offset
-```
-
-```py
 def read_entries(file: BinaryIO) -> Iterator[tuple[int, bytes]]:
-    """Return the offset and the body of each entry, up to the first one that is not complete."""
+    """Yield the offset and the body of each entry, from the file's start up to a torn write."""
     file.seek(0)
-    while len(start := file.read(12)) == 12:
-        offset, length = struct.unpack(">qi", start)
+    while len(start := file.read(ENTRY_START.size)) == ENTRY_START.size:
+        offset, length = ENTRY_START.unpack(start)
         body = file.read(length)
         if len(body) != length:
             return
         yield offset, body
 ```
 
-`finish_chapter(1)` writes the finished file, and keeps a copy of yours:
+```py
+    def append(self, body: bytes) -> int:
+        """Add an entry to the log, so that it survives a power failure, and return its offset."""
+        offset = self.next_offset
+        self.file.seek(self.size)
+        self.file.write(ENTRY_START.pack(offset, len(body)) + body)
+        self.file.flush()
+        os.fsync(self.file.fileno())
+        self.advance(offset, body)
+        return offset
+```
+
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
 
 ```python
-finish_chapter(1)
+use_solution("read_entries", "Log.append")
 ```
 </details>
-
-The next cell tests your file. If something is missing, it names the first problem, with a hint. In
-a terminal, `minikafka tutorial check 1 my_broker.py` does the same.
 '''
 
 # %%

@@ -21,8 +21,8 @@ try:
         begin_chapter,
         check,
         check_chapter,
-        finish_chapter,
         load_my_broker,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -115,8 +115,8 @@ This is an entry with offset 0 and an empty body, which no program has ever writ
 
 ## Your broker: an index, and recovery
 
-Continue with your file. If you do not have one, this cell writes it as it is at the end of
-chapter 1:
+This cell adds the given code of this chapter to your file. If you do not have one, you get a file
+with the earlier chapters solved:
 """
 
 # %%
@@ -124,66 +124,39 @@ begin_chapter(2)
 
 # %% [markdown]
 '''
-Add an import:
+A `Log` has a list `index`, to which `advance` adds the offset and the position of each entry. And
+`__init__` calls `recover`. (If your editor still shows the old text, load the file again.)
+
+### Your turn: recover and read
 
 ```py
-from bisect import bisect_right
-```
-
-A `Log` gets its index, and recovers its file when it opens it. Add the last two lines to
-`__init__`:
-
-```py
-        self.size = 0
-        self.next_offset = 0
-        self.index: list[tuple[int, int]] = []
-        self.recover()
-```
-
-`advance` is called for each entry, so it is the right place to extend the index. Add the second
-line. `self.size` is still the position at which the entry starts:
-
-```py
-        """Move the end of the log past an entry that is in the file."""
-        self.index.append((offset, self.size))
-        self.size += 12 + len(body)
-```
-
-**Now it is your turn.** Add two methods to the end of the class `Log`. The first one does both
-steps of the recovery:
-
-```py
-    # --- chapter 2: an index, and recovery after a crash ---
-
     def recover(self) -> None:
-        """Read the file of an earlier run, and cut off an entry that a crash left incomplete."""
+        """Continue after the complete entries of an earlier run, and leave nothing behind them."""
         ...
 ```
 
-`read_entries` returns the complete entries of `self.file`. Call `advance` for each one. Then
-`self.size` is the end of the last complete entry, and `self.file.truncate` cuts the file off there.
-
-The second method reads a part of the log. It returns bytes as they are in the file, because the
-consumer decodes them. This saves work in the broker:
+Afterwards, `size`, `next_offset` and `index` must be as if this program had appended all complete
+entries itself, and the file must end with the last of them. Files have a method `truncate`.
 
 ```py
     def read(self, offset: int, max_bytes: int) -> bytes:
-        """Return entries from this offset on: the first one whole, the last one perhaps cut off."""
+        """Return max_bytes of the file from the entry with this offset on, but this entry whole.
+
+        Return no bytes if the log does not have the offset.
+        """
         ...
 ```
 
-1. If the log does not have the offset, return `b""`. The offsets in the log are those from 0 to
-   `self.next_offset - 1`.
-2. Find the entry in `self.index` with `bisect_right`, as above.
-3. Read `max_bytes` from its position on, but at least this entry. Otherwise a consumer with a small
-   `max_bytes` could never get past a large entry. The entry ends where the next one in the index
-   starts; the last entry ends at `self.size`.
+It returns bytes as they are in the file, because the consumer decodes them. The last entry may be
+cut off: the consumer asks for it again. But the first one must be whole, or a consumer with a small
+`max_bytes` could never get past a large entry. Use the index, and do not read the file from its
+start.
 
 <details><summary>Solution</summary>
 
 ```py
     def recover(self) -> None:
-        """Read the file of an earlier run, and cut off an entry that a crash left incomplete."""
+        """Continue after the complete entries of an earlier run, and leave nothing behind them."""
         for offset, body in read_entries(self.file):
             self.advance(offset, body)
         self.file.truncate(self.size)
@@ -191,20 +164,23 @@ consumer decodes them. This saves work in the broker:
 
 ```py
     def read(self, offset: int, max_bytes: int) -> bytes:
-        """Return entries from this offset on: the first one whole, the last one perhaps cut off."""
+        """Return max_bytes of the file from the entry with this offset on, but this entry whole.
+
+        Return no bytes if the log does not have the offset.
+        """
         if not 0 <= offset < self.next_offset:
             return b""
         number = bisect_right(self.index, offset, key=lambda entry: entry[0])
-        start = self.index[number - 1][1]
-        end = self.index[number][1] if number < len(self.index) else self.size
+        _, start = self.index[number - 1]
+        _, end = self.index[number] if number < len(self.index) else (None, self.size)
         self.file.seek(start)
         return self.file.read(max(max_bytes, end - start))
 ```
 
-`finish_chapter(2)` writes the finished file, and keeps a copy of yours:
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
 
 ```python
-finish_chapter(2)
+use_solution("Log.recover", "Log.read")
 ```
 </details>
 '''

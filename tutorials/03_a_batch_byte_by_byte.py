@@ -4,8 +4,8 @@
 
 Clients do not send single records. They collect several records in a
 [batch](../docs/glossary.md#log). The same bytes are sent over the network, written to the log,
-copied to other brokers and delivered to consumers. The broker never unpacks them, and this is one
-reason why it is fast.
+copied to other brokers and delivered to consumers. On this path, the broker does not unpack them,
+and this is one reason why it is fast.
 
 In this chapter, your broker learns to write and read Kafka's batches. At the end, a tool for
 Kafka's files can read yours.
@@ -22,8 +22,8 @@ try:
         begin_chapter,
         check,
         check_chapter,
-        finish_chapter,
         load_my_broker,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -150,7 +150,7 @@ So a length of 5 is stored as the byte 10. This is the first record:
 """
 
 # %%
-record = body[49:]
+record = body[struct.calcsize(">" + "".join(HEADER.values())) :]
 for position, name in {
     0: "length",
     2: "timestamp",
@@ -165,8 +165,10 @@ for position, name in {
 """
 ## Your broker: batches
 
-From now on, the body of each entry in your log is a batch. Continue with your file. If you do not
-have one, this cell writes it as it is at the end of chapter 2:
+From now on, the body of each entry in your log is a batch.
+
+This cell adds the given code of this chapter to your file. If you do not have one, you get a file
+with the earlier chapters solved:
 """
 
 # %%
@@ -174,153 +176,103 @@ begin_chapter(3)
 
 # %% [markdown]
 r'''
-Add two imports, `time` and `BytesIO`. Then the file starts like this:
+### Fields with names
+
+Counting bytes is tedious, so your file has a small tool. A *layout* lists fields as `name:type`.
+These two describe the header that you have decoded above:
 
 ```py
-import os
-import struct
-import time
-from bisect import bisect_right
-from collections.abc import Iterator
-from io import BytesIO
-from pathlib import Path
-from typing import BinaryIO
+BATCH_START = layout("leader_epoch:int32=-1 magic:int8=2 checksum:uint32")
+BATCH_HEADER = layout("""
+    attributes:int16=0 last_offset_delta:int32 first_time_ms:int64 last_time_ms:int64
+    producer_id:int64=-1 producer_epoch:int16=-1 sequence:int32=-1 count:int32""")
+HEADER_BYTES = 49
 ```
 
-Then start a new section at the end of the file. All further functions of this chapter go there:
+`Fields` holds values with names. `pack(BATCH_START, Fields(checksum=7))` returns nine bytes: you
+can leave out a field that has a default, as in `magic:int8=2`. `unpack(BATCH_START, file)` reads
+the fields from a file, such as `BytesIO(batch)`, and returns `Fields`. `header_of(batch)` does this
+for the whole header, so `header_of(batch).count` is the number of records. `Log.advance` uses it to
+give each record an offset.
+
+Also given are `varint(number)`, which returns the bytes of a varint, `checksum(content)`, and
+`decode_batch(batch)`.
+
+### Your turn: write and verify a batch
 
 ```py
-# --- chapter 3: records in Kafka's format ---
-```
-
-The first two write and read varints:
-
-```py
-def varint(number: int) -> bytes:
-    """Write a small number in one byte, and a larger one in several with seven bits in each."""
-    number *= 2  # The lowest bit is the sign.
-    written = b""
-    while number > 127:
-        written += bytes([number % 128 + 128])  # 128 says that another byte follows.
-        number //= 128
-    return written + bytes([number])
-
-
-def read_varint(file: BinaryIO) -> int:
-    """Read a number that `varint` has written."""
-    number, place = 0, 1
-    while (byte := file.read(1)[0]) > 127:
-        number += (byte - 128) * place
-        place *= 128
-    return (number + byte * place) // 2
-```
-
-The checksum is a CRC-32C. Python's standard library does not have it. You do not have to understand
-the calculation, so copy it:
-
-```py
-def checksum(content: bytes) -> int:
-    """Return the CRC-32C of some bytes."""
-    crc = 0xFFFFFFFF
-    for byte in content:
-        crc = crc_of_byte[(crc ^ byte) & 255] ^ crc >> 8
-    return crc ^ 0xFFFFFFFF
-
-
-# The remainder of each byte, so that `checksum` does not have to go through its bits
-crc_of_byte = list(range(256))
-for _ in range(8):
-    crc_of_byte = [crc >> 1 ^ (0x82F63B78 if crc & 1 else 0) for crc in crc_of_byte]
-```
-
-**Now it is your turn.** `encode_batch` makes a batch. Its header is ready. `content` is the part
-that the checksum covers, so the checksum is computed at the end:
-
-```py
-def encode_batch(records: list[tuple[bytes, bytes]]) -> bytes:
-    """Return the body of an entry that contains several records, each with a key and a value."""
-    now_ms, count = time.time_ns() // 1_000_000, len(records)
-    # No compression, last offset minus first offset, first and last time, no producer, count
-    content = struct.pack(">hiqqqhii", 0, count - 1, now_ms, now_ms, -1, -1, -1, count)
-    for number, (key, value) in enumerate(records):
-        ...
-    # No leader epoch, version 2 of the format
-    return struct.pack(">ibI", -1, 2, checksum(content)) + content
-```
-
-In the loop, add the record to `content`, with the fields of the table above. The attributes are the
-byte `b"\0"`, and all other numbers are varints. All records have the same timestamp, so its
-difference is 0; the difference of the offsets is `number`. There are no headers. Begin with the
-fields after the length, because you need them to know the length.
-
-`decode_batch` reads the same fields in the same order:
-
-```py
-def decode_batch(body: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """Return the key and the value of each record in a batch that `encode_batch` made."""
-    (count,), records = struct.unpack_from(">i", body, 45), BytesIO(body[49:])
-    for _ in range(count):
-        _length, _attributes, _time, _offset = (read_varint(records) for _ in range(4))
-        yield records.read(read_varint(records)), records.read(read_varint(records))
-        _headers = read_varint(records)
-```
-
-The log has to know two things about a batch. First, how many offsets it needs:
-
-```py
-def last_offset_delta(batch: bytes) -> int:
-    """Return the offset of the last record in a batch minus that of the first."""
-    return struct.unpack_from(">i", batch, 11)[0]
-```
-
-`Log.advance` adds this number. Add the last line:
-
-```py
-        self.next_offset = offset + 1
-        self.next_offset += last_offset_delta(body)
-```
-
-Second, whether the batch is damaged. This function is also **for you**:
-
-```py
-def is_intact(batch: bytes) -> bool:
-    """Return whether a batch has this format, and has not changed since it was written."""
+def encode_record(offset_delta: int, key: bytes, value: bytes) -> bytes:
+    """Return a record without headers, which has the same time as the first one in its batch."""
     ...
 ```
 
-A batch is intact if it has at least 49 bytes, its byte 4 (*magic*) is 2, and its bytes 5 to 8 are
-the checksum of all bytes from 9 on. `int.from_bytes` decodes them.
+```py
+def encode_batch(records: list[tuple[bytes, bytes]]) -> bytes:
+    """Return a batch, the body of an entry, with these keys and values and the current time."""
+    ...
+```
 
-`read_entries` stops at a damaged batch, as it does at a torn write. Add two lines before `yield`:
+A record has the fields of the table above. A batch consists of `BATCH_START`, `BATCH_HEADER` and
+the records, and its checksum covers everything after `BATCH_START`. Times are whole milliseconds
+since 1970.
 
 ```py
+def is_intact(batch: bytes) -> bool:
+    """Return whether some bytes are a batch in this format that has not changed since."""
+    ...
+```
+
+It gets whatever a crash has left in a file: perhaps only a few bytes, or zeros. Then make use of
+it in your `read_entries`, which has to stop at a damaged batch as it does at a torn write.
+
+<details><summary>Solution</summary>
+
+```py
+def encode_record(offset_delta: int, key: bytes, value: bytes) -> bytes:
+    """Return a record without headers, which has the same time as the first one in its batch."""
+    attributes, time_delta, header_count = b"\0", varint(0), varint(0)
+    record = attributes + time_delta + varint(offset_delta)
+    record += varint(len(key)) + key + varint(len(value)) + value + header_count
+    return varint(len(record)) + record
+```
+
+```py
+def encode_batch(records: list[tuple[bytes, bytes]]) -> bytes:
+    """Return a batch, the body of an entry, with these keys and values and the current time."""
+    header = Fields(count=len(records), last_offset_delta=len(records) - 1)
+    header.first_time_ms = header.last_time_ms = time.time_ns() // 1_000_000
+    content = pack(BATCH_HEADER, header)
+    content += b"".join(encode_record(number, *each) for number, each in enumerate(records))
+    return pack(BATCH_START, Fields(checksum=checksum(content))) + content
+```
+
+```py
+def is_intact(batch: bytes) -> bool:
+    """Return whether some bytes are a batch in this format that has not changed since."""
+    if len(batch) < HEADER_BYTES:
+        return False
+    start = unpack(BATCH_START, file := BytesIO(batch))
+    return start.magic == 2 and start.checksum == checksum(file.read())
+```
+
+```py
+def read_entries(file: BinaryIO) -> Iterator[tuple[int, bytes]]:
+    """Yield the offset and the body of each entry, from the file's start up to a torn write."""
+    file.seek(0)
+    while len(start := file.read(ENTRY_START.size)) == ENTRY_START.size:
+        offset, length = ENTRY_START.unpack(start)
+        body = file.read(length)
+        if len(body) != length:
+            return
         if not is_intact(body):
             return
         yield offset, body
 ```
 
-<details><summary>Solution</summary>
-
-The loop in `encode_batch`:
-
-```py
-    for number, (key, value) in enumerate(records):
-        # No attributes, time and offset minus those of the first record, key, value, no headers
-        record = b"\0" + varint(0) + varint(number)
-        record += varint(len(key)) + key + varint(len(value)) + value + varint(0)
-        content += varint(len(record)) + record
-```
-
-```py
-def is_intact(batch: bytes) -> bool:
-    """Return whether a batch has this format, and has not changed since it was written."""
-    return len(batch) >= 49 and batch[4] == 2 and batch[5:9] == checksum(batch[9:]).to_bytes(4)
-```
-
-`finish_chapter(3)` writes the finished file, and keeps a copy of yours:
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
 
 ```python
-finish_chapter(3)
+use_solution("encode_record", "encode_batch", "is_intact", "read_entries")
 ```
 </details>
 '''
@@ -454,12 +406,12 @@ check("3.2", count_records)
 """
 <details><summary>Solution</summary>
 
-The header of each batch has the number of its records, at position 45:
+The header of each batch has the number of its records:
 
 ```python
 def count_records(file):
     bodies = [body for _, body in my_broker.read_entries(file)]
-    return sum(struct.unpack_from(">i", body, 45)[0] for body in bodies)
+    return sum(my_broker.header_of(body).count for body in bodies)
 
 
 check("3.2", count_records)

@@ -18,7 +18,7 @@ try:
         begin_chapter,
         check,
         check_chapter,
-        finish_chapter,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -102,7 +102,7 @@ log; a broker has many.
 
 ## Your broker: requests and responses
 
-This chapter adds about 100 lines. Most of them are tools that all later chapters use.
+This cell adds the server to your file:
 """
 
 # %%
@@ -110,264 +110,129 @@ begin_chapter(4)
 
 # %% [markdown]
 '''
-Open my_broker.py in the editor beside this notebook. These imports replace those at the top of the
-file:
+### What is given
+
+`main` opens the logs of an earlier run, and starts a thread for each connection. This thread reads
+a frame, unpacks the request, calls the function of its API, and sends what this function returns:
 
 ```py
-import argparse
-import os
-import socketserver
-import struct
-import threading
-import time
-from bisect import bisect_right
-from collections.abc import Callable, Iterator
-from contextlib import suppress
-from io import BytesIO
-from pathlib import Path
-from typing import Any, BinaryIO
-from urllib.parse import quote, unquote
-```
-
-Everything else goes to the end, piece by piece.
-
-### What the broker knows
-
-```py
-# --- chapter 4: requests and responses ---
-
-NO_ERROR, OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE, NOT_LEADER = 0, 1, 2, 6
-ILLEGAL_GENERATION, UNKNOWN_MEMBER, REBALANCING, UNSUPPORTED_VERSION = 22, 25, 27, 35
-
-data_dir = Path("data")
-leader = ("127.0.0.1", 9092)
-"""The address of the broker that clients write to."""
-logs: dict[tuple[str, int], Log] = {}
-"""The log of each partition, by the name of its topic and its number in the topic."""
-changed = threading.Condition()
-"""Lets one request run at a time. A request can wait here until another one changes something."""
-```
-
-The numbers are Kafka's error codes. This chapter needs the first and the last one. The **leader**
-of a partition is the broker that clients write to. You have one broker, so it leads all partitions.
-`changed` is a lock for now: clients have threads of their own, and two threads must not write to a
-log at once. From chapter 6 on, requests also wait for each other with it.
-
-### Writing and reading fields
-
-Kafka's messages consist of integers, texts, bytes and lists. `struct` knows only the integers, so
-you need two functions that write the rest. They use the letters of `struct` (`b`, `h`, `i` and `q`
-for 1, 2, 4 and 8 bytes), and two more: `s` for a text and `d` for bytes. Both start with their
-length.
-
-```py
-def pack(types: str, *values: Any) -> bytes:
-    """Write integers of 1, 2, 4 and 8 bytes (b, h, i, q), texts (s) and bytes (d)."""
-    written = b""
-    for each, value in zip(types, values, strict=True):
-        if each == "s":
-            written += pack("h", len(value.encode())) + value.encode()
-        elif each == "d":
-            written += pack("i", len(value)) + value
-        else:
-            written += struct.pack(f">{each}", value)
-    return written
-
-
-def pack_array(elements: list[bytes]) -> bytes:
-    """Write elements after their number."""
-    return pack("i", len(elements)) + b"".join(elements)
-```
-
-For example, `pack("his", 18, 7, "hi")` returns 2 + 4 + 2 + 2 bytes. The opposite direction is a
-class, because a message has to remember how far you have read it. `BytesIO` does that: it is a file
-in memory.
-
-```py
-class Message(BytesIO):
-    """A request or a response that is read from its start to its end."""
-
-    def unpack(self, types: str) -> list[Any]:
-        """Read what `pack` has written."""
-        values: list[Any] = []
-        for each in types:
-            if each == "s":
-                values.append(self.read(max(0, *self.unpack("h"))).decode())
-            elif each == "d":
-                values.append(self.read(max(0, *self.unpack("i"))))
-            else:
-                values += struct.unpack(f">{each}", self.read(struct.calcsize(f">{each}")))
-        return values
-
-    def unpack_array(self, read_element: Callable[[], Any]) -> list[Any]:
-        """Read elements after their number."""
-        return [read_element() for _ in range(*self.unpack("i"))]
-```
-
-A missing text has the length -1. `max` turns it into 0, and so into an empty text.
-
-### A connection
-
-`socketserver` accepts connections, and calls `handle` in a new thread for each. `self.rfile` and
-`self.wfile` are files: what you read comes from the client, and what you write goes there. `read`
-waits until all bytes have arrived, so messages in several parts need no extra code.
-
-```py
-class Connection(socketserver.StreamRequestHandler):
-    """The connection of a client. It has a thread of its own."""
-
     def handle(self) -> None:
         """Answer the client's requests, one after the other."""
         with suppress(ConnectionError):  # A client may go at any time.
-            while size := self.rfile.read(4):
-                request = Message(self.rfile.read(int.from_bytes(size)))
-                key, version, request_id, client = request.unpack("hhis")
-                if (key, version) in APIS:
-                    with changed:
-                        response = APIS[key, version](request)
-                elif key == 18:  # The client tries again, with a version from this response.
-                    response = pack("h", UNSUPPORTED_VERSION) + api_versions(request)[2:]
+            while message := read_frame(self.rfile):
+                header = unpack(REQUEST_HEADER, body := BytesIO(message))
+                api = header.key, header.version
+                if header.key == API_VERSIONS_KEY:  # A client that is too new must get an answer.
+                    answer, kinds, request = api_versions, API_VERSIONS_RESPONSE, header
+                elif api in APIS:
+                    answer, request_kinds, kinds = APIS[api]
+                    request = unpack(request_kinds, body)
                 else:
-                    print(f"{client} needs version {version} of API {key}; APIS does not have it")
+                    print(f"APIS does not have {api}, which {header.client} needs")
                     return
-                if response is not None:
-                    self.wfile.write(pack("d", pack("i", request_id) + response))
+                with changed:
+                    response = answer(request)
+                if getattr(request, "acks", None) != 0:  # With acks=0, there is no response.
+                    self.wfile.write(frame(pack(RESPONSE_HEADER, header) + pack(kinds, response)))
 ```
 
-You know most of this from the request by hand: the length, the header, and the correlation id that
-returns to the client. When the client disconnects, `read` returns no bytes, and the loop ends.
-
-`APIS` is a dictionary with a function for each API. It contains only one version of each, which
-keeps the file short. Clients start with a newer version of ApiVersions, so `elif key == 18` returns
-the list with error 35 instead of error 0, as in the picture above.
-
-### Topics
-
-Each partition gets a directory such as `fruit-0`, with a log as in chapter 1. Kafka uses the same
-names. (`quote` replaces characters that a file name cannot have.)
+So the function of an API gets `Fields` and returns `Fields`, as in chapter 3. `APIS` has the
+function and two layouts for each API key and version. One version of each API keeps the file short:
 
 ```py
-def open_log(topic: str, partition: int) -> Log:
-    """Return the log of a partition; create it if there is none."""
-    if (topic, partition) not in logs:
-        directory = data_dir / f"{quote(topic, safe='')}-{partition}"
-        logs[topic, partition] = Log(directory / "00000000000000000000.log")
-    return logs[topic, partition]
-```
-
-The next function describes a topic for the Metadata response. If a client names a topic that does
-not exist, the broker creates it, as Kafka does by default.
-
-```py
-def describe(topic: str) -> bytes:
-    """Return a topic and its partitions; a new topic gets two."""
-    if (topic, 0) not in logs:
-        open_log(topic, 0)
-        open_log(topic, 1)
-    numbers = [number for name, number in logs if name == topic]
-    # Each partition has one copy, on broker 1: the leader, the list of copies, those up to date.
-    partitions = [pack("hiiiiii", NO_ERROR, number, 1, 1, 1, 1, 1) for number in numbers]
-    return pack("hsb", NO_ERROR, topic, 0) + pack_array(partitions)
-```
-
-The five ones after `number` are: the leader is broker 1, there is one copy, it is on broker 1,
-there is one copy that is up to date, and it is on broker 1. Chapter 8 adds a second copy. The 0
-after `topic` says that this is not one of Kafka's internal topics.
-
-### Start
-
-```py
-# --- chapter 4: start ---
-
-APIS: dict[tuple[int, int], Callable[[Message], bytes | None]] = {
-    (18, 0): api_versions,
-    (3, 4): metadata,
+APIS: dict[tuple[int, int], tuple[Callable[[Fields], Fields], Layout, Layout]] = {
+    (API_VERSIONS_KEY, 0): (api_versions, {}, API_VERSIONS_RESPONSE),
+    (3, 4): (metadata, METADATA_REQUEST, METADATA_RESPONSE),
 }
-"""The function for each kind of request: its API's number, and the version that it understands."""
-
-
-class Server(socketserver.ThreadingTCPServer):
-    """Starts a thread for each connection."""
-
-    allow_reuse_address = True
-    daemon_threads = True
-
-
-def main() -> None:
-    """Open the logs of an earlier run, and wait for clients."""
-    global data_dir, leader
-    parser = argparse.ArgumentParser()
-    parser.add_argument("port", type=int)
-    options = parser.parse_args()
-    data_dir, leader = Path(f"data-{options.port}"), ("127.0.0.1", options.port)
-    with suppress(KeyboardInterrupt), Server(leader, Connection) as server:
-        for directory in data_dir.glob("*-*"):
-            topic, _, partition = directory.name.rpartition("-")
-            open_log(unquote(topic), int(partition))
-        print(f"The broker listens on 127.0.0.1:{options.port}. Ctrl-C stops it.")
-        server.serve_forever()
-
-
-if __name__ == "__main__":
-    main()
 ```
 
-`allow_reuse_address` lets you restart the broker at once on the same port. This section stays at
-the end of the file: later chapters add their functions above it.
+Layouts can also have the types `string` and `bytes`, and lists, which are in brackets. The value of
+a list is a Python list of `Fields`.
 
-### Your turn: the two responses
+- `logs` has the `Log` of each partition, with keys such as `("fruit", 0)`. `open_log` creates one,
+  in a directory such as `fruit-0`. Kafka uses the same names.
+- `leader` is the host and the port of the broker that clients write to. You have one broker, with
+  the id `BROKER_ID`, so it is the **leader** of all partitions.
+- `changed` is a lock: two threads must not write to a log at once. From chapter 6 on, requests also
+  wait for each other with it.
 
-Two functions are missing. Write them above the line `# --- chapter 4: start ---`. Each returns the
-fields of a response. `Connection` adds the length and the correlation id.
+### Your turn: frames, versions and topics
 
 ```py
-def api_versions(_request: Message) -> bytes:
-    """Return the first and the last version of each API that this broker knows."""
+def read_frame(stream: BufferedIOBase) -> bytes | None:
+    """Return the next message, without its length; None if the stream ends before it does."""
     ...
 ```
 
-You have read this response above: an error code (`h`), and a list with three numbers (`hhh`) for
-each API. The keys of `APIS` contain these numbers. Your broker knows one version of each API, so it
-is both the first and the last one.
+The length has four bytes, as in the request by hand. `stream.read(n)` waits for `n` bytes, and
+returns fewer only if the client has disconnected. The next frame may follow at once.
 
 ```py
-def metadata(request: Message) -> bytes:
-    """Return the address of the leader, and the partitions of some topics or of all."""
+API_VERSIONS_RESPONSE = layout("error:int16 apis:[ key:int16 min_version:int16 max_version:int16 ]")
+```
+
+```py
+def api_versions(request: Fields) -> Fields:
+    """Return the versions in APIS, and an error unless APIS has this request's key and version."""
     ...
 ```
 
-The request is a list of topic names (`s`). If it is empty, the client wants all topics in `logs`.
-The response has these fields:
+Here, `request` is the header, with `key` and `version`. A client starts with the newest version
+that it knows. If your broker does not have it, the error is `UNSUPPORTED_VERSION` instead of
+`NO_ERROR`, and the client needs the list all the more.
 
-| types | field | value |
-|---|---|---|
-| `i` | how many ms the client should pause before its next request | 0 |
-| list of `isih` | brokers: id, host, port, length of the rack's name | 1, `*leader`, -1 (no name) |
-| `s` | name of the cluster | any text |
-| `i` | id of the controller, the broker that manages the cluster | 1 |
-| list | topics | `describe(name)` for each name |
+```py
+METADATA_REQUEST = layout("topics:[ topic:string ] may_create:int8=1")
+METADATA_RESPONSE = layout("""
+    throttle_ms:int32=0 brokers:[ id:int32 host:string port:int32 rack_length:int16=-1 ]
+    cluster:string controller_id:int32
+    topics:[ error:int16=0 topic:string is_internal:int8=0 partitions:[
+        error:int16=0 partition:int32 leader_id:int32 replicas:[ id:int32 ] in_sync:[ id:int32 ]
+    ] ]""")
+```
+
+```py
+def metadata(request: Fields) -> Fields:
+    """Return the address of the leader, and the requested topics; all if the request has none."""
+    ...
+```
+
+The given `describe(name)` returns an element of `topics`. It creates a topic that does not exist,
+as Kafka does by default. The name of the cluster is your choice, and the *controller*, the broker
+that manages the cluster, is your only one.
 
 <details><summary>Solution</summary>
 
 ```py
-def api_versions(_request: Message) -> bytes:
-    """Return the first and the last version of each API that this broker knows."""
-    known = [pack("hhh", key, version, version) for key, version in APIS]
-    return pack("h", NO_ERROR) + pack_array(known)
-
-
-def metadata(request: Message) -> bytes:
-    """Return the address of the leader, and the partitions of some topics or of all."""
-    names = request.unpack_array(lambda: request.unpack("s")[0]) or {topic for topic, _ in logs}
-    brokers = [pack("isih", 1, *leader, -1)]
-    topics = [describe(name) for name in sorted(names)]
-    return pack("i", 0) + pack_array(brokers) + pack("si", "my-cluster", 1) + pack_array(topics)
+def read_frame(stream: BufferedIOBase) -> bytes | None:
+    """Return the next message, without its length; None if the stream ends before it does."""
+    start = stream.read(4)
+    message = stream.read(length := int.from_bytes(start))
+    return message if len(start) == 4 and len(message) == length else None
 ```
 
-`finish_chapter(4)` writes the finished file, and keeps a copy of yours.
+```py
+def api_versions(request: Fields) -> Fields:
+    """Return the versions in APIS, and an error unless APIS has this request's key and version."""
+    apis = [Fields(key=key, min_version=version, max_version=version) for key, version in APIS]
+    is_known = (request.key, request.version) in APIS
+    return Fields(error=NO_ERROR if is_known else UNSUPPORTED_VERSION, apis=apis)
+```
+
+```py
+def metadata(request: Fields) -> Fields:
+    """Return the address of the leader, and the requested topics; all if the request has none."""
+    names = {each.topic for each in request.topics} or {topic for topic, _ in logs}
+    host, port = leader
+    brokers = [Fields(id=BROKER_ID, host=host, port=port)]
+    topics = [describe(name) for name in sorted(names)]
+    return Fields(brokers=brokers, cluster="my-cluster", controller_id=BROKER_ID, topics=topics)
+```
+
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
 
 ```python
-finish_chapter(4)
+use_solution("read_frame", "api_versions", "metadata")
 ```
 </details>
 '''
@@ -394,7 +259,7 @@ for topic in client.list_topics(timeout=10).topics.values():
 """
 In a terminal, `python my_broker.py 9092` starts your broker, and `kcat -L -b 127.0.0.1:9092` lists
 its topics. (kcat is a command-line client for Kafka: `apt install kcat` or `brew install kcat`.) To
-watch a client at work, add `print(client, key, version)` to `Connection.handle`.
+watch a client at work, add `print(header)` to `Connection.handle`.
 
 The address that you configure in a client is called the **bootstrap server**. The client uses it
 only for its first questions. Then it connects to the addresses in the Metadata response.

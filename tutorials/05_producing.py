@@ -19,8 +19,8 @@ try:
         begin_chapter,
         check,
         check_chapter,
-        finish_chapter,
         load_my_broker,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -40,12 +40,12 @@ with the setting [acks](../docs/glossary.md#replication):
 | acks | the broker responds | a record gets lost if |
 |---|---|---|
 | 0 | never | anything fails, and the producer does not notice |
-| 1 | when the leader has the record | the leader fails before another broker has copied it |
+| 1 | when the leader has written it, before the flush | the leader fails before a flush or a copy |
 | all | when all in-sync replicas have the record | the disks of all these brokers fail |
 
-[In-sync replicas](../docs/glossary.md#replication) are the up-to-date copies of a partition. You
-have one broker with one copy, so `1` and `all` mean the same for now. Your `Log.append` returns
-after `fsync`, so an acknowledged record survives even a power failure.
+[In-sync replicas](../docs/glossary.md#replication) are the up-to-date copies of a partition. Your
+broker has one copy, and your `Log.append` always waits for `fsync`. So in your broker, `1` and
+`all` mean the same for now: an acknowledged record survives even a power failure.
 
 ## A lost response
 
@@ -113,138 +113,108 @@ begin_chapter(5)
 
 # %% [markdown]
 '''
-All new functions go above the line `# --- chapter 4: start ---`.
+### What is given
 
-### Topics and partitions
-
-One Produce request can contain batches for many partitions. It has a list of topics, and each topic
-has a list of partitions. The response has the same form, with a result for each partition. Many
-other requests have this form, too, so one function walks through the lists for all of them. Its
-argument `answer` is a function that reads the fields of one partition from the request, and returns
-those for the response.
+One Produce request can contain batches for many partitions, and the response has a result for each:
 
 ```py
-# --- chapter 5: Produce ---
-
-
-def for_each_partition(request: Message, answer: Callable[[str, int], bytes]) -> bytes:
-    """Answer a list of topics and their partitions with a list of the same form."""
-
-    def answer_topic() -> bytes:
-        (topic,) = request.unpack("s")
-        return pack("s", topic) + pack_array(request.unpack_array(lambda: answer_partition(topic)))
-
-    def answer_partition(topic: str) -> bytes:
-        (partition,) = request.unpack("i")
-        return pack("i", partition) + answer(topic, partition)
-
-    return pack_array(request.unpack_array(answer_topic))
+PRODUCE_REQUEST = layout("""
+    transaction:string acks:int16 timeout_ms:int32
+    topics:[ topic:string partitions:[ partition:int32 entries:bytes ] ]""")
+PRODUCE_RESPONSE = layout("""
+    topics:[ topic:string partitions:[ partition:int32 error:int16 offset:int64 time_ms:int64=-1 ] ]
+    throttle_ms:int32=0""")
 ```
 
-### Producers and their numbers
-
-When an idempotent producer starts, it asks the broker for an id. The id must be new, even after the
-broker has restarted. The current time in nanoseconds is good enough for that.
+Many requests have this form, so `for_each_partition` walks through the lists for all of them. A
+producer sends an entry as in your files, so your `read_entries` finds a damaged batch:
 
 ```py
-def init_producer_id(_request: Message) -> bytes:
-    """Return an id for a producer that numbers its records, so that the log recognises a retry."""
-    return pack("ihqh", 0, NO_ERROR, time.time_ns(), 0)
+def produce(request: Fields) -> Fields:
+    """Store a batch in each partition, and return its first offset."""
+
+    def answer(topic: str, sent: Fields) -> Fields:
+        batches = [batch for _, batch in read_entries(BytesIO(sent.entries))]
+        if len(batches) != 1:
+            return Fields(error=CORRUPT_MESSAGE, offset=-1)
+        return store(open_log(topic, sent.partition), batches[0], request.acks, request.timeout_ms)
+
+    return for_each_partition(request, answer)
 ```
 
-Chapter 3 left three fields of a batch at -1. They belong to the producer. (The second one, the
-*epoch*, counts the restarts of a producer that keeps its id. Here it is always 0.)
-
 ```py
-def producer_of(batch: bytes) -> tuple[int, ...]:
-    """Return the id of the producer, its epoch, and the number that it gave the first record."""
-    return struct.unpack_from(">qhi", batch, 31)
+def store(log: Log, batch: bytes, acks: int, timeout_ms: int) -> Fields:
+    """Store a batch, and return `error` and `offset`. Without followers, all `acks` are alike."""
+    offset = append_once(log, batch)
+    changed.notify_all()
+    return Fields(error=NO_ERROR, offset=offset)
 ```
 
-The log remembers the offset of each batch, as `append_once` does above. Add one line to
-`Log.__init__`, before the last one:
+When an idempotent producer starts, `init_producer_id` gives it a new id. The producer writes three
+fields that chapter 3 left at -1 into each batch: `producer_id`, `producer_epoch` and `sequence`.
+(When a producer starts to count from 0 again, it raises its *epoch*.) Other producers leave the id
+at -1, which is `NO_PRODUCER`.
+
+`APIS` also lists Fetch, because some clients write only to brokers that can return the records. You
+write its function in the next chapter.
+
+### Your turn: store each batch once
 
 ```py
-        self.index: list[tuple[int, int]] = []
-        self.producers: dict[tuple[int, ...], int] = {}
-        self.recover()
+def producer_of(batch: bytes) -> object:
+    """Return a dictionary key that a batch shares with its retries, and with no other batch.
+
+    Return None if its producer does not number its records.
+    """
+    ...
 ```
 
-And add one line to the end of `Log.advance`:
+`Log.advance` uses your key to remember the offset of each batch:
 
 ```py
-        self.next_offset += last_offset_delta(body)
         self.producers[producer_of(body)] = offset
 ```
 
-`recover` calls `advance` for each batch in the file. So after a crash, the broker knows the numbers
-again, and recognises a batch that it stored before the crash.
-
-### New APIs
+`recover` calls `advance`, too. So after a crash, the log still knows the batches from before it.
 
 ```py
-    (3, 4): metadata,
-    (0, 3): produce,
-    (22, 0): init_producer_id,
-    (1, 4): fetch,
+def append_once(log: Log, batch: bytes) -> int:
+    """Append a batch unless the log has it from an earlier attempt, and return its offset."""
+    ...
 ```
 
-Why is Fetch in this list? Some clients write only to brokers that can also return the records. So
-announce it now, and write the function in the next chapter. It comes last, above the start:
+A retry must get the same response as the first attempt. But two batches from producers that do not
+number their records are never the same one, even if they look alike.
 
-```py
-def fetch(request: Message) -> bytes:
-    """Return batches from an offset on. If there are none yet, wait for a change."""
-```
-
-It returns `None`, so your broker does not respond to Fetch requests yet.
-
-### Your turn: append a batch
-
-This is the function for Produce requests. Write `append`, which stores the batch for one partition.
-
-```py
-def produce(request: Message) -> bytes | None:
-    """Append a batch to each log, unless it is there already, and return its first offset."""
-    _transaction, acks, _timeout_ms = request.unpack("shi")
-
-    def append(topic: str, partition: int) -> bytes:
-        ...
-
-    response = for_each_partition(request, append)
-    changed.notify_all()
-    return response + pack("i", 0) if acks != 0 else None
-```
-
-1. Get the log with `open_log`, and the data with `request.unpack("d")`. The data is an entry as in
-   your files: offset, length and batch. So `read_entries(BytesIO(data))` reads it, and skips a
-   damaged batch. (Ignore its offset. The producer does not know it, and `Log.append` writes the
-   right one.)
-2. If there is not exactly one batch, return `pack("hqq", CORRUPT_MESSAGE, -1, -1)`.
-3. If `log.producers` has the result of `producer_of(batch)`, this is a second attempt: take the
-   offset from there. But producers that do not number their records all have the id -1, and you
-   cannot recognise their batches.
-4. Otherwise, append the batch.
-5. Return `pack("hqq", NO_ERROR, offset, -1)`. (The last field is a time, which you do not need.)
+The check drops responses, kills your broker while three producers are writing, and cuts its power.
+If a record is lost or stored twice, it tells you how this happened.
 
 <details><summary>Solution</summary>
 
 ```py
-    def append(topic: str, partition: int) -> bytes:
-        log = open_log(topic, partition)
-        batches = [batch for _, batch in read_entries(BytesIO(*request.unpack("d")))]
-        if len(batches) != 1:
-            return pack("hqq", CORRUPT_MESSAGE, -1, -1)
-        producer = producer_of(batches[0])
-        is_retry = producer in log.producers and producer[0] != -1
-        offset = log.producers[producer] if is_retry else log.append(batches[0])
-        return pack("hqq", NO_ERROR, offset, -1)
+def producer_of(batch: bytes) -> object:
+    """Return a dictionary key that a batch shares with its retries, and with no other batch.
+
+    Return None if its producer does not number its records.
+    """
+    header = header_of(batch)
+    key = header.producer_id, header.producer_epoch, header.sequence
+    return None if header.producer_id == NO_PRODUCER else key
 ```
 
-`finish_chapter(5)` writes the finished file, and keeps a copy of yours.
+```py
+def append_once(log: Log, batch: bytes) -> int:
+    """Append a batch unless the log has it from an earlier attempt, and return its offset."""
+    producer = producer_of(batch)
+    if producer is not None and producer in log.producers:
+        return log.producers[producer]
+    return log.append(batch)
+```
+
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
 
 ```python
-finish_chapter(5)
+use_solution("producer_of", "append_once")
 ```
 </details>
 '''
@@ -298,7 +268,7 @@ def show(topic):
     path = my_broker.data_dir / f"{topic}-0" / "00000000000000000000.log"
     with path.open("rb") as file:
         for offset, batch in functions.read_entries(file):
-            _, _, number = functions.producer_of(batch)
+            number = functions.header_of(batch).sequence
             values = [value.decode() for _, value in functions.decode_batch(batch)]
             print(f"{topic}: offset {offset}, sequence number {number:2}, {values}")
 

@@ -19,7 +19,7 @@ try:
         begin_chapter,
         check,
         check_chapter,
-        finish_chapter,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -121,97 +121,98 @@ begin_chapter(6)
 
 # %% [markdown]
 '''
-### Where does a log start and end?
-
-A new consumer does not know any offset. It wants to start with the first record, with the next new
-one, or with the records since a certain time. So it asks for the offset with a ListOffsets request.
-This contains a time for each partition, and the "times" -2 and -1 stand for the start and the end.
-Write this function below `fetch`, the last one before the line `# --- chapter 4: start ---`:
-
-```py
-def list_offsets(request: Message) -> bytes:
-    """Return the offset of the first record (-2), of the next one (-1), or of a time."""
-    _follower = request.unpack("i")
-
-    def find(topic: str, partition: int) -> bytes:
-        log, (time_ms,) = open_log(topic, partition), request.unpack("q")
-        if time_ms < 0:
-            return pack("hqq", NO_ERROR, -1, 0 if time_ms == -2 else log.next_offset)
-        for offset, batch in read_entries(log.file):
-            (last_time_ms,) = struct.unpack_from(">q", batch, 23)
-            if last_time_ms >= time_ms:
-                return pack("hqq", NO_ERROR, last_time_ms, offset)
-        return pack("hqq", NO_ERROR, -1, -1)
-
-    return for_each_partition(request, find)
-```
-
-Add it to `APIS`:
-
-```py
-    (1, 4): fetch,
-    (2, 1): list_offsets,
-```
-
 ### Your turn: Fetch
 
-`fetch` is in your file, but it has only a docstring. A Fetch request starts with five fields, of
-which you need one: the time that the consumer wants to wait. Then come topics and partitions, as in
-Produce. `read` returns the response for one partition:
-
 ```py
-# --- chapter 6: Fetch and ListOffsets ---
-
-
-def fetch(request: Message) -> bytes:
-    """Return batches from an offset on. If there are none yet, wait for a change."""
-    _follower, max_wait_ms, _min_bytes, _max_bytes, _isolation = request.unpack("iiiib")
-    start = request.tell()
-    found: list[bytes] = []
-
-    def read(topic: str, partition: int) -> bytes:
-        log, (offset, max_bytes) = open_log(topic, partition), request.unpack("qi")
-        error = NO_ERROR if 0 <= offset <= log.next_offset else OFFSET_OUT_OF_RANGE
-        found.append(log.read(offset, max_bytes))
-        return pack("hqqid", error, log.next_offset, log.next_offset, 0, found[-1])
-
-    response = for_each_partition(request, read)
-    ...
-    return pack("i", 0) + response
+FETCH_REQUEST = layout("""
+    follower:int32 max_wait_ms:int32 min_bytes:int32=1 max_bytes:int32=1000000 isolation:int8=0
+    topics:[ topic:string partitions:[ partition:int32 offset:int64 max_bytes:int32=1000000 ] ]""")
+FETCH_RESPONSE = layout("""
+    throttle_ms:int32=0 topics:[ topic:string partitions:[ partition:int32 error:int16
+        high_watermark:int64 last_stable_offset:int64 aborted_count:int32=0 entries:bytes
+    ] ]""")
 ```
 
-`log.read` returns the bytes of the file as they are, from the batch with this offset on. They are
-in Kafka's format, so the broker does not have to look at the records. If the offset is in the
-middle of a batch, the client skips the records before it.
+The given `read_logs(request)` returns the response with what the logs have at this moment:
 
-The first `log.next_offset` in the response is the [high watermark](../docs/glossary.md#log):
-consumers can read the records below it. In your broker these are all records, and chapter 8 shows
-why there must be a limit. (The next two fields are for transactions, which your broker does not
-have.)
+```py
+def read_logs(request: Fields) -> Fields:
+    """Return the response to a Fetch request with the entries that the logs have now."""
 
-Long polling is missing. Replace the dots:
+    def answer(topic: str, wanted: Fields) -> Fields:
+        log = open_log(topic, wanted.partition)
+        error = NO_ERROR if 0 <= wanted.offset <= log.next_offset else OFFSET_OUT_OF_RANGE
+        entries, end = log.read(wanted.offset, wanted.max_bytes), log.next_offset
+        return Fields(error=error, high_watermark=end, last_stable_offset=end, entries=entries)
 
-1. If `found` contains only empty bytes, the logs have no new record. Then wait with `changed.wait`.
-   It takes seconds, not milliseconds. You do not need another `with changed`, because `Connection`
-   has the lock already. `produce` calls `changed.notify_all`.
-2. After the wait, read the logs again. `request` has been read to its end, so first go back to the
-   partitions with `request.seek(start)`.
+    return for_each_partition(request, answer)
+```
+
+Your `Log.read` returns the bytes of the file. They are in Kafka's format, so the broker does not
+look at the records. If the offset is in the middle of a batch, the client skips the records before
+it. Consumers can read up to the [high watermark](../docs/glossary.md#log). In your broker this is
+the end of the log, and chapter 8 shows why there must be a limit. (`last_stable_offset` is for
+transactions, which your broker does not have.)
+
+```py
+def fetch(request: Fields) -> Fields:
+    """Return the requested entries as soon as there are any, or nothing after max_wait_ms."""
+    ...
+```
+
+This is long polling. A consumer asks for several partitions at once, and most of them may stay
+empty for hours. Your function already runs inside `with changed`, and `store` calls
+`changed.notify_all()` after each batch. `changed.wait_for(function, seconds)` waits until the
+function returns true, or until the time is up.
+
+### Your turn: where to start
+
+A new consumer does not know any offset. It wants to start with the first record, with the next new
+one, or with the records since a certain time. It asks with a ListOffsets request, which the given
+`list_offsets` passes on to you:
+
+```py
+def find_offset(log: Log, time_ms: int) -> int:
+    """Return the offset of the first batch with a record from this time or later; otherwise -1.
+
+    The time can also be EARLIEST, for the start of the log, or LATEST, for its end.
+    """
+    ...
+```
+
+The header of a batch has `first_time_ms` and `last_time_ms`, and `log.file` has the batches. A
+consumer that starts at the end waits for the next record, so it needs the offset of that one.
 
 <details><summary>Solution</summary>
 
 ```py
-    response = for_each_partition(request, read)
-    if not any(found):
-        changed.wait(max_wait_ms / 1000)
-        request.seek(start)
-        response = for_each_partition(request, read)
-    return pack("i", 0) + response
+def fetch(request: Fields) -> Fields:
+    """Return the requested entries as soon as there are any, or nothing after max_wait_ms."""
+
+    def has_news() -> bool:
+        found = [each for topic in read_logs(request).topics for each in topic.partitions]
+        return any(each.entries or each.error for each in found)
+
+    changed.wait_for(has_news, request.max_wait_ms / 1000)
+    return read_logs(request)
 ```
 
-`finish_chapter(6)` writes the finished file, and keeps a copy of yours.
+```py
+def find_offset(log: Log, time_ms: int) -> int:
+    """Return the offset of the first batch with a record from this time or later; otherwise -1.
+
+    The time can also be EARLIEST, for the start of the log, or LATEST, for its end.
+    """
+    if time_ms in (EARLIEST, LATEST):
+        return 0 if time_ms == EARLIEST else log.next_offset
+    batches = read_entries(log.file)
+    return next((at for at, batch in batches if header_of(batch).last_time_ms >= time_ms), -1)
+```
+
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
 
 ```python
-finish_chapter(6)
+use_solution("fetch", "find_offset")
 ```
 </details>
 '''
@@ -346,7 +347,7 @@ In the next chapter, consumers save their offsets in your broker.
   This saves requests, and delays records, like `linger.ms` of a producer.
 - **No copies.** The operating system sends the records directly from the file to the socket
   (`broker/log/segment.py::FileSlice`). Your broker reads them into memory first.
-- **An index for times.** To find a time, your `list_offsets` reads the file from its start. The
+- **An index for times.** To find a time, your `find_offset` reads the file from its start. The
   full broker has a second [index](../docs/glossary.md#log) for this.
 
 ## What to remember

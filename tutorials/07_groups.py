@@ -12,6 +12,7 @@ a group has read, and to distribute the work among its members.
 try:
     import confluent_kafka
 
+    from minikafka.tutorials.classroom import Broker, live_picture
     from minikafka.tutorials.group_members import GroupMembers
     from minikafka.tutorials.pictures import show_sequence, show_system
     from minikafka.tutorials.workshop import (
@@ -19,7 +20,7 @@ try:
         begin_chapter,
         check,
         check_chapter,
-        finish_chapter,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -121,136 +122,128 @@ begin_chapter(7)
 
 # %% [markdown]
 '''
-This chapter adds about 110 lines. These imports replace those at the top of my_broker.py:
+### Your turn: committed offsets
+
+A client first asks for the address of the coordinator, which is your only broker. Then it commits.
+The given `offset_commit` makes each commit a record in the log `committed-offsets`:
 
 ```py
-import argparse
-import json
-import os
-import socketserver
-import struct
-import threading
-import time
-import uuid
-from bisect import bisect_right
-from collections import defaultdict
-from collections.abc import Callable, Iterator
-from contextlib import suppress
-from dataclasses import dataclass, field
-from io import BytesIO
-from pathlib import Path
-from typing import Any, BinaryIO
-from urllib.parse import quote, unquote
-```
-
-All other code goes above the line `# --- chapter 4: start ---`. A client first asks for the
-address of the coordinator. There is only one broker, so this is simple:
-
-```py
-# --- chapter 7: committed offsets and groups ---
-
-
-def find_coordinator(_request: Message) -> bytes:
-    """Return the address of the broker that manages a group."""
-    return pack("hisi", NO_ERROR, 1, *leader)
-```
-
-A commit becomes a record in the log `committed-offsets`. A member also sends its id and its
-generation. `check`, which you write below, returns an error if they are no longer valid:
-
-```py
-def offset_commit(request: Message) -> bytes:
+def offset_commit(request: Fields) -> Fields:
     """Store the offsets at which a group continues. They are records in a log of their own."""
-    group, generation, member_id, _retention_ms = request.unpack("sisq")
-    error = groups[group].check(member_id, generation) if member_id else NO_ERROR
+    group, member_id = groups[request.group], request.member_id
+    error = group.check(member_id, request.generation) if member_id else NO_ERROR
 
-    def commit(topic: str, partition: int) -> bytes:
-        offset, _note = request.unpack("qs")
-        if error == NO_ERROR:
-            key = json.dumps([group, topic, partition]).encode()
-            open_log("committed-offsets", 0).append(encode_batch([(key, b"%d" % offset)]))
-        return pack("h", error)
+    def answer(topic: str, sent: Fields) -> Fields:
+        if error != NO_ERROR:
+            return Fields(error=error)
+        key = json.dumps([request.group, topic, sent.partition]).encode()
+        batch = encode_batch([(key, b"%d" % sent.offset)])
+        return store(open_log("committed-offsets", 0), batch, ACKS_ALL, timeout_ms=5000)
 
-    return for_each_partition(request, commit)
+    return for_each_partition(request, answer)
 ```
 
-### Your turn: OffsetFetch
-
-When a consumer starts, it sends OffsetFetch to get the committed offsets of its group:
+When a consumer starts, it asks for these offsets with OffsetFetch, which calls your function:
 
 ```py
-def offset_fetch(request: Message) -> bytes:
-    """Return the offsets that a group has committed, or -1. The last record with a key counts."""
+def committed_offset(group: str, topic: str, partition: int) -> int:
+    """Return the offset that `offset_commit` has stored last for this partition; otherwise -1."""
     ...
 ```
 
-1. Read the name of the group from the request (`"s"`).
-2. Collect the keys and values of all commits in a dictionary. `read_entries`, with the `file` of
-   the log `committed-offsets`, returns pairs of an offset and a batch. `decode_batch` returns the
-   records of a batch as pairs of a key and a value.
-3. The rest of the request has topics and partitions, so use `for_each_partition`, as above. Look up
-   the key that `offset_commit` writes. The response for a partition is the committed offset, an
-   empty note and an error code (`"qsh"`). Without a commit, the offset is -1.
+It has to work after a crash, so the log is all that you have. A group can also move its offset
+back, to read records again.
 
-<details><summary>Solution</summary>
+### Your turn: the members of a group
 
-```py
-def offset_fetch(request: Message) -> bytes:
-    """Return the offsets that a group has committed, or -1. The last record with a key counts."""
-    (group,) = request.unpack("s")
-    batches = read_entries(open_log("committed-offsets", 0).file)
-    committed = dict(record for _, batch in batches for record in decode_batch(batch))
-
-    def find(topic: str, partition: int) -> bytes:
-        key = json.dumps([group, topic, partition]).encode()
-        return pack("qsh", int(committed.get(key, -1)), "", NO_ERROR)
-
-    return for_each_partition(request, find)
-```
-</details>
-
-### The members of a group
-
-The coordinator only needs to know the members of the current generation, and those that have joined
-again for the next one:
-
-```py
-@dataclass
-class Member:
-    """A consumer in a group."""
-
-    protocols: dict[str, bytes]
-    """Strategies to assign partitions, such as "range", each with the topics of this member."""
-    timeout_s: float
-    last_seen_s: float = 0
-    assignment: bytes | None = None
-
-
-@dataclass
-class Group:
-    """Consumers that share partitions. When one of them comes or goes, a new generation starts."""
-
-    generation: int = 0
-    members: dict[str, Member] = field(default_factory=dict[str, Member])
-    next_members: dict[str, Member] = field(default_factory=dict[str, Member])
-    """Those that have joined again. When all members have, the next generation starts."""
-    is_stable: bool = True
-    """False during a rebalance, in which all members have to join again."""
-```
-
-The next functions are methods of `Group`. `join` is the center of the protocol. It waits for the
-other members, as `fetch` waits for new records: `changed.wait_for` releases the lock, and tests the
-condition after each `changed.notify_all()`. If a member does not join in time, the next generation
-starts without it:
+A `Group` knows the `members` of the current `generation`, and the `next_members` that have joined
+for the next one. Both are dictionaries from an id to a `Member`, which has a session timeout
+`timeout_s` and the time `last_seen_s` of its last request. Three methods are given:
 
 ```py
     def start_rebalance(self) -> None:
         """Let all members join again."""
         self.is_stable = False
         changed.notify_all()
+```
 
+```py
+    def start_generation(self) -> None:
+        """Replace the members by those that have joined again."""
+        self.generation += 1
+        self.members, self.next_members, self.is_stable = self.next_members, {}, True
+        for member in self.members.values():
+            member.last_seen_s = time.monotonic()
+        changed.notify_all()
+```
+
+```py
+    def remove(self, member_id: str) -> None:
+        """Remove a member. The others have to join again, to share its partitions."""
+        self.members.pop(member_id, None)
+        self.start_rebalance()
+```
+
+The given `join_group` calls your `join`, and then responds with the generation:
+
+```py
     def join(self, member_id: str, member: Member) -> None:
-        """Add a member, and wait until the next generation starts."""
+        """Add a member to the next generation, and return when this generation has started.
+
+        It starts when all current members have joined again, or after the timeout of this member.
+        """
+        ...
+```
+
+This is the centre of the protocol. A join starts a rebalance, and waits as `fetch` does. Several
+requests wait in this method at the same time, each in its own thread, and they must all end up in
+the *same* new generation. Remember that the group can change while you wait.
+
+```py
+    def check(self, member_id: str, generation: int) -> int:
+        """Note that a member is alive, and remove those that were silent for their timeout.
+
+        Return UNKNOWN_MEMBER, ILLEGAL_GENERATION, or NO_ERROR for a member of this generation.
+        """
+        ...
+```
+
+The broker has no timer. Instead, this method runs for each heartbeat, commit and SyncGroup request
+of any member. Its errors protect the group from a member that was paused and believes that it still
+has its partitions. A member that is not in the group is unknown, whatever its generation.
+
+```py
+HEARTBEAT_REQUEST = layout("group:string generation:int32 member_id:string")
+```
+
+```py
+def heartbeat(request: Fields) -> Fields:
+    """Tell a member if it is not in this generation, or else if the group is REBALANCING."""
+    ...
+```
+
+The response has one field, `error`, and `groups[request.group]` is the group. This response is the
+only way in which the coordinator can tell a member to join again.
+
+`sync_group` and `leave_group` are given. `sync_group` waits until the group leader has sent the
+assignments, which are only bytes for the broker.
+
+<details><summary>Solution</summary>
+
+```py
+def committed_offset(group: str, topic: str, partition: int) -> int:
+    """Return the offset that `offset_commit` has stored last for this partition; otherwise -1."""
+    batches = read_entries(open_log("committed-offsets", 0).file)
+    committed = dict(record for _, batch in batches for record in decode_batch(batch))
+    return int(committed.get(json.dumps([group, topic, partition]).encode(), -1))
+```
+
+```py
+    def join(self, member_id: str, member: Member) -> None:
+        """Add a member to the next generation, and return when this generation has started.
+
+        It starts when all current members have joined again, or after the timeout of this member.
+        """
         generation = self.generation
         self.next_members[member_id] = member
         self.start_rebalance()
@@ -261,33 +254,14 @@ starts without it:
         changed.wait_for(is_complete, member.timeout_s)
         if self.generation == generation:  # The first request that continues starts the next one.
             self.start_generation()
-
-    def start_generation(self) -> None:
-        """Replace the members by those that have joined again."""
-        self.generation += 1
-        self.members, self.next_members, self.is_stable = self.next_members, {}, True
-        for member in self.members.values():
-            member.last_seen_s = time.monotonic()
-        changed.notify_all()
 ```
 
-Different clients can share a group if they have a strategy in common. The remaining methods remove
-members. The broker has no timer: `check` runs with each heartbeat of any member, and removes those
-that have been silent for too long.
-
 ```py
-    def strategy(self) -> str:
-        """Return a strategy to assign partitions that all members know."""
-        first, *others = (member.protocols for member in self.members.values())
-        return next(name for name in first if all(name in each for each in others))
-
-    def remove(self, member_id: str) -> None:
-        """Remove a member. The others have to join again, to share its partitions."""
-        self.members.pop(member_id, None)
-        self.start_rebalance()
-
     def check(self, member_id: str, generation: int) -> int:
-        """Note that a member is alive, remove silent ones, and return an error or 0."""
+        """Note that a member is alive, and remove those that were silent for their timeout.
+
+        Return UNKNOWN_MEMBER, ILLEGAL_GENERATION, or NO_ERROR for a member of this generation.
+        """
         now_s = time.monotonic()
         if member_id in self.members:
             self.members[member_id].last_seen_s = now_s
@@ -297,106 +271,22 @@ that have been silent for too long.
         if member_id not in self.members:
             return UNKNOWN_MEMBER
         return NO_ERROR if generation == self.generation else ILLEGAL_GENERATION
-
-
-groups: defaultdict[str, Group] = defaultdict(Group)
 ```
-
-### The requests of members
-
-A new member has no id yet, and gets one. Only the group leader receives the list of members with
-their topics:
 
 ```py
-def join_group(request: Message) -> bytes:
-    """Wait for the next generation, and return it. Its first member, the leader, gets a list."""
-    name, timeout_ms, member_id, _type = request.unpack("siss")
-    group, member_id = groups[name], member_id or str(uuid.uuid4())
-    protocols = dict(request.unpack_array(lambda: request.unpack("sd")))
-    group.join(member_id, Member(protocols, timeout_ms / 1000))
-
-    first, strategy = next(iter(group.members)), group.strategy()
-    topics = [pack("sd", each, group.members[each].protocols[strategy]) for each in group.members]
-    response = pack("hisss", NO_ERROR, group.generation, strategy, first, member_id)
-    return response + pack_array(topics if member_id == first else [])
+def heartbeat(request: Fields) -> Fields:
+    """Tell a member if it is not in this generation, or else if the group is REBALANCING."""
+    group = groups[request.group]
+    error = group.check(request.member_id, request.generation)
+    return Fields(error=error or (NO_ERROR if group.is_stable else REBALANCING))
 ```
 
-SyncGroup waits, too: until the group leader has sent the assignment, or until the next rebalance.
-The broker does not read the assignments, which are bytes for it.
-
-```py
-def sync_group(request: Message) -> bytes:
-    """Store the assignment if it comes from the group leader. Return the member's partitions."""
-    name, generation, member_id = request.unpack("sis")
-    group = groups[name]
-    error = group.check(member_id, generation)
-    if error != NO_ERROR:
-        return pack("hd", error, b"")
-    assignments = dict(request.unpack_array(lambda: request.unpack("sd")))
-    for each, member in group.members.items():
-        member.assignment = assignments.get(each, member.assignment)
-    changed.notify_all()
-    member = group.members[member_id]
-    changed.wait_for(lambda: member.assignment is not None or not group.is_stable, member.timeout_s)
-    if member.assignment is None:
-        return pack("hd", REBALANCING, b"")
-    return pack("hd", NO_ERROR, member.assignment)
-
-
-def leave_group(request: Message) -> bytes:
-    """Remove a member that stops."""
-    name, member_id = request.unpack("ss")
-    groups[name].remove(member_id)
-    return pack("h", NO_ERROR)
-```
-
-### Your turn: Heartbeat
-
-The last function is short:
-
-```py
-def heartbeat(request: Message) -> bytes:
-    """Note that a member is alive, and tell it if it has to join again."""
-    ...
-```
-
-The request starts like that of `sync_group`. The response is only an error code (`"h"`). If `check`
-returns an error, return this error. Otherwise return `REBALANCING` during a rebalance, and
-`NO_ERROR` if the group is stable.
-
-Finally, add the new functions to `APIS`, with Kafka's numbers for them:
-
-```py
-APIS: dict[tuple[int, int], Callable[[Message], bytes | None]] = {
-    ...
-    (10, 0): find_coordinator,
-    (8, 2): offset_commit,
-    (9, 1): offset_fetch,
-    (11, 0): join_group,
-    (14, 0): sync_group,
-    (12, 0): heartbeat,
-    (13, 0): leave_group,
-}
-```
-
-<details><summary>Solution</summary>
-
-```py
-def heartbeat(request: Message) -> bytes:
-    """Note that a member is alive, and tell it if it has to join again."""
-    name, generation, member_id = request.unpack("sis")
-    error = groups[name].check(member_id, generation)
-    return pack("h", error if error != NO_ERROR or groups[name].is_stable else REBALANCING)
-```
-
-`finish_chapter(7)` writes the finished file, and keeps a copy of yours:
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
 
 ```python
-finish_chapter(7)
+use_solution("committed_offset", "Group.join", "Group.check", "heartbeat")
 ```
 </details>
-
-Save the file, and check it:
 '''
 
 # %%
@@ -509,6 +399,26 @@ reads them all for each OffsetFetch request.
 Clients can also reduce the gaps. With the strategy `cooperative-sticky`, members give up only the
 partitions that move to another member. [Consumer groups](../docs/groups.md#assignment-strategies)
 compares the strategies.
+
+You can watch a group in the web UI. This cell starts a full broker, and the group `kitchen` reads
+three of five records there:
+"""
+
+# %%
+full_broker = Broker()
+options = {"bootstrap.servers": full_broker.bootstrap_servers, "log_level": 0}
+producer = confluent_kafka.Producer(options)
+for number in range(5):
+    producer.produce("orders", b"order %d" % number, partition=0)
+producer.flush(10)
+read(3)
+live_picture(full_broker, "orders")
+
+# %% [markdown]
+"""
+Open this address beside the notebook. The [live picture](../docs/ui.md#live-picture) shows the
+records of `orders-0`, and the page *Groups* shows the committed offset of `kitchen`. Run `read(2)`
+in a new cell, and watch it move.
 
 ## What to remember
 

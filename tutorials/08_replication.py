@@ -5,7 +5,7 @@
 Until now, each record was stored on one machine. If its disk fails, the records are lost, even if
 they were flushed. Therefore Kafka stores copies on several brokers, which form a
 [cluster](../docs/glossary.md#cluster). In this chapter, your broker learns to copy another one.
-Then you see why copies alone are not enough, and why an acknowledged record survives in Kafka.
+Then you watch it lose records in three ways, and you prevent each of them as Kafka does.
 """
 
 # %%
@@ -13,15 +13,22 @@ try:
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, RED, BrokerCluster
+    from minikafka.tutorials.classroom import (
+        BLUE,
+        GREEN,
+        GREY,
+        ORANGE,
+        RED,
+        BrokerCluster,
+        live_picture,
+    )
     from minikafka.tutorials.pictures import show_sequence, show_system
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
         check,
         check_chapter,
-        finish_chapter,
-        load_my_broker,
+        use_solution,
     )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -61,7 +68,7 @@ offset 5, the leader knows that the records 0 to 4 are on the follower's disk.
 
 ## Your broker: a follower
 
-The leader needs no new code, because your broker already answers Metadata and Fetch.
+Your broker already answers Metadata and Fetch, so a follower can copy it.
 """
 
 # %%
@@ -69,148 +76,46 @@ begin_chapter(8)
 
 # %% [markdown]
 '''
-This chapter adds about 50 lines to my_broker.py. One import is new:
+You choose the roles when you start the brokers. A follower is known by its port:
 
-```py
-import os
-import socket
-import socketserver
+```sh
+python my_broker.py 9092 --in-sync 9093           # a leader, and the follower that may replace it
+python my_broker.py 9093 --follow 127.0.0.1:9092  # this follower
+python my_broker.py 9093 --epoch 1                # the follower as the next leader
 ```
 
-`python my_broker.py 9093 --follow 127.0.0.1:9092` will start a follower. So `main` gets an option.
-If it is used, the address of the leader is no longer the broker's own address, and a thread copies
-the logs:
+The follower's thread is given. It asks the leader for its partitions, fetches from the end of each
+log, and passes what arrives to your function. A follower refuses producers and consumers with
+`NOT_LEADER`, and its Metadata response sends them to the leader.
+
+### Your turn: copy
 
 ```py
-def main() -> None:
-    """Open the logs of an earlier run, and wait for clients."""
-    global data_dir, leader
-    global is_follower
-    parser = argparse.ArgumentParser()
-    parser.add_argument("port", type=int)
-    parser.add_argument("--follow", metavar="HOST:PORT")
-    options = parser.parse_args()
+def copy_batches(log: Log, entries: bytes) -> None:
+    """Add the entries that the leader has sent to a log. The last one may be cut off."""
     ...
-            open_log(unquote(topic), int(partition))
-        if options.follow:
-            host, _, port = options.follow.rpartition(":")
-            leader, is_follower = (host, int(port)), True
-            threading.Thread(target=follow, daemon=True).start()
-        print(f"The broker listens on 127.0.0.1:{options.port}. Ctrl-C stops it.")
 ```
 
-Only the leader assigns offsets, so a follower must not accept records from producers. Add two lines
-to the function `append` in `produce`, after the line that reads the data from the request:
-
-```py
-        batches = [batch for _, batch in read_entries(BytesIO(*request.unpack("d")))]
-        if is_follower:
-            return pack("hqq", NOT_LEADER, -1, -1)
-        if len(batches) != 1:
-```
-
-Clients rarely see this error. They first send a Metadata request, and the response contains the
-address of the leader.
-
-The rest goes above the line `# --- chapter 4: start ---`. The thread asks the leader for its
-partitions and copies new batches, again and again. If it loses the connection, it tries again after
-a second:
-
-```py
-# --- chapter 8: a follower ---
-
-is_follower = False
-
-
-def follow() -> None:
-    """Copy the leader's logs as long as this program runs."""
-    while True:
-        with suppress(OSError, struct.error), socket.create_connection(leader) as connection:
-            while True:
-                copy_batches(connection, find_partitions(connection))
-        print(f"There is no leader at {leader[0]}:{leader[1]}.")
-        time.sleep(1)
-```
-
-Now your broker is a client, too. `ask` does the opposite of `Connection.handle`:
-
-```py
-def ask(connection: socket.socket, key: int, version: int, request: bytes) -> Message:
-    """Send a request to the leader, and return its response."""
-    connection.sendall(pack("d", pack("hhis", key, version, 0, "follower") + request))
-    with connection.makefile("rb") as stream:
-        response = Message(stream.read(int.from_bytes(stream.read(4))))
-    _request_id = response.unpack("i")
-    return response
-```
-
-`find_partitions` reads the response that `metadata` writes. A missing list of topics, which has the
-length -1, requests all of them:
-
-```py
-def find_partitions(connection: socket.socket) -> list[tuple[str, int]]:
-    """Return the topic and the number of each partition that the leader has."""
-    response = ask(connection, 3, 4, pack("ib", -1, 0))
-    _wait_ms = response.unpack("i")
-    _brokers = response.unpack_array(lambda: response.unpack("isis"))
-    _cluster, _controller = response.unpack("si")
-
-    def read_topic() -> tuple[str, list[int]]:
-        _error, topic, _is_internal = response.unpack("hsb")
-        return topic, response.unpack_array(lambda: response.unpack("hiiiiii")[1])
-
-    topics = response.unpack_array(read_topic)
-    return [(topic, number) for topic, numbers in topics for number in numbers]
-```
-
-### Your turn: copy the batches
-
-`copy_batches` requests the records after the end of each log. The leader waits up to 500 ms if
-there are none. Write the function `append`, which is missing:
-
-```py
-def copy_batches(connection: socket.socket, partitions: list[tuple[str, int]]) -> None:
-    """Fetch the batches that our logs do not have yet, as a consumer does, and append them."""
-    with changed:
-        ends = [(*each, open_log(*each).next_offset) for each in partitions]
-    wanted = [pack("siiqi", topic, 1, number, end, 1_000_000) for topic, number, end in ends]
-    response = ask(connection, 1, 4, pack("iiiib", 2, 500, 1, 0, 0) + pack_array(wanted))
-    _wait_ms = response.unpack("i")
-
-    def append(topic: str, partition: int) -> bytes:
-        ...
-
-    with changed:
-        for_each_partition(response, append)
-        changed.notify_all()
-```
-
-`for_each_partition` goes through the response, and calls `append` for each partition.
-
-1. Read the fields of this partition from `response`. They are those that `fetch` writes
-   (`"hqqid"`), and the last one contains the batches.
-2. `read_entries(BytesIO(...))` returns them as pairs of an offset and a batch. Append each batch to
-   the log of this partition.
-3. Return `b""`, because there is nothing to answer.
+`entries` are bytes from the leader's `Log.read`. Afterwards, both files must be the same.
 
 <details><summary>Solution</summary>
 
 ```py
-    def append(topic: str, partition: int) -> bytes:
-        *_, batches = response.unpack("hqqid")
-        for _, batch in read_entries(BytesIO(batches)):
-            open_log(topic, partition).append(batch)
-        return b""
+def copy_batches(log: Log, entries: bytes) -> None:
+    """Add the entries that the leader has sent to a log. The last one may be cut off."""
+    for _, batch in read_entries(BytesIO(entries)):
+        log.append(batch)
 ```
 
-`finish_chapter(8)` writes the finished file, and keeps a copy of yours:
+This puts the solution into your file, and keeps a copy of the file:
 
 ```python
-finish_chapter(8)
+use_solution("copy_batches")
 ```
 </details>
 
-Save the file, and check it:
+This chapter has four steps. After each one, the check gets further. For now, only its first line
+has to be "ok":
 '''
 
 # %%
@@ -218,112 +123,79 @@ check_chapter(8)
 
 # %% [markdown]
 """
-Your broker is complete. Start a leader and a follower, and write three records. The producer only
-knows the address of the follower, which sends it to the leader:
+## The lost plums
+
+Your follower copies, and yet the check loses a record. Watch this with real clients. The next cell
+starts a leader and a follower, and writes three records. It kills the follower, writes `plums` with
+`acks=all`, and lets a consumer read. Then the leader fails, too, and the follower replaces it:
 """
 
+
 # %%
-my_broker = load_my_broker()
+def write(broker, value, acks="all", timeout_ms=20_000):
+    """Write a record, and return whether it is acknowledged."""
+    options = {"acks": acks, "request.timeout.ms": timeout_ms, "retries": 0, "log_level": 0}
+    producer = confluent_kafka.Producer({"bootstrap.servers": broker.bootstrap_servers, **options})
+    reports = []
+    producer.produce("orders", value, partition=0, on_delivery=lambda *each: reports.append(each))
+    producer.flush(30)
+    return any(error is None for error, _ in reports)
 
 
-def write(broker, *values):
-    """Write records with acks=all, and return how many are not acknowledged."""
-    producer = confluent_kafka.Producer(
-        {"bootstrap.servers": broker.bootstrap_servers, "acks": "all", "log_level": 0}
-    )
-    for value in values:
-        producer.produce("orders", value, partition=0)
-        producer.flush(10)  # a batch for each record
-    return len(producer)
-
-
-def records(broker):
-    """Return the records in the broker's log of orders-0."""
-    path = broker.data_dir / "orders-0" / "00000000000000000000.log"
-    if not path.exists():
-        return []
-    with path.open("rb") as file:
-        batches = [batch for _, batch in my_broker.read_entries(file)]
-    return [value.decode() for batch in batches for _, value in my_broker.decode_batch(batch)]
-
-
-def wait_for(broker, record):
-    """Wait until the broker has copied a record."""
-    deadline = time.monotonic() + 20
-    while record not in records(broker) and time.monotonic() < deadline:
-        time.sleep(0.05)
+def read(broker):
+    """Return the records that a consumer gets."""
+    options = {"group.id": "unused", "enable.auto.commit": False, "log_level": 0}
+    consumer = confluent_kafka.Consumer({"bootstrap.servers": broker.bootstrap_servers, **options})
+    partition = confluent_kafka.TopicPartition("orders", 0, 0)
+    _, end = consumer.get_watermark_offsets(partition, timeout=20)
+    consumer.assign([partition])
+    values = [record.value().decode() for record in consumer.consume(end, timeout=20)]
+    consumer.close()
+    return values
 
 
 def start_both():
-    """Start a leader and a follower, and write three records."""
-    leader = MyBroker()
-    follower = MyBroker("--follow", leader.bootstrap_servers)
-    write(follower, b"apples", b"figs", b"pears")
-    wait_for(follower, "pears")
+    """Return a leader and a follower that both have three records."""
+    follower = MyBroker()
+    leader = MyBroker("--in-sync", follower.port)
+    follower.restart("--follow", leader.bootstrap_servers)
+    for value in ("apples", "figs", "pears"):
+        write(leader, value)
+    copy = follower.data_dir / "orders-0" / "00000000000000000000.log"
+    deadline = time.monotonic() + 20
+    while not (copy.exists() and b"pears" in copy.read_bytes() and "pears" in read(leader)):
+        assert time.monotonic() < deadline, "the follower does not copy; see check_chapter(8)"
+        time.sleep(0.05)
     return leader, follower
 
 
-leader, follower = start_both()
-print("leader:  ", records(leader))
-print("follower:", records(follower))
+def lose_the_leader():
+    leader, follower = start_both()
+    follower.kill()
+    is_acknowledged = write(leader, "plums", timeout_ms=500)
+    print("plums acknowledged:", is_acknowledged)
+    print("a consumer reads:  ", read(leader))
+    leader.kill()
+    follower.restart("--epoch", 1)
+    if not is_acknowledged:
+        print("sent again, acknowledged:", write(follower, "plums"))
+    print("the new leader has:", read(follower))
+    follower.kill()
+
+
+lose_the_leader()
 
 # %% [markdown]
 """
-Both files are the same, byte for byte. In a terminal, `cmp` shows this.
+The plums are lost, and two programs were deceived. A consumer has processed an order that no longer
+exists. And the producer got an acknowledgement, so it will never send the plums again.
 
-## What your follower lacks
+## The high watermark
 
-Does every record survive now if the leader fails? This cell starts two new brokers, kills the
-follower, writes a fourth record, and kills the leader, too. Then it starts the follower again,
-without `--follow`, as the new leader:
-"""
-
-# %%
-old_leader, new_leader = start_both()
-new_leader.kill()
-print("not acknowledged:", write(old_leader, b"plums"))
-old_leader.kill()
-
-new_leader.options = ()  # no --follow
-new_leader.start()
-print("new leader:", records(new_leader))
-
-# %% [markdown]
-"""
-The plums are lost, although the leader acknowledged them, and the producer used `acks=all`. It gets
-worse when the old leader returns, and follows the new one:
-"""
-
-# %%
-write(new_leader, b"melons", b"dates")
-old_leader.kill()  # in case you run this cell again
-old_leader.options = ("--follow", new_leader.bootstrap_servers)
-old_leader.start()
-wait_for(old_leader, "dates")
-print("new leader:", records(new_leader))
-print("old leader:", records(old_leader))
-
-# %% [markdown]
-"""
-The old leader has a different record at offset 3, and does not notice it. Your follower copies
-records, but it cannot give guarantees. Three rules are missing:
-
-1. The leader acknowledged a record that only it had. It has to wait until all **in-sync replicas**
-   have the record.
-2. A broker without this record became the leader. Only an in-sync replica may become the leader.
-3. The old leader kept a record that the new one does not have. It has to delete such records first.
-   This is **truncation**.
-
-## The full broker: the high watermark
-
-If the leader always waited for all followers, one failed follower would block the partition
-forever. Therefore the cluster keeps a list of the
-[in-sync replicas](../docs/glossary.md#replication) (ISR). It contains the leader and all followers
-that have caught up with it. A follower that fails or falls behind for too long is removed from the
-list, and the leader no longer waits for it. When it has caught up, it is added again.
-
-The [high watermark](../docs/glossary.md#log) is the offset up to which *all in-sync replicas* have
-the records. In this example, broker 1 is the leader, and follower 3 has stopped:
+The replicas that may become the leader are the [in-sync replicas](../docs/glossary.md#replication)
+(ISR): the leader and the followers that keep up with it. A record is safe when *all* of them have
+it, because any of them may be the next leader. The offset up to which this is true is the
+[high watermark](../docs/glossary.md#log). In this example, follower 3 has stopped:
 """
 
 # %%
@@ -349,38 +221,124 @@ draw(left, [1, 2, 3])
 draw(right, [1, 2])
 
 # %% [markdown]
+'''
+On the left, follower 3 is in sync, so the high watermark is 4. On the right, it has lost the right
+to become the leader (grey), and the high watermark rises to 7. Consumers only get the green
+records.
+
+### Your turn: the high watermark
+
+```py
+def high_watermark(log: Log) -> int:
+    """Return the offset below which this leader and all in-sync followers have the records."""
+    ...
+```
+
+`read_logs` already gives consumers only the records below it, but so far it returns the end of the
+log. `in_sync` is the list of the in-sync followers, and may be empty. The dictionary
+`log.follower_ends` has the offset from which each follower has fetched last. It lacks followers
+that have not fetched yet, and can have some that are not in sync.
+
+<details><summary>Solution</summary>
+
+```py
+def high_watermark(log: Log) -> int:
+    """Return the offset below which this leader and all in-sync followers have the records."""
+    return min([log.next_offset, *(log.follower_ends.get(each, 0) for each in in_sync)])
+```
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("high_watermark")
+```
+</details>
+'''
+
+# %%
+check_chapter(8)
+print()
+lose_the_leader()
+
+# %% [markdown]
+'''
+The consumer no longer sees the plums. But they are still acknowledged, and still lost.
+
+### Your turn: acks=all
+
+`store` calls this function when a producer asks for `acks=all`, and so far it returns `True` at
+once:
+
+```py
+def wait_for_replicas(log: Log, offset: int, timeout_ms: int) -> bool:
+    """Wait until all in-sync replicas have the batch at this offset; False after the timeout."""
+    ...
+```
+
+The leader calls `changed.notify_all()` whenever a follower has got further. If you return `False`,
+the producer gets the error `TIMED_OUT`: the record may or may not survive, so it has to try again.
+
+<details><summary>Solution</summary>
+
+```py
+def wait_for_replicas(log: Log, offset: int, timeout_ms: int) -> bool:
+    """Wait until all in-sync replicas have the batch at this offset; False after the timeout."""
+    return changed.wait_for(lambda: high_watermark(log) > offset, timeout_ms / 1000)
+```
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("wait_for_replicas")
+```
+</details>
+'''
+
+# %%
+check_chapter(8)
+print()
+lose_the_leader()
+
+# %% [markdown]
 """
-On the left, follower 3 is still in the list, so the high watermark is 4. On the right, it has been
-removed (grey), and the high watermark rises to 7. The high watermark has two effects:
+You have saved the plums. The leader did not acknowledge them, so the producer sent them to the new
+leader. This is the most important sentence of these chapters: **an acknowledged record survives
+because it is acknowledged only when every replica that can become the leader has it.**
 
-- With `acks=all`, a record is acknowledged when it is below the high watermark (green).
-- Consumers only receive records below the high watermark. Otherwise, a consumer could process a
-  record that is lost afterwards.
+## Truncation
 
-When the leader fails, another in-sync replica becomes the leader. It has all green records. This is
-the most important sentence of these chapters: **an acknowledged record survives because it is
-acknowledged only when every replica that can become the leader has it.**
+One loss is left. The old leader still has the plums at offset 3, and the new leader does not. What
+happens when the old one returns as a follower?
+"""
 
-Chapter 9 explains how the brokers agree on the list and on the leader. Choosing a replica that is
-not in sync, as we did above, is called an **unclean leader election**. Kafka and minikafka only do
-this if you allow it.
 
-### min.insync.replicas
+# %%
+def let_the_old_leader_return():
+    old, new = start_both()
+    new.kill()
+    write(old, "plums", acks=1)
+    old.kill()
+    new.restart("--epoch", 1, "--in-sync", old.port)
+    old.restart("--follow", new.bootstrap_servers)
+    print("melons and dates acknowledged:", write(new, "melons"), write(new, "dates"))
+    print("the new leader has:", read(new))
+    new.kill()
+    old.restart("--epoch", 2)
+    print("its successor has: ", read(old))
+    old.kill()
 
-If all followers fail one after the other, only the leader is in sync, and `acks=all` means a single
-disk. `min.insync.replicas` prevents this. If fewer replicas are in sync, the leader rejects writes
-with `acks=all`, and the high watermark does not rise.
 
-With three replicas and `min.insync.replicas=2`, which is minikafka's default for such a topic, one
-broker can fail, and producers wait for a few seconds at most. If a second one fails, producers
-cannot write, but no acknowledged record is lost.
+let_the_old_leader_return()
 
-### Truncation
+# %% [markdown]
+"""
+The melons were acknowledged with `acks=all`, and are lost. The old leader fetched from offset 4, so
+it seemed to have them. Before a follower fetches, it has to delete the records that its leader does
+not have. This is **truncation**.
 
-How does the old leader find the records that it has to delete? Each new leader of a partition gets
-a higher number, the [leader epoch](../docs/glossary.md#replication). Each batch contains the epoch
-in which it was written (chapter 3). When the old leader returns, the logs of your two brokers would
-have these epochs:
+Offsets do not show which records these are. But each new leader gets a higher number, the
+[leader epoch](../docs/glossary.md#replication), and writes it into its batches (chapter 3). One
+epoch has one leader, so two batches with the same offset and the same epoch are the same:
 """
 
 # %%
@@ -409,15 +367,109 @@ axes.set_xlabel("offset")
 axes.spines[:].set_visible(False)
 
 # %% [markdown]
-"""
+'''
 The old leader asks the new one where epoch 0 ends. The answer is 3, so it deletes its records from
-offset 3 on (red), and then copies those of the new leader. In the full broker, no deleted record
-was acknowledged with `acks=all`: the new leader was in sync and did not have it, so it was above
-the high watermark.
+offset 3 on (red). None of them was acknowledged with `acks=all`: the new leader was in sync and did
+not have them, so they were above the high watermark.
+
+### Your turn: truncate by leader epoch
+
+`log.epochs` has the first offset of each epoch in a log. For the new leader above, it is
+`{0: 0, 1: 3}`. The leader's side is a question about this dictionary:
+
+```py
+def end_of_epoch(log: Log, epoch: int) -> Fields:
+    """Return the log's newest `epoch` that is not above this one, and the offset at its `end`.
+
+    If the log has no such epoch, they are -1 and 0.
+    """
+    ...
+```
+
+It returns `Fields(epoch=..., end=...)`. The end is the offset after the last record of this epoch.
+A log lacks an epoch if it has no record from that leader, so the answer can be about an older one.
+
+```py
+def truncate_to_leader(log: Log, ask_leader: Callable[[int], Fields]) -> None:
+    """Delete the batches that the leader does not have, and no others.
+
+    `ask_leader(epoch)` returns the result of `end_of_epoch` for the leader's log.
+    """
+    ...
+```
+
+The follower calls this before it first fetches a log from a leader, and so far it does nothing.
+The given `log.truncate(offset)` deletes the batches from an offset on, and updates `log.epochs`.
+The log may be empty. And if leaders have failed in quick succession, it can end with several epochs
+that the leader lacks, or have fewer records of a common epoch than the leader. Try your idea on
+paper with the epochs `[0, 1]` for the follower and `[0, 0, 2]` for the leader: only the first
+record is the same.
+
+<details><summary>Solution</summary>
+
+```py
+def end_of_epoch(log: Log, epoch: int) -> Fields:
+    """Return the log's newest `epoch` that is not above this one, and the offset at its `end`.
+
+    If the log has no such epoch, they are -1 and 0.
+    """
+    found = max((each for each in log.epochs if each <= epoch), default=-1)
+    later = [start for each, start in log.epochs.items() if each > epoch]
+    return Fields(epoch=found, end=min(later, default=log.next_offset))
+```
+
+```py
+def truncate_to_leader(log: Log, ask_leader: Callable[[int], Fields]) -> None:
+    """Delete the batches that the leader does not have, and no others.
+
+    `ask_leader(epoch)` returns the result of `end_of_epoch` for the leader's log.
+    """
+    while log.epochs:
+        theirs = ask_leader(max(log.epochs))
+        end = min(theirs.end, end_of_epoch(log, theirs.epoch).end)
+        if end == log.next_offset:
+            return
+        log.truncate(end)
+```
+
+This puts the solutions into your file, and keeps a copy of it. Leave out those that you have:
+
+```python
+use_solution("end_of_epoch", "truncate_to_leader")
+```
+</details>
+'''
+
+# %%
+check_chapter(8)
+print()
+let_the_old_leader_return()
+
+# %% [markdown]
+"""
+Your broker is complete. It loses no acknowledged record when leaders fail under load.
+
+## The full broker: who is in sync
+
+Your leader waits for a failed follower until you start it again without `--in-sync`. The full
+broker keeps this list itself. It removes a follower that fails or falls behind for too long, and
+adds it again when it has caught up. It also chooses the next leader and its epoch, which you did by
+hand. Chapter 9 explains how the brokers agree on all this. Choosing a replica that is not in sync
+is called an **unclean leader election**. Kafka and minikafka only do this if you allow it.
 
 In the source, `broker/replica/in_sync.py::InSync` has the rules for in-sync replicas and the high
 watermark, and `broker/replica/fetcher.py` copies and truncates.
 [Replication](../docs/replication.md) explains the details.
+
+### min.insync.replicas
+
+If all followers fail one after the other, only the leader is in sync, and `acks=all` means a single
+disk. `min.insync.replicas` prevents this. If fewer replicas are in sync, the leader rejects writes
+with `acks=all`, and the high watermark does not rise.
+
+With three replicas and `min.insync.replicas=2`, which is minikafka's default for such a topic, one
+broker can fail, and producers wait for a few seconds at most. If a second one fails, producers
+cannot write, but no acknowledged record is lost.
 
 ## The cost of acks=all with three replicas
 
@@ -469,15 +521,31 @@ axes.margins(x=0.15)
 
 # %% [markdown]
 """
-With `acks=0`, the producer does not wait for the broker at all. With `acks=1`, it waits for the
-disk of the leader, and with `acks=all` also for the followers. All three brokers share one computer
-here. Between data centres, the distance would add more.
+With `acks=0`, the producer does not wait for the broker at all. All three brokers share one
+computer here. Between data centres, the distance would add more.
 
-This is the latency of a single record. It hardly reduces the throughput, because a producer sends
+Does `acks=1` wait for the leader's disk, as your broker does? This cell makes each flush of the
+three brokers take half a second longer:
+"""
+
+# %%
+with cluster.faults.slow_fsync(500):
+    for acks in ("all", 1):
+        print(f"acks={acks}: acknowledged after {write_one(producers[acks]):.0f} ms")
+
+live_picture(cluster, "orders")
+
+# %% [markdown]
+"""
+It does not. With `acks=1`, the leader responds as soon as the record is in its page cache, so even
+a power failure can lose it. Only `acks=all` waits for the disks.
+
+These are latencies of a single record. They hardly reduce the throughput, because a producer sends
 further batches while it waits, and many records share each flush.
 
-The second cost appears when a follower fails. We write with `acks=all`, and kill the broker of a
-follower after a second:
+The second cost appears when a follower fails. Open the address above beside the notebook: the web
+UI's [live picture](../docs/ui.md#live-picture) shows the three replicas and the high watermark.
+The next cell writes with `acks=all`, and kills the broker of a follower after a second:
 """
 
 
@@ -526,7 +594,7 @@ in the page cache of these brokers.) In these cases, records can be lost:
 | case | what can happen |
 |---|---|
 | `acks=0` | any failure loses records, and the producer does not notice |
-| `acks=1` | the leader fails before a follower has copied the record |
+| `acks=1` | the leader fails before a follower has the record, or loses power before its flush |
 | `min.insync.replicas=1` | the leader is the only in-sync replica, and its disk fails |
 | unclean leader election | the new leader does not have all acknowledged records |
 | the disks of all in-sync replicas fail | the records are lost |
@@ -575,10 +643,10 @@ check("8.1", (with_all, without_3, without_2_and_3))
 ```
 </details>
 
-**2.** All three replicas are in sync, and `min.insync.replicas=2`. A producer sends a record. After
-2 ms, it is on the disk of the leader, after 3 ms on that of follower 2, and after 10 ms on that of
-follower 3. When does the leader acknowledge it with `acks=1`, and when with `acks=all`? (Ignore the
-time that messages need.)
+**2.** All three replicas are in sync, and `min.insync.replicas=2`. A producer sends a record to
+the full broker. After 1 ms, it is in the page cache of the leader. After 2 ms, it is on the disk of
+the leader, after 3 ms on that of follower 2, and after 10 ms on that of follower 3. When is it
+acknowledged with `acks=1`, and when with `acks=all`? (Ignore the time that messages need.)
 """
 
 # %%
@@ -591,10 +659,11 @@ check("8.2", (acks_1_ms, acks_all_ms))
 """
 <details><summary>Solution</summary>
 
-`acks=all` waits for *all* in-sync replicas, not only for `min.insync.replicas` of them:
+`acks=1` waits for no disk. `acks=all` waits for *all* in-sync replicas, not only for
+`min.insync.replicas` of them:
 
 ```python
-acks_1_ms = 2
+acks_1_ms = 1
 acks_all_ms = 10
 
 check("8.2", (acks_1_ms, acks_all_ms))

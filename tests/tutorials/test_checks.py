@@ -15,9 +15,9 @@ from typing import NamedTuple
 import pytest
 
 from minikafka.tutorials.checks import functions, programs
-from minikafka.tutorials.checks.check import check
+from minikafka.tutorials.checks.check import PROGRAM_CHECKS, check
 from minikafka.tutorials.checks.missing import Missing
-from minikafka.tutorials.stages import CHAPTERS, stage
+from minikafka.tutorials.stages import CHAPTERS, RUNS_FROM, TASKS, stage, unsolved, with_solution
 from minikafka.tutorials.workshop import begin_chapter, disk_directory, finish_chapter
 
 from ..waiting import DEADLINE_S
@@ -27,23 +27,13 @@ class AtTheEnd(NamedTuple):
     """A problem that a check finds only at the end of a time limit, and this limit."""
 
     problem: str
-    module: ModuleType
-    name: str
-    limit_s: float
+    module: ModuleType = programs
+    name: str = "DEADLINE_S"
+    limit_s: float = 5.0
 
 
-FIRST_PROBLEM = {
-    2: "A log that is opened again gives its third entry offset 0, not 2.",
-    3: "The file does not define encode_batch.",
-    4: "ends at once.",
-    5: "ApiVersions does not list Produce (API 0, version 3).",
-    6: AtTheEnd(
-        "The broker does not answer Fetch (API 1, version 4) within 5 seconds.",
-        *(programs, "DEADLINE_S", 5.0),
-    ),
-    7: "ApiVersions does not list FindCoordinator (API 10, version 0).",
-    8: "unrecognized arguments: --follow",
-}
+FSYNC = "        self.file.flush()\n        os.fsync(self.file.fileno())\n"
+NO_FSYNC = "        self.file.flush()\n"
 START = "import os, socket, sys; open({pid!r}, 'w').write(str(os.getpid()))\n"
 SERVER = "server = socket.create_server(('127.0.0.1', int(sys.argv[1])))\n"
 
@@ -57,11 +47,11 @@ def file(tmp_path: Path) -> Path:
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the checks wait longer than on a reader's machine, which does less at the same time."""
     monkeypatch.setattr(functions, "TIMEOUT_S", DEADLINE_S)
-    for name in ("START_DEADLINE_S", "DEADLINE_S", "COPY_DEADLINE_S"):
+    for name in ("START_DEADLINE_S", "DEADLINE_S"):
         monkeypatch.setattr(programs, name, DEADLINE_S)
 
 
-def check_finds(expected: str | AtTheEnd, chapter: int, file: Path) -> None:
+def check_finds(expected: str | AtTheEnd, chapter: int, file: Path) -> Missing:
     """Assert that the problem found by a check, or its hint, contains the expected text."""
     with pytest.MonkeyPatch.context() as patch:
         if isinstance(expected, AtTheEnd):
@@ -70,68 +60,119 @@ def check_finds(expected: str | AtTheEnd, chapter: int, file: Path) -> None:
         with pytest.raises(Missing) as raised:
             list(check(chapter, file))
     assert expected in f"{raised.value.problem} {raised.value.hint}"
+    return raised.value
 
 
+def changed(source: str, *changes: tuple[str, str]) -> str:
+    """Return a broker in which each text is replaced once."""
+    for old, new in changes:
+        assert source.count(old) == 1, old
+        source = source.replace(old, new)
+    return source
+
+
+@pytest.fixture
+def only_this_chapter(chapter: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run only the first check of each earlier chapter: chapter 6 reads what that of 5 writes."""
+    for number in range(RUNS_FROM, chapter):
+        monkeypatch.setitem(PROGRAM_CHECKS, number, PROGRAM_CHECKS[number][: number < 6])
+
+
+@pytest.mark.usefixtures("only_this_chapter")
 @pytest.mark.parametrize("chapter", CHAPTERS)
-def test_a_stage_passes_its_chapter_and_not_the_next_one(chapter: int, file: Path):
+def test_a_chapter_passes_only_when_its_tasks_are_solved(chapter: int, file: Path):
+    file.write_text(unsolved(chapter))
+    check_finds("is yours to write", chapter, file)
     file.write_text(stage(chapter))
     assert all(check(chapter, file))
-    if chapter + 1 in FIRST_PROBLEM:
-        check_finds(FIRST_PROBLEM[chapter + 1], chapter + 1, file)
 
 
-def test_a_slow_broker_passes(file: Path):
-    line = "                if (key, version) in APIS:\n"
-    slow = f"                time.sleep(0.3 * (key == 11))  # JoinGroup\n{line}"
-    file.write_text(f"import time\n{stage(7).replace(line, slow)}")
-    assert all(check(7, file))
-
-
-@pytest.mark.parametrize(
-    ("chapter", "line", "changed", "expected"),
-    [
-        (1, '(">qi", offset, len(body))', '(">iq", offset, len(body))', "does not contain the thr"),
-        (1, "    file.seek(0)\n", "", "when it reads the same file again"),
-        (1, "        yield offset, body\n", "", "in `found = list(module.read_entries(file))`"),
-        (
-            *(1, "while len(start := file.read(12)) == 12:", "while start := file.read(12):"),
-            "unpack requires a buffer of 12 bytes. See line",
-        ),
-        (2, "self.file.truncate(self.size)", "pass", "does not follow the last complete one"),
-        (2, "max(max_bytes, end - start)", "max_bytes", "the whole entry 1"),
-        (3, "return crc ^ 0xFFFFFFFF", "return crc", "the record batch's CRC does not match"),
-        (3, "if not is_intact(body):", "if False:", "a changed byte"),
-        (3, "return len(batch) >= 49 and", "return", "IndexError"),
-        (3, "return len(batch) >= 49 and", "return False and", "is_intact has to be true"),
-        (3, "varint(0) + varint(number)", "varint(0) + varint(0)", "have the offsets [0, 0]"),
-        (4, "{topic for topic, _ in logs}", "set()", "Metadata for all topics does not list"),
-        (4, 'pack("i", request_id)', 'pack("i", 0)', "does not repeat the id"),
-        (4, "pack_array(topics)", "pack_array(topic)", "'topic' is not defined (see line "),
-        (4, 'pack("hsb", NO_ERROR', "pack('isb', NO_ERROR", "`minikafka api Metadata`"),
-        (5, "    (1, 4): fetch,\n", "", "does not list Fetch"),
-        (5, "is_retry = ", "is_retry = False and ", "A batch that is sent twice"),
-        (5, " and producer[0] != -1", "", "is not a retry"),
-        (5, "if len(batches) != 1:", "if False:", "closes the connection after Produce"),
-        (6, "changed.wait(max_wait_ms / 1000)", "pass", "does not get a new record at once"),
-        (
-            *(6, "max_wait_ms / 1000", "max_wait_ms"),
-            AtTheEnd("max_wait_ms is in milliseconds", programs, "DEADLINE_S", 5.0),
-        ),
-        (7, "self.members.pop(member_id, None)", "return", "that another one has left"),
-        (8, "if is_follower:", "if False:", "The follower accepts a record"),
-        (
-            *(8, "batches = response.unpack", "batches = 1 / 0, response.unpack"),
-            AtTheEnd("ZeroDivisionError", programs, "COPY_DEADLINE_S", 3.0),
-        ),
-    ],
+OTHER_SOLUTIONS = (
+    (FSYNC, f"{NO_FSYNC}        getattr(os, 'fdatasync', os.fsync)(self.file)\n"),
+    (
+        "    changed.wait_for(has_news, request.max_wait_ms / 1000)\n",
+        "    if not has_news():\n        changed.wait(request.max_wait_ms / 1000)\n",
+    ),
+    (
+        "        end = min(theirs.end, end_of_epoch(log, theirs.epoch).end)\n",
+        "        is_same = theirs.epoch == max(log.epochs) and theirs.end >= log.next_offset\n"
+        "        end = log.next_offset if is_same else log.index[-1][0]\n",
+    ),
+    # JoinGroup and Heartbeat take longer than the shortest session, as on an overloaded machine.
+    ("api = header", "time.sleep(0.25 * (header.key in (11, 12))); api = header"),
 )
-def test_a_mistake_is_named(
-    chapter: int, line: str, changed: str, expected: str | AtTheEnd, file: Path
+
+
+def test_another_correct_broker_passes(file: Path):
+    file.write_text(changed(stage(8), *OTHER_SOLUTIONS).replace("append_once", "deduplicate"))
+    assert all(check(8, file))
+
+
+def test_a_file_that_is_opened_for_synchronous_writes_needs_no_fsync(file: Path):
+    synchronous = 'open(os.open(path, os.O_RDWR | os.O_SYNC), "r+b")'
+    file.write_text(changed(stage(1), ('path.open("r+b")', synchronous), (FSYNC, NO_FSYNC)))
+    assert all(check(1, file))
+
+
+MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
+    (1, "read_entries", "len(body) != length", "False", "finds 3 entries"),
+    (1, "read_entries", "        yield offset, body\n", "", "in `found = list(module.read_entr"),
+    (1, "Log.append", FSYNC, NO_FSYNC, "'apples' is lost."),
+    (2, "Log.recover", "self.file.truncate(self.size)", "pass", "does not follow the last"),
+    (2, "Log.read", "max(max_bytes, end - start)", "max_bytes", "the whole entry 1"),
+    (3, "encode_record", "varint(offset_delta)", "varint(0)", "have the offsets [0, 0]"),
+    (3, "encode_batch", "count=len(records), ", "", "cannot write the field count"),
+    (3, "is_intact", " and start.checksum == checksum(file.read())", "", "a changed byte"),
+    (3, "read_entries", "if not is_intact(body):", "if False:", "a changed byte"),
+    (4, "read_frame", "return message if", "return start + message if", "APIS does not have"),
+    (4, "api_versions", "NO_ERROR if is_known else UNSUPPORTED_VERSION", "0", "not 35"),
+    (4, "metadata", "{topic for topic, _ in logs}", "[t for t, _ in logs]", "'fruit', 'fruit'"),
+    (4, "metadata", 'cluster="my-cluster", ', "", "'cluster' (see line "),
+    (4, "", "error:int16=0 topic:string", "error:int8=0 topic:string", "field topics[0].name"),
+    (4, "", "(RESPONSE_HEADER, header)", "(RESPONSE_HEADER, Fields(correlation_id=0))", "the id"),
+    (5, "Log.append", FSYNC, NO_FSYNC, "'apples' is lost."),
+    (5, "producer_of", "key = header.producer_id, ", "key = ", "'pears' is lost."),
+    (5, "append_once", "producer in log.producers", "False", "'apples' is stored twice."),
+    (5, "append_once", "producer is not None and ", "", "is not a retry"),
+    (6, "fetch", "any(each.entries", "all(each.entries", AtTheEnd("in one partition")),
+    (6, "fetch", "request.max_wait_ms / 1000", "0", "responds before max_wait_ms"),
+    (6, "find_offset", "last_time_ms >=", "first_time_ms >=", "returns offset 2, not 0"),
+    (7, "committed_offset", "in batches for", "in [*batches][::-1] for", "[1] in the field offset"),
+    (7, "Group.join", "if self.generation == generation:", "if True:", "It starts once"),
+    (7, "Group.check", "NO_ERROR if generation == self.generation else", "0 and", "error 22"),
+    (7, "heartbeat", "error=error or (", "error=(", "error 22"),
+    (8, "copy_batches", "  log.append(batch)", "  log.append(batch), log.append(batch)", "lost."),
+    (8, "high_watermark", "min([log.next_offset", "max([log.next_offset", "'plums' is lost."),
+    (8, "wait_for_replicas", "(log) > offset", "(log) >= offset", "'plums' is lost."),
+    (8, "wait_for_replicas", "return changed.wait_for", "return 1 or min", "'plums' is lost."),
+    (8, "end_of_epoch", "if each > epoch]", "if each == epoch + 1]", "for epoch 1 are [(1, 4)]"),
+    (8, "truncate_to_leader", "while log.epochs:", "while False:", "'melons' is lost."),
+    (8, "truncate_to_leader", "end_of_epoch(log, theirs.epoch).end", "log.next_offset", "lost."),
+    (8, "truncate_to_leader", "log.truncate(end)", "log.truncate(0)", "'apples' is lost."),
+]
+"""Chapter, task, a text in it, its replacement, and a part of the problem or the hint."""
+
+
+def test_each_task_has_a_mutant():
+    tasks = {(chapter, task) for chapter in TASKS for task in TASKS[chapter]}
+    assert tasks <= {(chapter, task) for chapter, task, *_ in MUTANTS}
+
+
+@pytest.mark.usefixtures("only_this_chapter")
+@pytest.mark.parametrize(
+    ("chapter", "task", "old", "new", "expected"),
+    MUTANTS,
+    ids=[f"{chapter}-{task or 'given'}" for chapter, task, *_ in MUTANTS],
+)
+def test_a_mutant_is_caught(
+    chapter: int, task: str, old: str, new: str, expected: str | AtTheEnd, file: Path
 ):
-    source = stage(chapter)
-    assert source.count(line) == 1
-    file.write_text(source.replace(line, changed))
-    check_finds(expected, chapter, file)
+    mutant = changed(stage(chapter), (old, new))
+    assert not task or with_solution(mutant, task) == stage(chapter)
+    file.write_text(mutant)
+    missing = check_finds(expected, chapter, file)
+    if missing.problem.endswith(("is lost.", "is stored twice.")):
+        assert 3 <= len(missing.story) <= 12
 
 
 @pytest.mark.parametrize(
@@ -170,10 +211,11 @@ def test_a_broken_file_is_named_and_leaves_no_process(
 @pytest.mark.parametrize(
     ("chapter", "written", "expected"),
     [
-        (1, None, "is an empty module"),
-        (2, 3, "rename the file"),
-        (6, 2, "lacks chapter 5"),
-        *((chapter, chapter - 1, "Continue with it") for chapter in CHAPTERS[1:]),
+        (1, None, "Yours to write: read_entries"),
+        (2, 3, "Rename the file"),
+        (6, 2, "lacks the functions of chapter 5"),
+        (6, 5, "has the given code of chapter 6"),
+        (6, 6, "Continue with it"),
     ],
 )
 def test_a_chapter_begins_with_the_file_that_is_there(

@@ -10,7 +10,7 @@ import pytest
 from nbformat import read as read_notebook
 
 from minikafka.tutorials.stages import CHAPTERS as STAGES
-from minikafka.tutorials.stages import stage
+from minikafka.tutorials.stages import TASKS, stage, unsolved
 
 from ..test_tidy import CODE_REFERENCE, LINK, is_code, leads_somewhere
 from . import notebooks
@@ -120,9 +120,10 @@ def test_quotes_of_my_broker_are_as_in_its_stage(source: Path):
 
 
 @pytest.mark.parametrize("source", BUILDING, ids=lambda path: path.stem)
-def test_a_chapter_shows_every_new_line_of_my_broker(source: Path):
-    chapter = int(source.stem[:2])
-    before = lines_of(stage(chapter - 1)) if chapter > 1 else []
-    shown = {line for block in MY_BROKER.findall(prose(source)) for line in lines_of(block)}
-    new = [line for line in lines_of(stage(chapter))[1:] if line not in before]
-    assert [line for line in new if line not in shown] == []
+def test_a_chapter_sets_each_task_and_hides_its_solution(source: Path):
+    chapter, text = int(source.stem[:2]), prose(source)
+    visible = "".join(MY_BROKER.findall(notebooks.SOLUTION.sub("", text)))
+    assert all(f"def {task.rpartition('.')[2]}(" in visible for task in TASKS[chapter])
+    solution = set(lines_of(stage(chapter))) - set(lines_of(unsolved(chapter)))
+    assert solution <= set(lines_of(text))
+    assert not solution & set(lines_of(visible))

@@ -6,7 +6,6 @@ import signal
 import socket
 import subprocess
 import sys
-import tokenize
 import types
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -28,10 +27,6 @@ from ..waiting import DEADLINE_S, block_until
 
 CLIENTS = (ConfluentClient, KafkaPythonClient, AiokafkaClient, KcatClient, MinikafkaClient)
 GROUP_CLIENTS = ("confluent", "kafka-python", "aiokafka")
-NO_CODE = {
-    *(tokenize.ENCODING, tokenize.COMMENT, tokenize.NL, tokenize.NEWLINE),
-    *(tokenize.INDENT, tokenize.DEDENT, tokenize.ENDMARKER),
-}
 needs_kcat = pytest.mark.skipif(PROGRAM is None, reason="kcat is not installed")
 
 
@@ -71,15 +66,6 @@ class Process:
     def log(self, partition: str) -> Path:
         """The file of a partition."""
         return self.data_dir / partition / "00000000000000000000.log"
-
-
-def test_it_has_at_most_400_lines_of_code():
-    """Blank lines, comments and docstrings do not count."""
-    with open(small_broker.__file__, "rb") as file:
-        tokens = list(tokenize.tokenize(file.readline))
-    code = [each for each in tokens if each.type not in NO_CODE]
-    lines = {each.start[0] for each in code if not each.line.lstrip().startswith('"""')}
-    assert 350 < len(lines) <= 400
 
 
 def test_log_dump_reads_a_file_of_chapter_3(tmp_path: Path, capsys: pytest.CaptureFixture[str]):

@@ -1,13 +1,25 @@
 """The broker at the end of each chapter: one file, cut into stages."""
 
+import ast
+import re
 import subprocess
 import sys
+from functools import reduce
 from itertools import pairwise
 from pathlib import Path
 
 import pytest
 
-from minikafka.tutorials.stages import CHAPTERS, stage
+from minikafka.tutorials.stages import (
+    CHAPTERS,
+    NAIVE,
+    TASKS,
+    CannotEdit,
+    add_chapter,
+    stage,
+    unsolved,
+    with_solution,
+)
 
 ROOT = Path(__file__).parent.parent.parent
 
@@ -37,3 +49,59 @@ def test_each_stage_only_adds_lines():
 
 def test_a_finished_stage_has_no_marks_on_lines():
     assert "  # chapter" not in stage(CHAPTERS[-1])
+
+
+@pytest.mark.parametrize("chapter", CHAPTERS[1:])
+def test_a_chapter_turns_the_stage_before_into_its_own(chapter: int):
+    text = add_chapter(stage(chapter - 1), chapter)
+    assert text == unsolved(chapter)
+    assert reduce(with_solution, (*TASKS[chapter], "read_entries"), text) == stage(chapter)
+
+
+def test_all_that_a_reader_writes_stays_from_chapter_to_chapter():
+    """The reader has other bodies, a helper after each of them, and an import."""
+    text = unsolved(1).replace("import os\n", "import os\nimport io\n")
+    for chapter in CHAPTERS:
+        text = add_chapter(text, chapter) if chapter > 1 else text
+        text = re.sub(
+            r'^( *)    raise RuntimeError\("(?:\w+\.)?(\w+) is.*',
+            r"\1    return mine_\2()\n\n\1def mine_\2():\n\1    return",
+            text,
+            flags=re.MULTILINE,
+        )
+    tasks = [task for each in TASKS.values() for task in each if task not in NAIVE]
+    assert all(f"    return mine_{task.rpartition('.')[2]}()\n" in text for task in tasks)
+    solved = reduce(with_solution, [*tasks, *NAIVE], text)
+    without_helpers = re.sub(r"\n\n *def mine_\w+\(\):\n *return$", "", solved, flags=re.M)
+    assert without_helpers.count("import io\n") == 1
+    assert without_helpers.replace("import io\n", "") == stage(CHAPTERS[-1])
+
+
+def test_a_chapter_names_the_given_line_that_it_needs():
+    text = stage(4).replace("METADATA_RESPONSE),\n}", "METADATA_RESPONSE)}")
+    with pytest.raises(CannotEdit, match="METADATA_RESPONSE"):
+        add_chapter(text, 5)
+
+
+def lines_of_code(source: str) -> int:
+    """Blank lines, comments and docstrings do not count."""
+    docstrings = {
+        number
+        for node in ast.walk(ast.parse(source))
+        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+        for number in range(node.lineno, node.end_lineno + 1)
+    }
+    lines = enumerate(map(str.strip, source.splitlines()), 1)
+    return sum(line[:1] not in ("", "#") and number not in docstrings for number, line in lines)
+
+
+def test_the_broker_of_chapter_6_fits_into_an_evening():
+    assert lines_of_code(stage(6)) <= 400
+
+
+@pytest.mark.parametrize(
+    "page", ["README.md", "README.ko.md", "tutorials/README.md", "tutorials/ko/README.md"]
+)
+def test_a_page_gives_the_true_sizes(page: str):
+    found = re.findall(r"\b(\d{3})(?:\s+lines|줄)", (ROOT / page).read_text())
+    assert [*map(int, found)] == [lines_of_code(stage(chapter)) for chapter in (6, 8)]

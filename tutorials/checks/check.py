@@ -4,12 +4,18 @@ for claim in check(5, Path("my_broker.py")):
     print(claim)    what works; the first thing that does not work raises Missing
 """
 
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Final
 
 from ..stages import RUNS_FROM
-from .functions import check_functions
-from .programs import check_program
+from . import functions, groups, one_broker, replication
+from .missing import claim
+from .programs import ReaderBroker
+
+PROGRAM_CHECKS: Final = {**one_broker.CHECKS, 7: groups.CHECKS, 8: replication.CHECKS}
+"""The checks that each chapter adds, in the order in which readers write the code."""
 
 
 def check(chapter: int, file: Path) -> Iterator[str]:
@@ -17,5 +23,20 @@ def check(chapter: int, file: Path) -> Iterator[str]:
 
     The file runs in child processes, which are killed at the end, and in a temporary directory.
     """
-    checks = check_functions if chapter < RUNS_FROM else check_program
-    yield from checks(chapter, file.resolve())
+    if chapter < RUNS_FROM:
+        yield from functions.check_functions(chapter, file.resolve())
+        return
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        ReaderBroker(file.resolve(), Path(directory)) as broker,
+    ):
+        for number in range(RUNS_FROM, chapter + 1):
+            for each in PROGRAM_CHECKS[number]:
+                each(broker)
+                yield claim(each)
+
+
+def claims_before(chapter: int) -> set[str]:
+    """Return the sentences that `check` yields for the earlier chapters."""
+    checks = {**functions.CHECKS, **PROGRAM_CHECKS}
+    return {claim(each) for number in range(1, chapter) for each in checks[number]}

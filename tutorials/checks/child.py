@@ -1,9 +1,9 @@
 """Runs a reader's file as a program that ends with its parent, also if the parent is killed.
 
-    python child.py FILE ARGUMENTS...
+    python child.py JOURNAL FILE ARGUMENTS...
 
 Its stdin is a pipe from the parent, which writes nothing. The system closes it when the parent
-exits. The file itself gets an empty stdin.
+exits. The file itself gets an empty stdin. disk.py notes its flushes in JOURNAL.
 """
 
 import os
@@ -26,6 +26,8 @@ def _end_with_parent() -> None:
 
 if __name__ == "__main__":
     _end_with_parent()
-    del sys.argv[0]
+    # Importing the package would take longer than the start of the broker.
+    runpy.run_path(os.path.join(sys.path[0], "disk.py"))["note_flushes"](sys.argv[1])
+    del sys.argv[:2]
     sys.path[0] = os.path.dirname(sys.argv[0])
     runpy.run_path(sys.argv[0], run_name="__main__")

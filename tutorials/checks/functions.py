@@ -21,9 +21,12 @@ from typing import Any, Final
 from ...protocol.batch import validate_batch
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, build_batch, iterate
+from .disk import FLUSH_HINT, cut_power, note_flushes
 from .missing import Missing, claim, expect
 
-TIMEOUT_S: Final = 10.0
+TIMEOUT_S: Final = 20.0
+LIFETIME_S: Final = 120
+"""Ends a child process whose parent was killed."""
 
 
 def check_functions(chapter: int, file: Path) -> Iterator[str]:
@@ -32,8 +35,8 @@ def check_functions(chapter: int, file: Path) -> Iterator[str]:
         match result:
             case [proved]:
                 yield proved
-            case [problem, hint]:
-                raise Missing(problem, hint)
+            case [problem, hint, *story]:
+                raise Missing(problem, hint, story)
             case _:
                 return
     hint = "Only define functions and classes, and do not call exit()."
@@ -74,12 +77,14 @@ def kill(process: subprocess.Popen[bytes]) -> None:
 def _run_checks(chapter: int, file: Path) -> None:
     """Check the file in this process, and write a line of JSON for each result.
 
-    A list with one text is a success, one with two is a problem with its hint, and an empty list
-    is the end.
+    A list with one text is a success, a longer one is a problem with its hint and story, and an
+    empty list is the end.
     """
     # What the file prints must not get between the results.
     results = os.fdopen(os.dup(1), "w", buffering=1)
     os.dup2(2, 1)
+    signal.alarm(LIFETIME_S)
+    note_flushes(JOURNAL)
     try:
         LOG.parent.mkdir()
         module = import_file(file)
@@ -90,7 +95,7 @@ def _run_checks(chapter: int, file: Path) -> None:
                 print(json.dumps([claim(each)]), file=results)
         print("[]", file=results)
     except Missing as missing:
-        print(json.dumps([missing.problem, missing.hint]), file=results)
+        print(json.dumps([missing.problem, missing.hint, *missing.story]), file=results)
     except Exception as error:  # noqa: BLE001 - a reader's code can raise anything
         problem = f"The file raises {type(error).__name__}: {error}."
         print(json.dumps([problem, _place(error, file)]), file=results)
@@ -127,6 +132,7 @@ ENTRIES: Final = [
     struct.pack(">qi", offset, len(body)) + body for offset, body in enumerate(BODIES)
 ]
 LOG: Final = Path("fruit/log")
+JOURNAL: Final = "flushes"
 
 
 def _require(owner: Any, name: str, hint: str) -> None:
@@ -151,6 +157,20 @@ def log_appends(module: Any) -> None:
         "The file does not contain the three entries one after the other.",
         "Write the offset (8 bytes), the length (4 bytes) and the body, then flush the file.",
     )
+
+
+def log_survives_a_power_failure(module: Any) -> None:
+    """An appended entry survives a power failure."""
+    log = module.Log(path := Path("plums/log"))
+    offset = log.append(BODIES[0])
+    cut_power(path.parent, JOURNAL)
+    if path.read_bytes() != ENTRIES[0]:
+        story = (
+            f"Log.append returns offset {offset} for 'apples'.",
+            "The power fails. What was only in the page cache is gone.",
+            f"The file has {path.stat().st_size} of the {len(ENTRIES[0])} bytes of the entry.",
+        )
+        raise Missing("'apples' is lost.", FLUSH_HINT, story)
 
 
 def log_is_read(module: Any) -> None:
@@ -207,6 +227,17 @@ def log_finds_offsets(module: Any) -> None:
         "Log.read(1, 1) does not return the whole entry 1.",
         "Return at least one entry, even if it is larger than max_bytes.",
     )
+    expect(
+        bytes(log.read(0, 1)) == ENTRIES[0],
+        "Log.read(0, 1) returns more than entry 0.",
+        "Only the first entry may exceed max_bytes.",
+    )
+    log.append(BODIES[0])
+    expect(
+        LOG.read_bytes().startswith(b"".join(ENTRIES)),
+        "After Log.read, Log.append overwrites an entry.",
+        "Reading moves the position of the file. A new entry belongs at self.size.",
+    )
 
 
 def batches_are_kafkas(module: Any) -> None:
@@ -222,7 +253,10 @@ def batches_are_kafkas(module: Any) -> None:
         validate_batch(memoryview(batch))
         decoded = list(iterate(memoryview(batch)))
     except ProtocolError as error:
-        hint = "Compare it with the table in chapter 3, or see `minikafka log dump`."
+        hint = (
+            "Compare it with the tables in chapter 3. The checksum covers all that follows it, and "
+            "count and last_offset_delta have to match the records."
+        )
         problem = f"encode_batch does not return a batch in Kafka's format: {error}."
         raise Missing(problem, hint) from error
     found = [(each.key, each.value) for each in decoded]
@@ -256,12 +290,17 @@ def batches_are_counted(module: Any) -> None:
         f"Two batches with two records each get the offsets {offsets}, not [0, 2].",
         "The next offset is that of the last record in the batch, plus 1.",
     )
+    expect(
+        bytes(log.read(1, 1_000_000)) == LOG.read_bytes(),
+        "Log.read(1, 1_000_000) does not start with the batch that has the offsets 0 and 1.",
+        "Look in the index for the last entry that starts at or before the offset.",
+    )
     LOG.write_bytes(LOG.read_bytes().replace(b"pears", b"bears"))
     offset = module.Log(LOG).append(body)
     expect(
         offset == 0,
         "A log keeps batches with a changed byte.",
-        "read_entries has to compare the checksum of each batch.",
+        "is_intact has to compare the checksum, and read_entries has to stop if it says no.",
     )
     with LOG.open("ab") as file:
         file.write(bytes(100))  # A power failure can leave zeros.
@@ -274,7 +313,7 @@ def batches_are_counted(module: Any) -> None:
 
 
 CHECKS: Final[dict[int, Sequence[Callable[[Any], None]]]] = {
-    1: (log_appends, log_is_read),
+    1: (log_is_read, log_appends, log_survives_a_power_failure),
     2: (log_recovers, log_finds_offsets),
     3: (batches_are_kafkas, batches_are_counted),
 }

@@ -1,16 +1,24 @@
 """The exception that ends a check."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 
 class Missing(Exception):
-    """The first thing that is missing or wrong: `problem` and `hint` are sentences."""
+    """The first thing that is missing or wrong: `problem` and `hint` are sentences.
 
-    def __init__(self, problem: str, hint: str) -> None:
+    If a record is lost or duplicated, `story` has the events that led there, one sentence each.
+    """
+
+    def __init__(self, problem: str, hint: str, story: Sequence[str] = ()) -> None:
         super().__init__(problem, hint)
         self.problem = problem
         self.hint = hint
+        self.story = story
+
+    def told(self) -> str:
+        """Return the story as numbered lines; empty if there is none."""
+        return "".join(f"{number:3}. {event}\n" for number, event in enumerate(self.story, 1))
 
 
 def expect(condition: object, problem: str, hint: str) -> None:

@@ -34,7 +34,7 @@ def exercise_2(count_records: Callable[[BinaryIO], int]) -> None:
     expect(
         found == offset,
         f"For a log with three batches and nine records, it returns {found}.",
-        "Add the last field of the header of each batch. It is at position 45 of the body.",
+        "Add the field count of the header of each batch. my_broker.header_of returns it.",
     )
 
 

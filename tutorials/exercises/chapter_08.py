@@ -29,7 +29,12 @@ def exercise_2(answers: tuple[float, float]) -> None:
     """Check the time until a record is acknowledged."""
     acks_1_ms, acks_all_ms = answers
     expect(
-        acks_1_ms == 2,
+        acks_1_ms != 2,
+        "With acks=1, the full broker does not wait for its disk.",
+        "Look at the cell that slows down the flushes.",
+    )
+    expect(
+        acks_1_ms == 1,
         "With acks=1, the record is acknowledged at another time.",
         "The leader does not wait for the followers.",
     )
