@@ -62,7 +62,7 @@ class QuickRun:
             setattr(owner, name, type(settings)(settings, max_examples=fewer))
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtestloop(self) -> Generator[None, object, object]:
+    def pytest_runtest_protocol(self) -> Generator[None, object, object]:
         self._is_testing = True
         try:
             return (yield)

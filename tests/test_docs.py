@@ -59,6 +59,7 @@ from minikafka.tutorials.checks import programs
 from .cli.conftest import read_output
 from .record_path import fetch_path, produce_path
 from .state_diagrams import diagram
+from .waiting import DEADLINE_S
 
 ROOT = Path(__file__).parent.parent
 DOCUMENTS = (*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")))
@@ -68,7 +69,6 @@ CLIENT = ROOT / "docs/client.md"
 DEFAULT_ADDRESS = "127.0.0.1:9092"
 ADDRESS = re.compile(r"(127\.0\.0\.1|localhost):9092")
 RUNS_FOREVER = ".run_forever()"
-COMMAND_DEADLINE_S = 60.0
 
 PRINTED_PART = re.compile(r"(<!-- printed: (.+?) -->\n)(.*?)(<!-- end -->)", re.DOTALL)
 PROGRAM = re.compile(r"```python\n(.*?)```", re.DOTALL)
@@ -271,7 +271,7 @@ def test_what_a_page_types_works(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", broker.bootstrap_servers)
     for name in ("START_DEADLINE_S", "DEADLINE_S"):  # Of `minikafka tutorial check`.
-        monkeypatch.setattr(programs, name, COMMAND_DEADLINE_S)
+        monkeypatch.setattr(programs, name, DEADLINE_S)
     for session in SESSION.findall(page.read_text()):
         for command, expected in COMMAND.findall(session):
             if "kcat " in command and not shutil.which("kcat"):
@@ -297,7 +297,7 @@ def typed(command: str) -> list[str]:
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
-        timeout=COMMAND_DEADLINE_S,
+        timeout=DEADLINE_S,
         env=os.environ | {"PATH": path},
     )
     assert ended.returncode == 0, f"{command}: {ended.stdout}"
@@ -320,13 +320,13 @@ def test_the_programs_of_a_page_run(
         code = compile(source, str(page), "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
         begun = eval(code, names)  # noqa: S307
         if inspect.iscoroutine(begun):
-            asyncio.run(asyncio.wait_for(begun, COMMAND_DEADLINE_S))
+            asyncio.run(asyncio.wait_for(begun, DEADLINE_S))
 
 
 def check_until_interrupted(program: str) -> None:
     """The program prints something, and Ctrl-C ends it cleanly."""
     with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as process:
-        give_up = threading.Timer(COMMAND_DEADLINE_S, process.kill)
+        give_up = threading.Timer(DEADLINE_S, process.kill)
         give_up.start()
         assert process.stdout is not None
         assert process.stdout.readline()

@@ -18,8 +18,8 @@ from minikafka.broker.controller.records import BrokerState
 from minikafka.protocol.control import Heartbeat, Refused, RegisterBroker, Registered
 from minikafka.protocol.errors import ErrorCode
 
+from ..waiting import DEADLINE_S, until
 from .controller.members import VOTERS, Cluster, Member
-from .in_process import DEADLINE_S, until
 
 CONFIG = BrokerConfig(
     voters=VOTERS, broker_heartbeat_interval_ms=10, broker_session_timeout_ms=600_000

@@ -24,6 +24,7 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
+from ..waiting import until
 from .controller.test_controller import VoterAdded
 from .in_process import (
     RawClient,
@@ -34,7 +35,6 @@ from .in_process import (
     produce_request,
     records_of,
     serving,
-    until,
 )
 from .replica.unreliable_files import BROKEN, FULL, UnreliableFiles
 

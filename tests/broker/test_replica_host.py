@@ -34,7 +34,7 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ..waiting import until
+from ..waiting import DEADLINE_MS, until
 from .handlers.other_brokers import change, changed, commit, register
 from .in_process import Rebooted, as_after_kill, batch_of, listing, serving
 from .replica.unreliable_files import BROKEN, FULL, UnreliableFiles
@@ -122,7 +122,7 @@ async def test_the_topic_of_a_damaged_partition_can_be_deleted_and_created_again
     data_dir = tmp_path / "node"
     directory = await damaged(data_dir)
     async with serving(data_dir) as node:
-        request = DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000)
+        request = DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS)
         answer = await node.call(request, 5)
         assert answer.responses[0].error_code == ErrorCode.NONE
         assert not directory.exists()
@@ -182,7 +182,7 @@ async def test_partitions_of_topics_that_were_deleted_while_the_node_was_down_ar
         await node.create("moved")
         down = as_after_kill(tmp_path / "node")
         await commit(node, changed(node, "moved", replicas=[2], isr=[2], leader=2))
-        await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 5)
+        await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 5)
     rmtree(down / METADATA_DIRECTORY)
     (tmp_path / "node" / METADATA_DIRECTORY).rename(down / METADATA_DIRECTORY)
     copytree(down / "orders-0", down / "backup-0")
@@ -220,7 +220,7 @@ async def test_a_topic_never_gets_the_directory_of_another_existing_topic(tmp_pa
         assert produced.error_code == ErrorCode.KAFKA_STORAGE_ERROR
         assert "topic 'orders'" in (produced.error_message or "")
     async with serving(tmp_path) as node:
-        await node.call(DeleteTopicsRequest(topic_names=["Orders"], timeout_ms=1000), 5)
+        await node.call(DeleteTopicsRequest(topic_names=["Orders"], timeout_ms=DEADLINE_MS), 5)
     async with serving(tmp_path) as node:
         assert len(await node.records("orders")) == 1
     assert len([line for line in caplog.messages if "Orders-0 is unavailable" in line]) == 2

@@ -34,7 +34,7 @@ from ..broker.in_process import (
     produce_request,
     records_of,
 )
-from ..waiting import DEADLINE_S, until
+from ..waiting import DEADLINE_MS, DEADLINE_S, until
 
 TOPIC = "orders"
 StartNode: TypeAlias = Callable[..., Broker]
@@ -83,12 +83,12 @@ class Orders:
     async def create(self, topic: str = TOPIC) -> int:
         """Create a topic; the error code."""
         wanted = CreateTopicsRequestTopic(name=topic, num_partitions=1, replication_factor=1)
-        request = CreateTopicsRequest(topics=[wanted], timeout_ms=1000)
+        request = CreateTopicsRequest(topics=[wanted], timeout_ms=DEADLINE_MS)
         return (await self._client.call(request, 5)).topics[0].error_code
 
     async def delete(self, topic: str) -> int:
         """Delete a topic; the error code."""
-        request = DeleteTopicsRequest(topic_names=[topic], timeout_ms=1000)
+        request = DeleteTopicsRequest(topic_names=[topic], timeout_ms=DEADLINE_MS)
         return (await self._client.call(request, 5)).responses[0].error_code
 
     async def produce(self, acks: int = -1, topic: str = TOPIC) -> int:

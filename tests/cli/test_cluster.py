@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, nullcontext
 from functools import partial
@@ -37,7 +36,8 @@ from minikafka.cli.cluster import (
 from minikafka.cli.failure import Failure
 from minikafka.protocol.records import Record, build_batch
 
-from .conftest import DEADLINE_S, Command, read_output
+from ..waiting import DEADLINE_S, block_until
+from .conftest import Command, read_output
 
 NODES = 3
 READY = re.compile(r"(\d) nodes? ready after [\d,]+ ms: (\S+)\n")
@@ -146,8 +146,7 @@ def test_ctrl_c_stops_every_node_cleanly(minikafka: Command, tmp_path: Path) -> 
 def test_a_cluster_can_be_stopped_while_it_starts(tmp_path: Path) -> None:
     process = subprocess.Popen(command(tmp_path), stderr=subprocess.PIPE, text=True)
     children = Path(f"/proc/{process.pid}/task/{process.pid}/children")
-    while process.poll() is None and not children.read_text():
-        time.sleep(0.01)
+    block_until(lambda: process.poll() is not None or children.read_text())
     process.terminate()
     assert process.communicate(timeout=DEADLINE_S)[1] == "stopping 3 nodes\nstopped\n"
     assert process.returncode == 0

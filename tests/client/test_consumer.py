@@ -238,10 +238,11 @@ async def test_a_failed_deserializer_loses_no_records(shared_broker, topic):
         assert await take(consumer, 2) == [6, 7]
 
 
-async def test_a_missing_topic_is_an_error(shared_broker):
+async def test_a_missing_topic_is_an_error(scripted, cluster):
+    cluster.topic_error = int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     with pytest.raises(KafkaError, match="no topic 'nowhere'") as caught:
         await consumer_of(
-            shared_broker, "nowhere", allow_auto_create_topics=False, default_api_timeout_ms=500
+            scripted, "nowhere", allow_auto_create_topics=False, default_api_timeout_ms=500
         ).start()
     assert caught.value.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 

@@ -17,7 +17,7 @@ from minikafka.protocol.api import api_name
 from minikafka.sync import Consumer, Producer
 from minikafka.testing.broker import Broker
 
-TIMEOUT_S = 60.0
+from ..waiting import DEADLINE_S
 
 
 def frame(api_key: int, version: int) -> bytes:
@@ -27,7 +27,7 @@ def frame(api_key: int, version: int) -> bytes:
 
 def ask_what_is_served(address: tuple[str, int]) -> set[int]:
     """The API keys that ApiVersions v0 names."""
-    with socket.create_connection(address, TIMEOUT_S) as connection:
+    with socket.create_connection(address, DEADLINE_S) as connection:
         connection.sendall(frame(18, 0))
         reader = connection.makefile("rb")
         (length,) = struct.unpack(">i", reader.read(4))
@@ -38,7 +38,7 @@ def ask_what_is_served(address: tuple[str, int]) -> set[int]:
 
 def closes_on(address: tuple[str, int], api_key: int, version: int) -> bool:
     """Whether the broker ends the connection on which this API is asked for."""
-    with socket.create_connection(address, TIMEOUT_S) as connection:
+    with socket.create_connection(address, DEADLINE_S) as connection:
         connection.sendall(frame(api_key, version))
         try:
             return connection.recv(1) == b""
@@ -50,8 +50,8 @@ def create_topic(bootstrap: str) -> None:
     """What chapter 4 can do, by librdkafka's admin client."""
     admin = AdminClient({"bootstrap.servers": bootstrap})
     for future in admin.create_topics([NewTopic("fruit", 2, 1)]).values():
-        future.result(TIMEOUT_S)
-    assert set(admin.list_topics(timeout=TIMEOUT_S).topics["fruit"].partitions) == {0, 1}
+        future.result(DEADLINE_S)
+    assert set(admin.list_topics(timeout=DEADLINE_S).topics["fruit"].partitions) == {0, 1}
 
 
 VALUES = [b"ours", b"aiokafka", b"kafka-python", b"librdkafka"]
@@ -61,11 +61,11 @@ VALUES = [b"ours", b"aiokafka", b"kafka-python", b"librdkafka"]
 def produce(bootstrap: str) -> None:
     """What chapter 5 can do, by our producer, aiokafka's, kafka-python's and librdkafka's."""
     with Producer(bootstrap_servers=bootstrap) as producer:
-        assert producer.send("fruit", b"ours", partition=0).result(TIMEOUT_S).offset == 0
+        assert producer.send("fruit", b"ours", partition=0).result(DEADLINE_S).offset == 0
     assert asyncio.run(produce_by_aiokafka(bootstrap)) == 1
     kafka_python = kafka.KafkaProducer(bootstrap_servers=bootstrap)
     sent = kafka_python.send("fruit", b"kafka-python", partition=0)
-    assert sent.get(timeout=TIMEOUT_S).offset == 2
+    assert sent.get(timeout=DEADLINE_S).offset == 2
     kafka_python.close()
     results: list[tuple[confluent_kafka.KafkaError | None, int | None]] = []
     librdkafka = confluent_kafka.Producer({"bootstrap.servers": bootstrap})
@@ -74,7 +74,7 @@ def produce(bootstrap: str) -> None:
         partition=0,
         callback=lambda error, message: results.append((error, message.offset())),
     )
-    librdkafka.flush(TIMEOUT_S)
+    librdkafka.flush(DEADLINE_S)
     assert results == [(None, 3)]
 
 
@@ -95,11 +95,11 @@ def consume_by_assignment(bootstrap: str) -> None:
         {"bootstrap.servers": bootstrap, "group.id": "reader", "enable.auto.commit": False}
     )
     librdkafka.assign([place])
-    message = librdkafka.poll(TIMEOUT_S)
+    message = librdkafka.poll(DEADLINE_S)
     assert message is not None
     assert message.value() == b"aiokafka"
     librdkafka.commit(message, asynchronous=False)
-    assert librdkafka.committed([place], timeout=TIMEOUT_S)[0].offset == 2
+    assert librdkafka.committed([place], timeout=DEADLINE_S)[0].offset == 2
     librdkafka.close()
 
 
@@ -108,7 +108,7 @@ async def consume_by_aiokafka(bootstrap: str, count: int) -> list[bytes | None]:
     consumer = AIOKafkaConsumer(
         "fruit", bootstrap_servers=bootstrap, auto_offset_reset="earliest", group_id=None
     )
-    async with asyncio.timeout(TIMEOUT_S), consumer:
+    async with asyncio.timeout(DEADLINE_S), consumer:
         return [(await consumer.getone()).value for _ in range(count)]
 
 
@@ -118,7 +118,7 @@ def consume_in_a_group(bootstrap: str) -> None:
         {"bootstrap.servers": bootstrap, "group.id": "g", "auto.offset.reset": "earliest"}
     )
     consumer.subscribe(["fruit"])
-    messages = consumer.consume(len(VALUES), timeout=TIMEOUT_S)
+    messages = consumer.consume(len(VALUES), timeout=DEADLINE_S)
     assert [message.value() for message in messages] == VALUES
     consumer.close()
 

@@ -15,7 +15,7 @@ from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.log.files import Files
 from minikafka.protocol.control import Heartbeat, RegisterBroker
 
-from ..in_process import until
+from ...waiting import until
 from .test_controller import controller_of
 
 VOTERS = "1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3"

@@ -25,7 +25,8 @@ from minikafka.broker.raft.peers import QuorumConfig
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.testing.ports import ReservedPorts
 
-from ..in_process import DEADLINE_S, SetClock, until
+from ...waiting import DEADLINE_S, until
+from ..in_process import SetClock
 from ..replica.unreliable_files import UnreliableFiles
 
 Address = tuple[str, int]

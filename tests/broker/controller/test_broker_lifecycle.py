@@ -28,7 +28,8 @@ from minikafka.protocol.control import (
     SupportedFeature,
 )
 
-from ..in_process import SteppedLoop, run_stepped, until
+from ...waiting import until
+from ..in_process import SteppedLoop, run_stepped
 from .members import CONFIG, SESSION_S, Cluster
 
 

@@ -14,7 +14,7 @@ from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.protocol.control import RegisterBroker
 
-from ..in_process import until
+from ...waiting import until
 from ..replica.unreliable_files import FULL
 from .members import VOTERS
 from .quorum_cluster import ControllerNode, cluster, on_unreliable_disks, reserving

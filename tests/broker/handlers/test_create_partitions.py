@@ -12,6 +12,7 @@ from minikafka.protocol.api.create_partitions import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...waiting import DEADLINE_MS
 from ..in_process import ServedNode, batch_of, serving
 
 
@@ -31,7 +32,7 @@ async def added(
 ) -> list[CreatePartitionsTopicResult]:
     """Return the result for each topic."""
     request = CreatePartitionsRequest(
-        topics=list(topics), timeout_ms=1000, validate_only=validate_only
+        topics=list(topics), timeout_ms=DEADLINE_MS, validate_only=validate_only
     )
     return (await node.call(request, version)).results
 

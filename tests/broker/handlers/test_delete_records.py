@@ -15,6 +15,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import Buffer
 
+from ...waiting import DEADLINE_MS
 from ..in_process import LONG_WAIT_MS, ServedNode, as_after_kill, batch_of, fetch_request, serving
 
 
@@ -24,7 +25,7 @@ async def deleted(
     """Delete the records below `offset`; return the partition's result."""
     partition = DeleteRecordsRequestPartition(partition_index=index, offset=offset)
     wanted = DeleteRecordsRequestTopic(name=topic, partitions=[partition])
-    request = DeleteRecordsRequest(topics=[wanted], timeout_ms=1000)
+    request = DeleteRecordsRequest(topics=[wanted], timeout_ms=DEADLINE_MS)
     return (await node.call(request, version)).topics[0].partitions[0]
 
 
@@ -66,7 +67,7 @@ async def test_the_last_offset_counts_for_a_repeated_partition(
         )
         for offsets in ([4, 3], [], [2])
     ]
-    answer = await node.call(DeleteRecordsRequest(topics=topics, timeout_ms=1000), 2)
+    answer = await node.call(DeleteRecordsRequest(topics=topics, timeout_ms=DEADLINE_MS), 2)
     (topic,) = answer.topics
     assert [(each.error_code, each.low_watermark) for each in topic.partitions] == [(0, 2)]
 
@@ -133,7 +134,7 @@ async def test_a_topic_created_again_starts_at_zero(tmp_path: Path) -> None:
     async with serving(tmp_path / "node") as node:
         await fill(node)
         await deleted(node, 4)
-        await node.call(DeleteTopicsRequest(timeout_ms=1000, topic_names=["orders"]), 1)
+        await node.call(DeleteTopicsRequest(timeout_ms=DEADLINE_MS, topic_names=["orders"]), 1)
         await fill(node)
         assert node.partition("orders").log.log_start_offset == 0
         data_dir = as_after_kill(tmp_path / "node")

@@ -14,7 +14,7 @@ from minikafka.protocol.api.fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches
 
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,
@@ -174,7 +174,7 @@ async def test_a_waiting_fetch_gets_an_error_when_its_topic_is_deleted(node: Ser
     by_name = await parked(node, fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS))
     request = fetch_request("", 0, topic_id=topic_id, max_wait_ms=LONG_WAIT_MS)
     by_id = await parked(node, request, 16)
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     named = (await by_name.receive(FetchRequest, 12)).responses[0].partitions[0]
     identified = (await by_id.receive(FetchRequest, 16)).responses[0].partitions[0]
     assert named.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

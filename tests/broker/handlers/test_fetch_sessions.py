@@ -18,7 +18,7 @@ from minikafka.protocol.api.fetch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of, records_of, serving
 
 BATCH_BYTES = len(batch_of())
@@ -333,7 +333,7 @@ async def test_small_responses_reach_the_end_of_every_partition(node: ServedNode
 
 async def test_an_error_is_repeated_until_the_partition_is_removed(node: ServedNode) -> None:
     session, _ = await opened(node)
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     for _ in range(3):
         answers = await session.poll(max_wait_ms=LONG_WAIT_MS)
         codes = [ErrorCode(each.error_code) for each in answers.values()]
@@ -345,7 +345,7 @@ async def test_an_error_is_repeated_until_the_partition_is_removed(node: ServedN
 async def test_a_waiting_fetch_learns_that_its_topic_is_deleted(node: ServedNode) -> None:
     session, _ = await opened(node)
     await parked(node, session, min_bytes=1000)
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     assert all(each.error_code for each in (await session.receive()).values())
 
 
@@ -353,7 +353,7 @@ async def test_a_topic_created_again_is_the_same_by_name(node: ServedNode) -> No
     session, _ = await opened(node, 1)
     await node.produce("orders", batch_of(b"old"))
     assert values(await session.poll()) == {("orders", 0): [b"old"]}
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     await node.create("orders")
     answers = await session.poll({("orders", 0): 1})
     assert answers["orders", 0].error_code == ErrorCode.OFFSET_OUT_OF_RANGE
@@ -368,7 +368,7 @@ async def test_a_topic_created_again_is_unknown_by_its_old_id(node: ServedNode) 
     session = Session(await node.connect(), 16)
     partitions = asking({("", 0): 0})[0].partitions
     await session.open([FetchRequestTopic(topic_id=old_id, partitions=partitions)])
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     await node.create("orders")
     await node.produce("orders", batch_of(b"new"))
     for _ in range(2):

@@ -26,6 +26,7 @@ from minikafka.protocol.api.incremental_alter_configs import (
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...waiting import DEADLINE_MS
 from ..in_process import ServedNode, as_after_kill, batch_of, produce_request, serving
 from .other_brokers import OTHER, change, register
 
@@ -134,7 +135,7 @@ async def test_later_partitions_have_the_changed_options(node: ServedNode) -> No
 async def test_a_topic_created_again_has_no_options(node: ServedNode) -> None:
     await node.create("orders")
     await node.configure("orders", max_message_bytes="100")
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     await node.create("orders")
     assert node.node._controller.image.topics["orders"].configs == {}
     assert (await node.produce("orders", batch_of(b"x" * 100))).error_code == ErrorCode.NONE

@@ -28,6 +28,7 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...waiting import DEADLINE_MS, until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,
@@ -35,7 +36,6 @@ from ..in_process import (
     batch_of,
     fetch_request,
     produce_request,
-    until,
 )
 from .other_brokers import OTHER, OTHER_ADDRESS, change, changed, commit, register
 
@@ -229,7 +229,8 @@ async def test_only_the_leader_deletes_records(node: ServedNode) -> None:
     await led_elsewhere(node)
     wanted = DeleteRecordsRequestPartition(partition_index=0, offset=-1)
     request = DeleteRecordsRequest(
-        topics=[DeleteRecordsRequestTopic(name="orders", partitions=[wanted])], timeout_ms=1000
+        topics=[DeleteRecordsRequestTopic(name="orders", partitions=[wanted])],
+        timeout_ms=DEADLINE_MS,
     )
     (answer,) = (await node.call(request)).topics[0].partitions
     assert (answer.error_code, answer.low_watermark) == (NOT_LED, -1)

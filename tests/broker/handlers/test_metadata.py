@@ -13,7 +13,8 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import ServedNode, batch_of, serving, until
+from ...waiting import DEADLINE_MS, until
+from ..in_process import ServedNode, batch_of, serving
 from .following import follow
 from .other_brokers import OTHER, OTHER_ADDRESS, change, register
 
@@ -118,7 +119,7 @@ async def test_a_topic_created_again_has_another_id(
     node: ServedNode,
 ) -> None:
     first_id = await node.create("orders")
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     second_id = await node.create("orders")
     assert first_id != second_id
     topic = (await node.call(asking(None, topic_id=first_id), 12)).topics[0]

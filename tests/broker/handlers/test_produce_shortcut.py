@@ -10,6 +10,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...waiting import DEADLINE_MS
 from ..in_process import RawClient, ServedNode, SetClock, batch_of, produce_request, serving
 
 BATCHES = [
@@ -97,7 +98,7 @@ async def test_a_topic_created_again_is_looked_up_again(node: ServedNode) -> Non
     client = await node.connect()
     for _ in range(3):
         await produced(client, "orders", b"old")
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 4)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     gone = await client.call(produce_request("orders", batch_of(b"lost")), 9)
     code = gone.responses[0].partition_responses[0].error_code
     assert code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

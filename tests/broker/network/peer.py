@@ -8,7 +8,8 @@ from minikafka.broker.controller.records import ProducerIdsReserved
 from minikafka.protocol.control import ANSWERS, NODE_ANSWERS, DescribeSegments, Segments
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode, payload_size
 
-from ..in_process import DEADLINE_S, Connection, ServedNode
+from ...waiting import DEADLINE_S
+from ..in_process import Connection, ServedNode
 
 
 class Peer(Connection):

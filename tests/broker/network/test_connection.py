@@ -51,6 +51,8 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.schema import schema_of
 from minikafka.transport.framing import SHARED_BUFFER_BYTES
 
+from ... import effort
+from ...waiting import until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,
@@ -65,7 +67,6 @@ from ..in_process import (
     records_of,
     run_stepped,
     serving,
-    until,
 )
 
 PING = ApiVersionsRequest(client_software_name="raw", client_software_version="1")
@@ -251,7 +252,7 @@ async def test_extreme_numbers_get_a_response_or_close_the_connection(
     await node.create("orders")
     whole = frame_of(for_version(request_, version), version, 1)[4:]
     caplog.set_level("WARNING")
-    for position in range(HEADER_BYTES, len(whole) - 3):
+    for position in effort.sample(range(HEADER_BYTES, len(whole) - 3)):
         caplog.clear()
         client = await node.connect()
         client.send_bytes(framed(whole[:position] + number + whole[position + 4 :]))
@@ -268,7 +269,7 @@ async def test_random_frames_affect_only_their_connection(
 ) -> None:
     random = Random(1)
     await node.create("orders")
-    for _ in range(300):
+    for _ in range(effort.reduced(300)):
         key = random.choice([*APIS, random.randrange(-10, 100)])
         first, last = APIS[key].versions if key in APIS else (0, 3)
         head = key.to_bytes(2, "big", signed=True) + random.randint(first, last).to_bytes(2, "big")

@@ -15,6 +15,7 @@ from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.fetch import FetchRequest
 from minikafka.protocol.api.produce import ProduceRequest
 
+from ...waiting import until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,
@@ -25,7 +26,6 @@ from ..in_process import (
     records_of,
     run_stepped,
     serving,
-    until,
 )
 
 PING = ApiVersionsRequest(client_software_name="raw", client_software_version="1")

@@ -20,6 +20,7 @@ from minikafka.broker.raft.raft import Raft
 from minikafka.protocol.control import Done, Heartbeat, Refused
 from minikafka.protocol.errors import ErrorCode
 
+from ...waiting import until
 from ..controller.quorum_cluster import (
     ControllerNode,
     Nodes,
@@ -27,7 +28,6 @@ from ..controller.quorum_cluster import (
     on_unreliable_disks,
     reserving,
 )
-from ..in_process import until
 from ..replica.unreliable_files import BROKEN, FULL
 
 

@@ -19,7 +19,7 @@ from minikafka.protocol.api.list_offsets import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder, Record, iterate_batches, read_header
 
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..in_process import (
     ServedNode,
     SetClock,
@@ -119,7 +119,7 @@ async def test_a_topic_created_again_starts_uncompacted(tmp_path: Path) -> None:
         await fill(node)
         await node.node._housekeeping.compact_dirty_logs()
         await node.node._checkpoint()
-        await node.call(DeleteTopicsRequest(timeout_ms=1000, topic_names=["orders"]), 1)
+        await node.call(DeleteTopicsRequest(timeout_ms=DEADLINE_MS, topic_names=["orders"]), 1)
         await fill(node)
         assert node.partition("orders").cleaned_offset == 0
         data_dir = as_after_kill(tmp_path / "node")
@@ -213,7 +213,7 @@ async def test_a_topic_may_be_deleted_while_it_is_compacted(node: ServedNode) ->
     task = asyncio.get_running_loop().create_task(housekeeping.compact_dirty_logs())
     directory = Path(node.partition("orders").log.directory)
     await until(lambda: any(directory.glob("*.cleaned")) or task.done())
-    await node.call(DeleteTopicsRequest(timeout_ms=1000, topic_names=["orders"]), 1)
+    await node.call(DeleteTopicsRequest(timeout_ms=DEADLINE_MS, topic_names=["orders"]), 1)
     await fill(node)
     await task
     assert len(await read_all(node)) == 30

@@ -8,7 +8,7 @@ from confluent_kafka import Producer as ConfluentProducer
 from minikafka import TopicPartition, sync
 from minikafka.testing.broker import Broker
 
-from ...waiting import DEADLINE_S
+from ...waiting import DEADLINE_MS, DEADLINE_S
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +29,7 @@ def committed(broker: Broker, topic: str) -> list[bytes | None]:
         consumer.seek_to_beginning()
         found: list[bytes | None] = []
         while found.count(b"end") < 2:
-            for records in consumer.getmany(timeout_ms=1000).values():
+            for records in consumer.getmany(timeout_ms=DEADLINE_MS).values():
                 found += [record.value for record in records]
         return sorted(found)
 

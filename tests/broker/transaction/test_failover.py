@@ -10,7 +10,7 @@ from minikafka.broker.node import Node
 from minikafka.client.administration.transactions import TransactionDescription
 
 from ... import agreement
-from ...waiting import DEADLINE_S
+from ...waiting import DEADLINE_MS, DEADLINE_S
 from ..clusters import Cluster
 from .held_markers import HeldMarkers
 
@@ -33,7 +33,7 @@ async def committed(bootstrap: str, count: int) -> list[bytes | None]:
         await consumer.seek_to_beginning()
         async with asyncio.timeout(DEADLINE_S):
             while len(found) < count:
-                for records in (await consumer.getmany(timeout_ms=1000)).values():
+                for records in (await consumer.getmany(timeout_ms=DEADLINE_MS)).values():
                     found += [each.value for each in records]
     return sorted(found)
 
