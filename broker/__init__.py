@@ -10,6 +10,7 @@ transaction/  transactional producers
 coordinator/  the registry of coordinators; loads and stores their state
 controller/   the cluster's metadata: topics, brokers, leaders, options
 raft/         replicates the metadata log between the controllers
+security/     ACLs, and the authorizer that decides with them
 
 node                                   creates all parts, and starts and stops them
 ports, addresses                       bind the node's addresses, and say which these are

@@ -10,6 +10,7 @@ and those that the broker reads on each use. Requests to change other options ar
 they are read-only.
 """
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
@@ -41,6 +42,9 @@ MAX_RECORD_BYTES = MAX_INT32 - 8  # what Kafka can allocate
 MEBIBYTE = 1 << 20
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
+
+STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+"""The name that turns ACLs on. It is only compared: nothing is imported by name."""
 
 Address = tuple[str, int]
 
@@ -106,6 +110,19 @@ class BrokerConfig:
         "",
         "file with the secret that the cluster's nodes share; required when nodes run "
         "on several machines",
+    )
+    authorizer_class_name: str = option(
+        "",
+        "Kafka's name of the authorizer that turns ACLs on; empty: everything is allowed",
+        form=Form(f"({re.escape(STANDARD_AUTHORIZER)})?", f"empty or {STANDARD_AUTHORIZER}"),
+    )
+    super_users: str = option(
+        "",
+        "principals that may do everything, whatever the ACLs say",
+        form=Form(r"(([^:;]+:[^;]*| *)(;|\Z))*", "User:NAME;User:NAME;…"),
+    )
+    allow_everyone_if_no_acl_found: bool = option(
+        False, "allow every operation on a resource to which no ACL applies"
     )
     route: str = option(
         "",
@@ -852,7 +869,6 @@ class BrokerFacts:
     """
 
     advertised_listeners: str = option("", "the address that clients connect to", is_list=True)
-    authorizer_class_name: str = option("", "empty: authorization is not supported")
     broker_id: int = option(-1, "the same as node.id", maximum=MAX_INT32)
     listener_security_protocol_map: str = option("PLAINTEXT:PLAINTEXT", "TLS is not supported")
     listeners: str = option(

@@ -49,7 +49,7 @@ class OptionRule:
     only_default: str = ""
     """Why the option only accepts its default, although Kafka accepts other values."""
     form: Form | None = None
-    """The required format of a list without `choices`."""
+    """The required format of a text or a list without `choices`."""
     floor: int | None = None
     """Values below this number are raised to it."""
 
@@ -200,6 +200,8 @@ def _read(name: str, text: str | None, rule: OptionRule) -> Any:
         value = _read_list(name, text, rule)
     elif rule.choices:
         _check_choices(name, text, rule)
+    if rule.form is not None and not re.fullmatch(rule.form.pattern, value, re.ASCII):
+        raise ConfigError(f"option {name!r} must be {rule.form.words}, not {shown(text)}")
     if rule.only_default and value != rule.default:
         default = option_text(rule.default)
         raise ConfigError(f"option {name!r} can only be {default}: {rule.only_default}")
@@ -232,10 +234,7 @@ def _read_list(name: str, text: str, rule: OptionRule) -> str:
     parts = [part.strip() for part in text.split(",")] if text.strip() else []
     for part in parts if rule.choices else ():
         _check_choices(name, part, rule)
-    value = ",".join(dict.fromkeys(parts))
-    if rule.form is not None and not re.fullmatch(rule.form.pattern, value, re.ASCII):
-        raise ConfigError(f"option {name!r} must be {rule.form.words}, not {shown(text)}")
-    return value
+    return ",".join(dict.fromkeys(parts))
 
 
 def _check_choices(name: str, text: str, rule: OptionRule) -> None:

@@ -12,7 +12,6 @@ _REASONS: Final = (
     (r"broker\.id", "use node.id"),
     (r"process\.roles|controller\.quorum\..*", "use the option voters, or join"),
     (r"(ssl|sasl|security|listener|delegation|principal)\..*", "TLS and SASL are not supported"),
-    (r"authorizer\.class\.name|super\.users", "authorization is not supported"),
     (r"(log\.)?(remote|local)\..*|follower\.fetch\..*", "tiered storage is not supported"),
     (r"transaction\.two\.phase\.commit\..*", "two-phase commit is not supported"),
     (r"transaction\.partition\.verification\..*", "partitions of transactions are always verified"),

@@ -69,8 +69,6 @@ def _convert(left: dict[str, str]) -> Iterator[tuple[str, str]]:
         raise ConfigError("a node has one data directory: set one path in 'log.dirs'")
     if data_dirs:
         yield "data.dir", data_dirs[0]
-    if left.pop("authorizer.class.name", ""):
-        raise ConfigError("'authorizer.class.name' is set, but authorization is not supported")
     protocol = left.pop("security.inter.broker.protocol", "PLAINTEXT")
     if protocol != "PLAINTEXT":
         raise ConfigError(

@@ -5,6 +5,7 @@ codec, schema         declare a message once: its fields, and the versions that 
 compiler              generates Python source for each version of a message
 header                request and response headers, and the frame around a message
 api/                  the messages, one module per API
+acls                  access control lists, and filters for them
 consumer_protocol     subscriptions and assignments of consumer groups
 control               messages of the control plane
 control_frame         their encoding in msgpack

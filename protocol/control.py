@@ -26,7 +26,7 @@ Nodes also send these requests; those below the line only to the active controll
 The voters exchange their Raft messages in the same frames.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from .control_frame import MAX_ELEMENTS, Known, later_field
@@ -438,7 +438,7 @@ class Forward:
     api_version: int
     client_id: str
     client_host: str
-    request: bytes
+    request: bytes = field(repr=False)  # It may contain a salted password.
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,15 +9,18 @@ earlier release that joins later takes it back.
                           2: each transaction has an epoch of its own (KIP-890)
 
 The *storage format* cannot be taken back, because earlier releases stop at a record of an unknown
-type. The controller raises it with a FormatUpgraded record when all nodes of a cluster support it.
-With a single voter, format 2 is of no use, and the data stays readable for earlier releases.
+type. The controller raises it with a FormatUpgraded record, and only if all nodes support it.
 
     storage.format        1: releases 0.1.0 and 0.2.0
-                          2: VoterRemoved
+                          2: VoterRemoved. A cluster enters it as soon as it can. With a single
+                             voter it is of no use, and earlier releases can still read the data.
+                          3: users and ACLs. A cluster enters it with the first of them.
 """
 
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 
+from ...protocol.errors import ErrorCode
 from .command import CommandResult
 from .image import LATEST_FORMAT, Image
 from .records import FormatUpgraded
@@ -29,6 +32,7 @@ STORAGE_FORMAT = "storage.format"
 ANNOUNCED_FEATURES: Mapping[str, int] = {**SUPPORTED_FEATURES, STORAGE_FORMAT: LATEST_FORMAT}
 """What a broker of a cluster tells the controller; clients do not see the storage format."""
 FORMAT_WITH_VOTER_CHANGES = 2
+FORMAT_WITH_SECURITY = 3
 
 
 def finalized_features(image: Image) -> dict[str, int]:
@@ -42,12 +46,38 @@ def finalized_features(image: Image) -> dict[str, int]:
 
 
 def upgrade_format(image: Image, voter_ids: Collection[int]) -> CommandResult:
-    """Raise the storage format to the highest that all voters and registered brokers support."""
-    if len(voter_ids) < 2 or not image.brokers.keys() >= set(voter_ids):
+    """Enter storage format 2 if all voters and registered brokers support it."""
+    is_due = len(voter_ids) > 1 and image.format < FORMAT_WITH_VOTER_CHANGES
+    if not is_due or _nodes_without(FORMAT_WITH_VOTER_CHANGES, image, voter_ids):
         return CommandResult([])
-    supported = (each.features.get(STORAGE_FORMAT, 1) for each in image.brokers.values())
-    new_format = min(LATEST_FORMAT, *supported)
-    return CommandResult([FormatUpgraded(format=new_format)] if new_format > image.format else [])
+    return CommandResult([FormatUpgraded(format=FORMAT_WITH_VOTER_CHANGES)])
+
+
+def with_security_format(
+    result: CommandResult, image: Image, own_id: int, voter_ids: Collection[int]
+) -> CommandResult:
+    """Let the first records about users or ACLs enter their storage format, or refuse them.
+
+    `own_id` is the id of the controller, which announces no format if it is standalone.
+    """
+    if not result.records or image.format >= FORMAT_WITH_SECURITY:
+        return result
+    if old := _nodes_without(FORMAT_WITH_SECURITY, image, voter_ids) - {own_id}:
+        message = (
+            f"users and ACLs need a newer release on node {', '.join(map(str, sorted(old)))}: "
+            "upgrade and start it, or unregister it if it is no voter"
+        )
+        return CommandResult([], ErrorCode.UNSUPPORTED_VERSION, message)
+    return replace(result, records=[FormatUpgraded(format=FORMAT_WITH_SECURITY), *result.records])
+
+
+def _nodes_without(storage_format: int, image: Image, voter_ids: Collection[int]) -> set[int]:
+    """Return the voters and registered brokers that are not known to support a storage format."""
+    return {*voter_ids, *image.brokers} - {
+        broker_id
+        for broker_id, broker in image.brokers.items()
+        if broker.features.get(STORAGE_FORMAT, 1) >= storage_format
+    }
 
 
 def refuse_transactions(image: Image) -> str | None:

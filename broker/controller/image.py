@@ -1,4 +1,4 @@
-"""The image of the cluster: its topics, partitions, brokers and options. PURE.
+"""The image of the cluster: its topics, partitions, brokers, options, users and ACLs. PURE.
 
 The image is the result of all records of the metadata log. Only `apply` changes the image, so all
 nodes that have applied the same records have the same image.
@@ -18,7 +18,10 @@ from ..raft.records import (
     VoterPinned,
     VoterRemoved,
 )
+from ..security.acl_table import AclTable
 from .records import (
+    AclCreated,
+    AclDeleted,
     BrokerChanged,
     BrokerConfigsChanged,
     BrokerRegistered,
@@ -31,12 +34,17 @@ from .records import (
     TopicConfigsChanged,
     TopicCreated,
     TopicDeleted,
+    UserCredentialChanged,
+    UserCredentialDeleted,
 )
 
 ALL_BROKERS = ""
 """The key in `Image.broker_configs` for options that apply to every broker."""
 
-LATEST_FORMAT = 2
+Credentials = dict[str, UserCredentialChanged]
+"""The credentials of a user, by the name of their SCRAM mechanism."""
+
+LATEST_FORMAT = 3
 """The highest storage format that this release reads."""
 
 
@@ -129,6 +137,9 @@ class Image:
     deleted_names: set[str] = field(default_factory=set[str])
     """The names of all topics that were deleted; a new topic may have one of them."""
     next_producer_id: int = 0
+    users: dict[str, Credentials] = field(default_factory=dict[str, Credentials])
+    """The credentials of each user, by name; every user has at least one."""
+    acls: AclTable = field(default_factory=AclTable)
 
     def topic_by_id(self, topic_id: bytes) -> TopicImage | None:
         """Return the topic with this id, None if there is none."""
@@ -182,6 +193,16 @@ class Image:
                 _change_options(self.broker_configs.setdefault(record.broker, {}), record.changes)
             case ProducerIdsReserved():
                 self.next_producer_id = record.next_producer_id
+            case UserCredentialChanged():
+                self.users.setdefault(record.user, {})[record.mechanism] = record
+            case UserCredentialDeleted():
+                del self.users[record.user][record.mechanism]
+                if not self.users[record.user]:
+                    del self.users[record.user]
+            case AclCreated():
+                self.acls.add(record.acl)
+            case AclDeleted():
+                self.acls.remove(record.acl)
             case _:
                 raise TypeError(f"the image has no rule for {type(record).__name__}")
 

@@ -6,7 +6,9 @@ how, and has the records about the quorum. A new type needs a new storage format
 
 from collections.abc import Mapping
 from enum import Enum
+from typing import Any
 
+from ...protocol.acls import Acl, AclOperation, AclPermission, PatternType, ResourceType
 from ..config import Address
 from ..raft.messages import NO_NODE, UnknownRecord
 from ..raft.records import (
@@ -140,12 +142,60 @@ class ProducerIdsReserved(MetadataRecord):
     next_producer_id: int
 
 
+class SecurityRecord(MetadataRecord):
+    """A change of users or ACLs. It needs storage format 3, and only nodes may see its fields."""
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}(...)"
+
+
+class UserCredentialChanged(SecurityRecord):
+    """A user has a new password for one mechanism, such as "SCRAM-SHA-256" (RFC 5802)."""
+
+    user: str
+    mechanism: str
+    salt: bytes
+    iterations: int
+    stored_key: bytes
+    server_key: bytes
+
+
+class UserCredentialDeleted(SecurityRecord):
+    """A user can no longer use a mechanism. A user without any is gone."""
+
+    user: str
+    mechanism: str
+
+
+class _AclRecord(SecurityRecord):
+    principal: str
+    operation: AclOperation
+    resource_type: ResourceType
+    resource_name: str
+    pattern_type: PatternType
+    permission: AclPermission
+    host: str
+
+    @property
+    def acl(self) -> Acl:
+        return Acl._make(getattr(self, name) for name in Acl._fields)
+
+
+class AclCreated(_AclRecord):
+    """A new ACL, with the fields of `Acl`."""
+
+
+class AclDeleted(_AclRecord):
+    """The ACL with these fields is gone."""
+
+
 _TYPES: Mapping[str, type[MetadataRecord]] = {
     each.__name__: each
     for each in (
         *(ControllerElected, ClusterCreated, VoterPinned, VoterRemoved, FormatUpgraded),
         *(BrokerRegistered, BrokerChanged, BrokerUnregistered, BrokerConfigsChanged),
         *(TopicCreated, TopicDeleted, TopicConfigsChanged, PartitionCreated, PartitionChanged),
+        *(UserCredentialChanged, UserCredentialDeleted, AclCreated, AclDeleted),
         ProducerIdsReserved,
     )
 }
@@ -164,3 +214,10 @@ def decode(value: bytes | None) -> MetadataRecord:
             "newer version: upgrade this node"
         )
     return from_map(record_type, stored)
+
+
+def public_fields(value: bytes | None) -> dict[str, Any]:
+    """Return the stored map of a record as any client may see it: of some, only the type."""
+    stored = unpack(value)
+    is_private = issubclass(_TYPES.get(stored["type"], SecurityRecord), SecurityRecord)
+    return {"type": stored["type"]} if is_private else stored

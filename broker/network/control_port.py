@@ -60,6 +60,7 @@ from ...protocol.control_frame import (
 )
 from ...protocol.primitives import ProtocolError
 from ..controller.controller import Controller
+from ..controller.records import public_fields
 from ..events import RecentEvents
 from ..log.files import StorageError
 from ..log.scan import CorruptLog
@@ -68,7 +69,6 @@ from ..process import first_refused_descriptor
 from ..raft.cluster_secret import CLIENT_ROLE, NONCE_BYTES, SERVER_ROLE, ClusterSecret, Handshake
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import RaftFetchRequest, VoteRequest
-from ..raft.records import unpack
 from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
 from ..replica.partition import Partition
@@ -466,7 +466,10 @@ def _first_from(segments: Sequence[LogSegment], offset: int) -> LogSegment | Non
 
 
 def read_events(request: ReadEvents, context: ControlContext) -> Events | Refused:
-    """Return committed records of the metadata log, as many as fit into one response."""
+    """Return committed records of the metadata log, as many as fit into one response.
+
+    Records about users and ACLs have only their type, because every peer may send this request.
+    """
     controller = context.controller
     end_offset = controller.committed_offset
     if not 0 <= request.from_offset <= end_offset:
@@ -480,5 +483,5 @@ def read_events(request: ReadEvents, context: ControlContext) -> Events | Refuse
         size_bytes += len(record.value or b"")
         if events and (size_bytes > MAX_EVENT_BYTES or len(events) == MAX_ELEMENTS):
             break
-        events.append(Event(record.offset, record.timestamp, epoch, unpack(record.value)))
+        events.append(Event(record.offset, record.timestamp, epoch, public_fields(record.value)))
     return Events(end_offset, tuple(events))

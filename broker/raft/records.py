@@ -14,7 +14,7 @@ from enum import Enum
 from functools import cache, partial
 from operator import attrgetter
 from types import UnionType
-from typing import Any, TypeVar, cast, dataclass_transform, get_args, get_origin
+from typing import Any, TypeVar, cast, dataclass_transform, get_args, get_origin, get_type_hints
 
 import msgpack
 
@@ -118,7 +118,7 @@ def decode_only(value: bytes | None, *record_types: type[R]) -> R | None:
 
 @cache
 def _readers(record_type: type) -> dict[str, _Reader]:
-    return {name: _reader(kind) for name, kind in record_type.__annotations__.items()}
+    return {name: _reader(kind) for name, kind in get_type_hints(record_type).items()}
 
 
 def _reader(kind: Any) -> _Reader:

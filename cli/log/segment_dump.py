@@ -50,6 +50,9 @@ TIME_COLUMNS: Final = (("at", 10), ("last_offset", 12), ("max_timestamp", 0))
 MAX_SHOWN_BYTES: Final = 120
 NOTHING: Final = "-"
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_CREDENTIAL_TYPE: Final = b"\xa4type\xb5UserCredentialChanged"
+"""The first key and value in the msgpack map of a record with a credential."""
+_SECRET_FIELDS: Final = ("salt", "stored_key", "server_key")
 
 
 class DumpLine(NamedTuple):
@@ -211,7 +214,9 @@ def _record_lines(
 
 
 def _record_line(record: Record, is_metadata: bool) -> DumpLine:
-    decoded = _decode_metadata(record.value) if is_metadata else None
+    # A copy of a metadata segment in another directory has credentials too.
+    is_secret = (record.value or b"").startswith(_CREDENTIAL_TYPE, 1)
+    decoded = _decode_metadata(record.value) if is_metadata or is_secret else None
     fields = {
         "offset": record.offset,
         "timestamp": record.timestamp,
@@ -235,7 +240,10 @@ def _decode_metadata(value: bytes | None) -> dict[str, Any] | None:
         decoded: Any = cast(Any, msgpack).unpackb(value or b"")
     except (ValueError, msgpack.UnpackException):
         return None
-    return _json_ready(decoded) if isinstance(decoded, dict) else None
+    if not isinstance(decoded, dict):
+        return None
+    fields: dict[str, Any] = _json_ready(decoded)
+    return fields | dict.fromkeys(fields.keys() & _SECRET_FIELDS, "hidden")
 
 
 def _json_ready(value: Any) -> Any:

@@ -73,12 +73,13 @@ def test_properties_with_other_names_are_converted(properties, expected) -> None
 
 def test_a_property_without_support_is_ignored_with_a_warning(tmp_path: Path) -> None:
     file = tmp_path / "server.properties"
-    file.write_text("num.partitions=3\nsuper.users=User:a\nbroker.rack=a\n")
+    file.write_text("num.partitions=3\nquota.window.num=2\nbroker.rack=a\n")
     warnings: list[str] = []
     assert build_config({}, {}, str(file), warnings.append).num_partitions == 3
     assert warnings == [
         f"ignored in {file}: unknown option 'broker.rack'",
-        f"ignored in {file}: option 'super.users' is not supported: authorization is not supported",
+        f"ignored in {file}: option 'quota.window.num' is not supported: client quotas are "
+        "not supported",
     ]
 
 
@@ -89,7 +90,6 @@ def test_a_property_without_support_is_ignored_with_a_warning(tmp_path: Path) ->
         ({"process.roles": "broker"}, "only a broker needs 'controller.quorum.voters'"),
         ({"zookeeper.connect": "zookeeper:2181"}, "ZooKeeper is not supported"),
         ({"log.dirs": "/a,/b"}, "a node has one data directory"),
-        ({"authorizer.class.name": "StandardAuthorizer"}, "authorization is not supported"),
         ({"security.inter.broker.protocol": "SSL"}, "'SSL': only PLAINTEXT is supported"),
         (
             {
