@@ -18,6 +18,7 @@ from minikafka import Producer
 from minikafka.client.network.control_plane import ControlLink
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from minikafka.protocol.control import Event, Events, ReadEvents
+from minikafka.transport.connector import Connector
 
 from .three_nodes import ThreeNodes
 from .wire import Address, Connection
@@ -69,7 +70,7 @@ async def _read(cluster: ThreeNodes, node_id: int, from_offset: int) -> Events:
     """Return the metadata log of a node, starting with an offset."""
     port = cluster.nodes[node_id].controller_port
     cluster_id = (await cluster.admin.describe_cluster()).cluster_id or ""
-    link = await ControlLink.open("127.0.0.1", port, cluster_id, ANSWER_MS)
+    link = await ControlLink.open(Connector(), "127.0.0.1", port, cluster_id, ANSWER_MS)
     response = await link.ask(ReadEvents(from_offset), Events, ANSWER_MS)
     link.close()
     return response

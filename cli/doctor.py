@@ -7,7 +7,6 @@
 Each check prints one line: ok, warn or bad, and a remedy.
 """
 
-import asyncio
 import os
 import platform
 import resource
@@ -36,6 +35,7 @@ from ..protocol.crc32c import crc32c
 from ..protocol.primitives import ProtocolError
 from ..protocol.schema import schema_of
 from ..transport.connection import Connection
+from ..transport.connector import Connector
 from . import command
 from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known
 from .failure import Failure
@@ -334,5 +334,4 @@ async def _advertised(connection: Connection) -> list[Finding]:
 
 
 async def _connect(host: str, port: int) -> Connection:
-    loop = asyncio.get_running_loop()
-    return await Connection.open(loop, host, port, timeout_ms=TIMEOUT_MS)
+    return await Connector().connect(host, port, timeout_ms=TIMEOUT_MS)

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any, Final, ParamSpec, TypeVar
 
+from ..transport.connector import PLAINTEXT, Connector
 from .serializers import utf8_deserializer, utf8_serializer
 
 P = ParamSpec("P")
@@ -42,6 +43,7 @@ class NetworkSettings:
     reconnect_backoff_max_ms: int = 1000
     metadata_max_age_ms: int = 300_000
     allow_auto_create_topics: bool = True
+    connector: Connector = PLAINTEXT
 
 
 def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:

@@ -14,7 +14,7 @@ client. Their messages say what to do.
 from typing import Final
 
 from ..protocol.errors import ErrorCode, KafkaError, error_class
-from ..transport.connection import CannotConnect, KafkaTimeout, UnsupportedByCluster
+from ..transport.errors import CannotConnect, KafkaTimeout, UnsupportedByCluster
 
 __all__ = [
     "CannotConnect",

@@ -9,6 +9,7 @@ acls                  access control lists, and filters for them
 consumer_protocol     subscriptions and assignments of consumer groups
 control               messages of the control plane
 control_frame         their encoding in msgpack
+sasl, scram           the SASL mechanisms: PLAIN and OAUTHBEARER; SCRAM
 errors                Kafka's error codes
 batch, records        record batches: the header, and the records
 markers               control records that end transactions

@@ -1,8 +1,13 @@
 """Connections that send and receive frames, used by broker and client.
 
-framing        splits received bytes into frames, and refuses a frame that is too large
-connection     the client's side: sends requests, and matches the responses to them
-outbox         sends bytes and parts of files, in order
-closed_peers   detects closed connections from which nothing is read
-shared_port    detects that another program uses a port on all interfaces
+framing              splits received bytes into frames, and refuses a frame that is too large
+connector            opens every outgoing connection
+login                authenticates it with SASL
+tls, pem             explain a failed TLS handshake; read certificates and keys
+errors               the errors of connections
+connection           the client's side: sends requests, and matches the responses to them
+control_connection   the same for the control port
+outbox               sends bytes and parts of files, in order
+closed_peers         detects closed connections from which nothing is read
+shared_port          detects that another program uses a port on all interfaces
 """

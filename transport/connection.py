@@ -24,15 +24,18 @@ A request needs no task, and no callback except its timer. Clock and sockets are
 loop in use. The receive buffer is reused, so each response has its own copy of the frame; the
 record batches of a Fetch are slices of this copy.
 
-Left out: TLS and SASL; reconnection, see client/network.
+A broker may limit the lifetime of a SASL session (KIP-368). The first request after RENEW_AFTER of
+this time starts a re-authentication. It is held back until the end of that, with all later
+requests, and they are then sent in their order. Requests in flight get their responses meanwhile.
+
+Left out: reconnection, see client/network.
 """
 
 import asyncio
 import math
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from ipaddress import ip_address
 from struct import Struct
 from typing import Any, Final, TypeVar
 
@@ -40,7 +43,7 @@ from .. import __version__
 from ..protocol.api import api_name
 from ..protocol.api.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from ..protocol.codec import decode, encode
-from ..protocol.errors import ErrorCode, KafkaError, error_class
+from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.header import (
     API_VERSIONS_KEY,
     RequestStart,
@@ -50,46 +53,33 @@ from ..protocol.header import (
 )
 from ..protocol.primitives import ProtocolError, skip_tags
 from ..protocol.schema import schema_of
+from .errors import CannotConnect, KafkaTimeout, NetworkException, UnsupportedByCluster
 from .framing import FrameBuffers, FrameReceiver
 from .outbox import join_neighbours
 
 MAX_RESPONSE_BYTES: Final = 128 << 20
 MAX_WAITING_REQUESTS: Final = 1000
-CONNECT_TIMEOUT_MS: Final = 4000
-"""Timeout for each address of a host, because a network that drops packets returns no error."""
 MAX_QUOTA_DELAY_MS: Final = 120_000
 """Maximum time by which a quota extends a timeout, because the broker may fail meanwhile."""
 JOINED_BELOW_BYTES: Final = 128 << 10
 """Smaller frames are joined and sent with one system call; for larger ones a copy costs more."""
+RENEW_AFTER: Final = 0.8
+"""The share of its lifetime after which a session is renewed."""
+MIN_SESSION_S: Final = 1.0
+"""Kafka refuses more frequent re-authentications."""
 SOFTWARE_NAME: Final = "minikafka"
 SOFTWARE_VERSION: Final = __version__
 
 _HANDSHAKE_VERSION: Final = 3  # the first with the client's name; newer ones add nothing useful
 _RESPONSE_START: Final = Struct(">ih")  # correlation id; in ApiVersions also the error code
 _CORRELATION_ID: Final = Struct(">i")
+_SASL_KEYS: Final = (17, 36)
 _MAX_CORRELATION_ID: Final = 2**31 - 1
 _UNSUPPORTED_VERSION: Final = int(ErrorCode.UNSUPPORTED_VERSION)
 
 T = TypeVar("T")
-NetworkException: Final = error_class(ErrorCode.NETWORK_EXCEPTION)
-
-
-class KafkaTimeout(KafkaError, TimeoutError):
-    """An operation did not complete in time; it may still take effect."""
-
-    code = ErrorCode.REQUEST_TIMED_OUT
-
-
-class CannotConnect(KafkaError, ConnectionError):
-    """No connection: the address is unreachable, or the server is not a Kafka broker."""
-
-    code = ErrorCode.NETWORK_EXCEPTION
-
-
-class UnsupportedByCluster(KafkaError):
-    """The broker supports no compatible version of the API, or not a feature in the request."""
-
-    code = ErrorCode.UNSUPPORTED_VERSION
+LogIn = Callable[["Connection", int], Awaitable[int]]
+"""Authenticates within a timeout in ms; returns the lifetime of the session in ms, or 0."""
 
 
 @dataclass(slots=True, eq=False)
@@ -104,10 +94,10 @@ class _PendingRequest:
 
 
 class Connection(asyncio.BufferedProtocol):
-    """One connection to one broker. Create it with `open`; do not reuse it after it has closed."""
+    """One connection to one broker, from `Connector.connect`; it cannot be opened again."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, address: str, client_id: str) -> None:
-        """Use `open` instead. `address` is HOST:PORT, for messages."""
+        """`address` is HOST:PORT, for messages."""
         self.address = address
         self.versions: dict[int, tuple[int, int]] = {}
         """The lowest and highest supported version of each API, by API key."""
@@ -116,9 +106,18 @@ class Connection(asyncio.BufferedProtocol):
         self.features_epoch = -1
         """Increases with each change of the features; -1 if there are none (KIP-584)."""
         self.on_lost: Callable[[], None] | None = None
-        self.is_writable = True
-        """Whether the socket keeps up; otherwise further requests would fill the memory."""
+        self.lost_with: Exception | None = None
+        """The error of the socket or of TLS that has ended the connection."""
         self.on_writable: Callable[[], None] | None = None
+        self._is_paused = False
+        self._has_posted = False
+        self._log_in: LogIn | None = None
+        """None unless the session has a lifetime."""
+        self._renew_at_s = math.inf
+        self._renewal: asyncio.Task[None] | None = None
+        self._held: list[tuple[bytes, _PendingRequest | None]] = []
+        """The frames that wait for the renewal, each with its request if it has a response."""
+        self._closes_after_renewal = False
         self._write_timer: asyncio.TimerHandle | None = None
         self._loop = loop
         self._client_id = client_id
@@ -130,40 +129,32 @@ class Connection(asyncio.BufferedProtocol):
         self._close_reason: str | None = None
         self._lost: asyncio.Future[None] = loop.create_future()
 
-    @classmethod
-    async def open(
-        cls,
-        loop: asyncio.AbstractEventLoop,
-        host: str,
-        port: int,
-        *,
-        client_id: str = SOFTWARE_NAME,
-        timeout_ms: int = 10_000,
-    ) -> "Connection":
-        """Connect and negotiate versions.
+    async def negotiate_versions(self, timeout_ms: int) -> None:
+        """Get the supported versions; retry with a lower version if necessary (KIP-511)."""
+        response = await self._request_versions(_HANDSHAKE_VERSION, timeout_ms)
+        if response.error_code == _UNSUPPORTED_VERSION:
+            listed = [api for api in response.api_keys if api.api_key == API_VERSIONS_KEY]
+            lower = min(listed[0].max_version, _HANDSHAKE_VERSION - 1) if listed else 0
+            response = await self._request_versions(max(lower, 0), timeout_ms)
+        if response.error_code:
+            code = KafkaError.of(response.error_code)
+            raise CannotConnect(f"{self.address} rejected the handshake: {code}")
+        self.versions = {
+            api.api_key: (api.min_version, api.max_version) for api in response.api_keys
+        }
+        self.features = {each.name: each.max_version_level for each in response.finalized_features}
+        self.features_epoch = response.finalized_features_epoch
 
-        Raises CannotConnect, KafkaTimeout or UnsupportedByCluster.
-        """
-        address = f"{host}:{port}"
-        connection = cls(loop, address, client_id)
-        start_s = loop.time()
-        try:
-            async with asyncio.timeout(timeout_ms / 1000):
-                await connection._connect(host, port, start_s + timeout_ms / 1000)
-                await connection._negotiate_versions(timeout_ms)
-        except TimeoutError as error:
-            connection.abort("the handshake timed out")
-            waited_ms = int((loop.time() - start_s) * 1000)
-            raise KafkaTimeout(f"no response from {address} within {waited_ms} ms") from error
-        except (OSError, UnicodeError, OverflowError, NetworkException) as error:
-            # UnicodeError and OverflowError: an invalid host name or port.
-            connection.abort("the handshake failed")
-            reason = getattr(error, "strerror", None) or error
-            raise CannotConnect(f"cannot connect to {address}: {reason}") from error
-        except BaseException:
-            connection.abort("the handshake failed")
-            raise
-        return connection
+    async def authenticate(self, log_in: LogIn, timeout_ms: int) -> None:
+        """Call `log_in` now, and again before each end of the session; raises its errors."""
+        lifetime_s = await log_in(self, timeout_ms) / 1000
+        self._log_in = log_in if lifetime_s > 0 else None
+        self._renew_at_s = self._loop.time() + max(RENEW_AFTER * lifetime_s, MIN_SESSION_S)
+
+    @property
+    def is_writable(self) -> bool:
+        """Whether requests are being sent; otherwise further ones would fill the memory."""
+        return not self._is_paused and not self._held
 
     @property
     def is_closed(self) -> bool:
@@ -173,7 +164,7 @@ class Connection(asyncio.BufferedProtocol):
     @property
     def waiting_count(self) -> int:
         """The number of requests without a response."""
-        return len(self._pending)
+        return len(self._pending) + len(self._held)
 
     def version_of(self, request_class: type, max_version: int | None = None) -> int:
         """Return the highest version of the API that both sides support.
@@ -223,19 +214,18 @@ class Connection(asyncio.BufferedProtocol):
         Raises immediately if the request cannot be sent: UnsupportedByCluster, ValueError for a
         value that the version cannot represent, or NetworkException if the connection is closed.
         """
-        if len(self._pending) >= MAX_WAITING_REQUESTS:
+        if len(self._pending) + len(self._held) >= MAX_WAITING_REQUESTS:
             raise NetworkException(
                 f"too many requests are waiting for {self.address} (limit {MAX_WAITING_REQUESTS})"
             )
         version = self.version_of(type(request)) if version is None else version
-        correlation_id = self._write(request, version)
         future: asyncio.Future[T] = self._loop.create_future()
-        pending = _PendingRequest(correlation_id, response_class, version, future)
+        pending = _PendingRequest(self._next_correlation_id, response_class, version, future)
+        self._write(request, version, timeout_ms, pending)
         sent_s = self._loop.time()
         pending.timer = self._loop.call_at(
             sent_s + timeout_ms / 1000, self._time_out, pending, sent_s, timeout_ms, waits_for_quota
         )
-        self._pending.append(pending)
         return future
 
     def post(self, request: object, timeout_ms: int, version: int | None = None) -> None:
@@ -243,14 +233,24 @@ class Connection(asyncio.BufferedProtocol):
 
         The connection closes if the socket takes no data for `timeout_ms`.
         """
-        self._write(request, self.version_of(type(request)) if version is None else version)
-        if not self.is_writable and self._write_timer is None:
+        version = self.version_of(type(request)) if version is None else version
+        self._write(request, version, timeout_ms, None)
+        self._has_posted = True
+        if self._is_paused and self._write_timer is None:
             self._check_writing(timeout_ms)
 
     def close(self) -> None:
         """Close after sending all written data; pending requests fail with NetworkException."""
+        if any(pending is None for _, pending in self._held):
+            self._closes_after_renewal = True  # Their records count as delivered.
+            return
+        is_busy = bool(self._pending) and not self._has_posted
         self._fail_pending("closed by this client")
-        if self._transport is not None:
+        if self._transport is None or self._transport.is_closing():
+            return
+        if is_busy and self._transport.get_extra_info("ssl_object"):
+            self._transport.abort()  # TLS would wait for the broker, which may be in a long poll.
+        else:
             self._transport.close()
 
     def abort(self, reason: str) -> None:
@@ -265,7 +265,7 @@ class Connection(asyncio.BufferedProtocol):
             return
         await asyncio.wait((self._lost,), timeout=timeout_ms / 1000)
         if not self._lost.done():
-            self._transport.abort()
+            self.abort("closed by this client")
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Called by asyncio when the socket is connected."""
@@ -275,6 +275,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Called by asyncio when the socket is closed."""
+        self.lost_with = exc
         self._fail_pending(f"{exc}" if exc else "the broker closed the connection")
         self._receiver.release()
         if not self._lost.done():
@@ -282,11 +283,11 @@ class Connection(asyncio.BufferedProtocol):
 
     def pause_writing(self) -> None:
         """Called by asyncio when much written data waits for the socket."""
-        self.is_writable = False
+        self._is_paused = True
 
     def resume_writing(self) -> None:
         """Called by asyncio when the socket has taken most of it."""
-        self.is_writable = True
+        self._is_paused = False
         self._stop_write_timer()
         if self.on_writable is not None:
             self.on_writable()
@@ -305,8 +306,10 @@ class Connection(asyncio.BufferedProtocol):
         except ProtocolError as error:
             self.abort(f"invalid response from the broker: {error}")
 
-    def _write(self, request: object, version: int) -> int:
-        """Send a request frame and return its correlation id."""
+    def _write(
+        self, request: object, version: int, timeout_ms: int, pending: _PendingRequest | None
+    ) -> None:
+        """Send a request frame, or hold it back until the session is renewed."""
         if self._transport is None or self._close_reason is not None:
             raise NetworkException(f"connection to {self.address}: {self._close_reason}")
         request_class = type(request)
@@ -315,12 +318,41 @@ class Connection(asyncio.BufferedProtocol):
         flexible = has_flexible_request_header(request_class, version)
         chunks = encode_request(encode(request, version), start, self._client_id, flexible)
         self._next_correlation_id = (correlation_id + 1) & _MAX_CORRELATION_ID
+        if self._log_in is not None and start.api_key not in _SASL_KEYS:
+            if not self._held and self._loop.time() >= self._renew_at_s:
+                self._renewal = self._loop.create_task(self._renew(self._log_in, timeout_ms))
+                self._renewal.add_done_callback(self._send_held)
+            if self._renewal is not None:
+                self._held.append((b"".join(chunks), pending))
+                return
+        if pending is not None:
+            self._pending.append(pending)
         if sum(map(len, chunks)) < JOINED_BELOW_BYTES:
             self._transport.write(b"".join(chunks))
         else:
             for piece in join_neighbours(chunks):
                 self._transport.write(piece)
-        return correlation_id
+
+    async def _renew(self, log_in: LogIn, timeout_ms: int) -> None:
+        async with asyncio.timeout(timeout_ms / 1000):
+            await self.authenticate(log_in, timeout_ms)
+
+    def _send_held(self, renewal: "asyncio.Task[None]") -> None:
+        """Go on after a renewal. If it has failed, the next connection reports the reason."""
+        self._renewal = None
+        if error := "cancelled" if renewal.cancelled() else renewal.exception():
+            self.abort(f"cannot authenticate again: {str(error) or 'it timed out'}")
+        if self._transport is None or self.is_closed:
+            return
+        held, self._held = self._held, []
+        for frame, pending in held:
+            if pending is not None:
+                self._pending.append(pending)
+            self._transport.write(frame)
+        if self._closes_after_renewal:
+            self.close()
+        elif self.on_writable is not None:
+            self.on_writable()
 
     def _handle_response(self, frame: memoryview) -> None:
         """Complete the oldest pending request with this response."""
@@ -381,6 +413,10 @@ class Connection(asyncio.BufferedProtocol):
             return
         self._close_reason = reason
         self._stop_write_timer()
+        if self._renewal is not None:
+            self._renewal.cancel()
+        self._pending.extend(pending for _, pending in self._held if pending is not None)
+        self._held.clear()
         while self._pending:
             pending = self._pending.popleft()
             if pending.timer is not None:
@@ -390,40 +426,6 @@ class Connection(asyncio.BufferedProtocol):
                 pending.future.set_exception(NetworkException(message))
         if self.on_lost is not None:
             self.on_lost()
-
-    async def _connect(self, host: str, port: int, deadline_s: float) -> None:
-        """Connect to the first address of the host that answers; raises the error of the last.
-
-        Each address leaves at least half of the time until the deadline for the next ones.
-        """
-        addresses = await _addresses_of(self._loop, host, port)
-        for number, address in enumerate(addresses, start=1):
-            timeout_s = CONNECT_TIMEOUT_MS / 1000
-            if number < len(addresses):
-                timeout_s = min(timeout_s, (deadline_s - self._loop.time()) / 2)
-            try:
-                async with asyncio.timeout(timeout_s):
-                    await self._loop.create_connection(lambda: self, address, port)
-                return
-            except OSError:
-                if number == len(addresses):
-                    raise
-
-    async def _negotiate_versions(self, timeout_ms: int) -> None:
-        """Get the supported versions; retry with a lower version if necessary (KIP-511)."""
-        response = await self._request_versions(_HANDSHAKE_VERSION, timeout_ms)
-        if response.error_code == _UNSUPPORTED_VERSION:
-            listed = [api for api in response.api_keys if api.api_key == API_VERSIONS_KEY]
-            lower = min(listed[0].max_version, _HANDSHAKE_VERSION - 1) if listed else 0
-            response = await self._request_versions(max(lower, 0), timeout_ms)
-        if response.error_code:
-            code = KafkaError.of(response.error_code)
-            raise CannotConnect(f"{self.address} rejected the handshake: {code}")
-        self.versions = {
-            api.api_key: (api.min_version, api.max_version) for api in response.api_keys
-        }
-        self.features = {each.name: each.max_version_level for each in response.finalized_features}
-        self.features_epoch = response.finalized_features_epoch
 
     async def _request_versions(self, version: int, timeout_ms: int) -> ApiVersionsResponse:
         request = ApiVersionsRequest(
@@ -438,22 +440,6 @@ class Connection(asyncio.BufferedProtocol):
         return UnsupportedByCluster(
             f"{self.address} supports {theirs} of {api_name(key)}; {needed}"
         )
-
-
-async def _addresses_of(loop: asyncio.AbstractEventLoop, host: str, port: int) -> list[str]:
-    """Return the IP addresses of a host, in the resolver's order."""
-    try:
-        ip_address(host)
-    except ValueError:
-        found = await loop.getaddrinfo(host, port)
-        return list(dict.fromkeys(_ip_of(each[4]) for each in found))
-    return [host]
-
-
-def _ip_of(address: tuple[Any, ...]) -> str:
-    """Return the IP address; a link-local one of IPv6 has the scope of its network interface."""
-    host, scope = address[0], address[3:]  # An IPv4 address has only host and port.
-    return f"{host}%{scope[0]}" if any(scope) else host
 
 
 def _decode_response(pending: _PendingRequest, frame: memoryview) -> Any:

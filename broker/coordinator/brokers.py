@@ -21,6 +21,7 @@ from ...protocol.api import api_name
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...protocol.schema import schema_of
 from ...transport.connection import Connection
+from ...transport.connector import PLAINTEXT, Connector
 from ..config import Address
 from ..refusal_log import RefusalLog
 from ..replica.partition import NO_LEADER
@@ -43,8 +44,10 @@ class Brokers:
         node_id: int,
         address_of: Callable[[int], Address | None],
         loop: asyncio.AbstractEventLoop,
+        connector: Connector = PLAINTEXT,
     ) -> None:
         self._client_id = f"broker-{node_id}-coordinators"
+        self._connector = connector
         self._address_of = address_of
         self._loop = loop
         self._connections: dict[tuple[int, type], asyncio.Task[Connection]] = {}
@@ -134,8 +137,8 @@ class Brokers:
         address = self._address_of(broker_id)
         if address is None:
             raise BrokerNotAvailable(f"the address of broker {broker_id} is unknown")
-        return await Connection.open(
-            self._loop, *address, client_id=self._client_id, timeout_ms=CONNECT_TIMEOUT_MS
+        return await self._connector.connect(
+            *address, client_id=self._client_id, timeout_ms=CONNECT_TIMEOUT_MS
         )
 
 

@@ -26,6 +26,7 @@ from ...protocol.api.list_offsets import (
 from ...protocol.batch import read_header
 from ...protocol.errors import KafkaError
 from ...transport.connection import Connection
+from ...transport.connector import PLAINTEXT, Connector
 from ..addresses import peer_address
 from ..config import Address
 from ..controller.image import Image
@@ -51,7 +52,10 @@ class OtherLeaders:
     A result is missing if the partition has no leader, or if the leader does not respond in time.
     """
 
-    def __init__(self, image: Image, routes: Mapping[int, Address]) -> None:
+    def __init__(
+        self, image: Image, routes: Mapping[int, Address], connector: Connector = PLAINTEXT
+    ) -> None:
+        self._connector = connector
         self._image = image
         self._routes = routes
         self._connections: dict[int, Connection] = {}
@@ -131,9 +135,8 @@ class OtherLeaders:
         connection = self._connections.get(broker_id)
         try:
             if connection is None or connection.is_closed:
-                loop = asyncio.get_running_loop()
-                connection = await Connection.open(
-                    loop, *address, client_id=CLIENT_ID, timeout_ms=TIMEOUT_MS
+                connection = await self._connector.connect(
+                    *address, client_id=CLIENT_ID, timeout_ms=TIMEOUT_MS
                 )
                 self._connections[broker_id] = connection
             return await connection.request(request, response_class, TIMEOUT_MS, version)

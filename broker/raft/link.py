@@ -18,20 +18,15 @@ from random import Random
 from typing import Any, TypeVar
 
 from ...protocol.control import NODE_ANSWERS, Challenge, Hello, Proof, Refused, Voters, WhoVotes
-from ...protocol.control_frame import (
-    MAX_ANSWER_BYTES,
-    SIZE,
-    Known,
-    decode,
-    encode,
-    message_type,
-    payload_size,
-)
-from ...protocol.primitives import ProtocolError
+from ...protocol.control_frame import Known, message_type
+from ...transport.connector import Connector
+from ...transport.control_connection import ControlConnection
+from ...transport.errors import AuthenticationFailed
 from ..config import Address, format_address
 from .cluster_secret import CLIENT_ROLE, NONCE_BYTES, SERVER_ROLE, ClusterSecret, Handshake
 from .messages import RaftFetchResponse, VoteResponse
 
+CONNECT_MS = 10_000
 FIRST_BACKOFF_S = 0.05
 LONGEST_BACKOFF_S = 1.0
 MAX_IDLE_S = 30.0
@@ -53,6 +48,7 @@ class Link:
 
     def __init__(
         self,
+        connector: Connector,
         address: Address,
         cluster_id: Callable[[], str],
         check_peer: Callable[[Voters], str | None],
@@ -60,6 +56,7 @@ class Link:
         random: Random,
     ) -> None:
         """Create the link; it connects for the first request."""
+        self._connector = connector
         self._address = address
         self._cluster_id = cluster_id
         self._check_peer = check_peer
@@ -68,7 +65,7 @@ class Link:
         self._their_cluster_id = ""
         """The cluster id of the last frame that was received."""
         self._lock = asyncio.Lock()
-        self._streams: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
+        self._connection: ControlConnection | None = None
         self._voters = Voters(0, ())
         self._used_s = 0.0
         self._failures = 0
@@ -102,9 +99,9 @@ class Link:
 
     def close(self) -> None:
         """Close the connection at once. No request may be waiting."""
-        if self._streams is not None:
-            self._streams[1].transport.abort()
-            self._streams = None
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
 
     def __str__(self) -> str:
         """Return the name of the other node for messages."""
@@ -113,10 +110,9 @@ class Link:
     async def _connect(self) -> None:
         """Connect to the other node and check it, unless there is a usable connection."""
         loop = asyncio.get_running_loop()
-        if self._streams is not None:
-            reader, writer = self._streams
+        if self._connection is not None:
             is_old = loop.time() > self._used_s + MAX_IDLE_S
-            if not (reader.at_eof() or writer.is_closing() or is_old):
+            if not (self._connection.is_closed or is_old):
                 return
             self.close()
         if (wait_s := self._next_attempt_s - loop.time()) > 0:
@@ -125,9 +121,10 @@ class Link:
         backoff_s = min(FIRST_BACKOFF_S * 2 ** min(self._failures - 1, 10), LONGEST_BACKOFF_S)
         self._next_attempt_s = loop.time() + backoff_s
         try:
-            self._streams = await asyncio.open_connection(*self._address)
-        except OSError as error:
-            raise ControllerUnavailable(f"cannot connect to {self}: {error}") from error
+            self._connection = await self._connector.connect_control(*self._address, CONNECT_MS)
+        except (OSError, AuthenticationFailed) as error:
+            reason = str(error) or "it does not answer"
+            raise ControllerUnavailable(f"cannot connect to {self}: {reason}") from error
         try:
             if self._secret is not None:
                 await self._authenticate(self._secret)
@@ -169,22 +166,14 @@ class Link:
         raise WrongPeer(f"{self} sent an unexpected response; check that it runs minikafka")
 
     async def _exchange(self, request: Any) -> Any:
-        if self._streams is None:
+        if self._connection is None:
             raise ControllerUnavailable(f"the connection to {self} was closed")
-        reader, writer = self._streams
         try:
-            writer.write(encode(request, self._cluster_id()))
-            head = await reader.readexactly(SIZE.size)
-            payload = await reader.readexactly(payload_size(head, MAX_ANSWER_BYTES))
-            self._their_cluster_id, response = decode(payload, RESPONSES)
-            self._check_cluster_id(response)
-        except (OSError, EOFError, ProtocolError) as error:
-            self.close()
-            reason = "the connection was lost" if isinstance(error, EOFError) else error
-            raise ControllerUnavailable(f"{self}: {reason}") from error
-        except BaseException:
-            self.close()
-            raise
+            exchange = self._connection.exchange(request, self._cluster_id(), RESPONSES)
+            self._their_cluster_id, response = await exchange
+        except ConnectionError as error:
+            raise ControllerUnavailable(f"{self}: {error}") from error
+        self._check_cluster_id(response)
         self._used_s = asyncio.get_running_loop().time()
         return response
 

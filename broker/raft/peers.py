@@ -18,6 +18,7 @@ from typing import Any, Final, TypeVar
 
 from ...protocol.control import AlterPartition, Heartbeat, RegisterBroker, Voters, WhoVotes
 from ...protocol.primitives import ProtocolError
+from ...transport.connector import PLAINTEXT, Connector
 from ..config import Address, format_address
 from .cluster_secret import ClusterSecret
 from .link import ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
@@ -60,6 +61,7 @@ class QuorumConfig:
     join          for a node without a vote: control planes to ask for the voters
     secret        the cluster secret, with which the nodes authenticate each other
     is_member     whether the data directory has stored `cluster_id`, so that the cluster exists
+    connector     opens the connections to the other nodes
     """
 
     node_id: int
@@ -69,6 +71,7 @@ class QuorumConfig:
     join: tuple[Address, ...] = ()
     secret: ClusterSecret | None = None
     is_member: bool = False
+    connector: Connector = PLAINTEXT
 
     @property
     def is_only_voter(self) -> bool:
@@ -262,7 +265,8 @@ class Peers:
         return self._links[key]
 
     def _link(self, address: Address, check_peer: Callable[[Voters], str | None]) -> Link:
-        return Link(address, self._cluster_id, check_peer, self._config.secret, self._random)
+        connector, secret = self._config.connector, self._config.secret
+        return Link(connector, address, self._cluster_id, check_peer, secret, self._random)
 
     def _check_peer(self, node_id: int, response: Voters) -> str | None:
         """Return why the node at a voter's address is the wrong one; None if it is right."""

@@ -45,6 +45,7 @@ from ...protocol.api.fetch import (
 )
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...transport.connection import Connection
+from ...transport.connector import PLAINTEXT, Connector
 from ..addresses import peer_address
 from ..config import BrokerConfig
 from ..log.files import Files, StorageError, StorageFailed
@@ -93,7 +94,9 @@ class ReplicaFetcher:
         replicas: ReplicaManager,
         clock: WallClock,
         loop: asyncio.AbstractEventLoop,
+        connector: Connector = PLAINTEXT,
     ) -> None:
+        self.connector = connector
         self.config = config
         self.broker_epoch = broker_epoch
         self.throttle = Throttle(throttled_rate)
@@ -307,8 +310,7 @@ class LeaderFetcher:
             address = owner.address_of(self._leader_id)
             if address is None:
                 raise BrokerNotAvailable(f"the address of broker {self._leader_id} is unknown")
-            self._connection = await Connection.open(
-                owner.loop,
+            self._connection = await owner.connector.connect(
                 *address,
                 client_id=f"broker-{owner.config.node_id}{CLIENT_ID_END}",
                 timeout_ms=CONNECT_TIMEOUT_MS,

@@ -44,7 +44,8 @@ from ...protocol.batch import OldFormat, crc_matches, iterate_batches, read_head
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
-from ...transport.connection import Connection, NetworkException
+from ...transport.connection import Connection
+from ...transport.errors import NetworkException
 from ..group.coordinator import Coordinator
 from ..network.metadata import MAX_BACKOFF_MS, TopicPartition
 from ..network.network import Lane, Network, Signal, Wakeup

@@ -20,22 +20,11 @@ from ...protocol.api.describe_configs import (
     DescribeConfigsResponse,
 )
 from ...protocol.control import ANSWERS, Refused
-from ...protocol.control_frame import (
-    CONTROL_LISTENER,
-    MAX_ANSWER_BYTES,
-    SIZE,
-    decode,
-    encode,
-    payload_size,
-)
+from ...protocol.control_frame import CONTROL_LISTENER
 from ...protocol.errors import ErrorCode, KafkaError
-from ...protocol.primitives import ProtocolError
-from ...transport.connection import (
-    CannotConnect,
-    KafkaTimeout,
-    NetworkException,
-    UnsupportedByCluster,
-)
+from ...transport.connector import Connector
+from ...transport.control_connection import ControlConnection
+from ...transport.errors import CannotConnect, KafkaTimeout, NetworkException, UnsupportedByCluster
 from ..config import parse_servers
 from . import requests
 from .network import Network
@@ -83,7 +72,11 @@ class ControlPlane:
             return known
         host, port = await self._address(node_id, timeout_ms)
         cluster_id = self._network.metadata.cluster_id or ""
-        opened = await ControlLink.open(host, port, cluster_id, min(timeout_ms, CONNECT_TIMEOUT_MS))
+        connector, connect_ms = (
+            self._network.settings.connector,
+            min(timeout_ms, CONNECT_TIMEOUT_MS),
+        )
+        opened = await ControlLink.open(connector, host, port, cluster_id, connect_ms)
         if (known := self._open_link(node_id)) is not None:  # by another task, meanwhile
             opened.close()
             return known
@@ -130,37 +123,31 @@ class ControlPlane:
 class ControlLink:
     """One connection to a control plane, which carries one request at a time."""
 
-    def __init__(
-        self,
-        address: str,
-        cluster_id: str,
-        reader: asyncio.StreamReader,
-        writer: asyncio.StreamWriter,
-    ) -> None:
+    def __init__(self, address: str, cluster_id: str, connection: ControlConnection) -> None:
         """Called by `open`; `address` is HOST:PORT, for error messages."""
         self.address = address
         self._cluster_id = cluster_id
-        self._reader = reader
-        self._writer = writer
+        self._connection = connection
         self._turn = asyncio.Lock()
 
     @staticmethod
-    async def open(host: str, port: int, cluster_id: str, timeout_ms: int) -> "ControlLink":
+    async def open(
+        connector: Connector, host: str, port: int, cluster_id: str, timeout_ms: int
+    ) -> "ControlLink":
         """Connect; raises CannotConnect."""
         address = f"{host}:{port}"
         try:
-            async with asyncio.timeout(timeout_ms / 1000):
-                reader, writer = await asyncio.open_connection(host, port)
+            connection = await connector.connect_control(host, port, timeout_ms)
         except OSError as error:
             reason = str(error) or f"it took more than {timeout_ms} ms"
             message = f"cannot connect to the control plane at {address}: {reason}"
             raise CannotConnect(message) from error
-        return ControlLink(address, cluster_id, reader, writer)
+        return ControlLink(address, cluster_id, connection)
 
     @property
     def is_closed(self) -> bool:
         """Whether the connection is closed, so that no further request can be sent."""
-        return self._writer.is_closing() or self._reader.at_eof()
+        return self._connection.is_closed
 
     async def ask(
         self, request: object, response_class: type[Response], timeout_ms: int
@@ -184,21 +171,14 @@ class ControlLink:
 
     def close(self) -> None:
         """Close at once, without sending buffered data."""
-        self._writer.transport.abort()
+        self._connection.close()
 
     async def _exchange(self, request: object) -> Any:
         try:
-            self._writer.write(encode(request, self._cluster_id))
-            head = await self._reader.readexactly(SIZE.size)
-            payload = await self._reader.readexactly(payload_size(head, MAX_ANSWER_BYTES))
-            return decode(payload, ANSWERS)[1]
-        except (OSError, EOFError, ProtocolError) as error:
-            self.close()
+            return (await self._connection.exchange(request, self._cluster_id, ANSWERS))[1]
+        except ConnectionError as error:
             message = f"cannot read from the control plane at {self.address}: {error}"
             raise NetworkException(message) from error
-        except BaseException:
-            self.close()
-            raise
 
 
 def _error(refused: Refused) -> KafkaError:

@@ -31,7 +31,8 @@ from typing import Final, TypeVar
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
-from ...transport.connection import CannotConnect, Connection, KafkaTimeout
+from ...transport.connection import Connection
+from ...transport.errors import CannotConnect, KafkaTimeout
 from ..config import NetworkSettings
 from ..errors import ClientNotRunning, last_error
 from .metadata import FIRST_VERSION_OF_EPOCHS, Metadata, TopicInfo, without_epochs
@@ -469,12 +470,8 @@ class Channel:
     async def open(self, host: str, port: int, timeout_ms: int) -> None:
         """Try once to connect, then set `connection` or `error`."""
         try:
-            self._connection = await Connection.open(
-                self._loop,
-                host,
-                port,
-                client_id=self._settings.client_id,
-                timeout_ms=timeout_ms,
+            self._connection = await self._settings.connector.connect(
+                host, port, client_id=self._settings.client_id, timeout_ms=timeout_ms
             )
             self._connection.on_lost = partial(self._on_change, True)
             self._failures, self.error = 0, None

@@ -31,7 +31,8 @@ from ...protocol.api.produce import (
 from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.records import RecordHeader
-from ...transport.connection import Connection, KafkaTimeout, NetworkException
+from ...transport.connection import Connection
+from ...transport.errors import KafkaTimeout, NetworkException
 from ..errors import named
 from ..network.metadata import TopicPartition, error_code_of
 from ..network.network import Network, Signal, Wakeup, resolve

@@ -11,6 +11,7 @@ from minikafka.broker.raft.link import ControllerUnavailable, Link
 from minikafka.protocol.control import CreateOffsetsTopic, Done
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
+from minikafka.transport.connector import Connector
 
 SECRET = b"a secret of sixteen bytes and more"
 PATIENCE_S = 60.0
@@ -56,7 +57,14 @@ async def ask_during_attack(node: Broker) -> None:
 
     def link() -> Link:
         address = ("127.0.0.1", node.controller_port)
-        return Link(address, lambda: cluster_id, lambda _: None, ClusterSecret(SECRET), Random(1))
+        return Link(
+            Connector(),
+            address,
+            lambda: cluster_id,
+            lambda _: None,
+            ClusterSecret(SECRET),
+            Random(1),
+        )
 
     old = link()
     await old.get_voters(int(PATIENCE_S * 1000))

@@ -15,6 +15,7 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopi
 from minikafka.protocol.api.produce import ProduceResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connection import Connection
+from minikafka.transport.connector import Connector
 
 from ..broker.in_process import batch_of, produce_request
 from .clients import REQUEST_TIMEOUT_MS, RETRY_S, TOPIC, Client
@@ -57,7 +58,7 @@ class PipeliningClient(Client):
 
     async def _connect(self, address: str) -> Connection:
         host, _, port = address.partition(":")
-        return await Connection.open(self.loop, host, int(port), timeout_ms=REQUEST_TIMEOUT_MS)
+        return await Connector().connect(host, int(port), timeout_ms=REQUEST_TIMEOUT_MS)
 
     async def _produce(self, connection: Connection, producer_id: int, partition: int) -> None:
         """Send all batches; repeat those after the last acknowledged one."""

@@ -21,14 +21,13 @@ from minikafka.protocol.api.produce import (
 )
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.testing.ports import ReservedPorts
-from minikafka.transport.connection import (
-    MAX_RESPONSE_BYTES,
+from minikafka.transport.connection import MAX_RESPONSE_BYTES, Connection
+from minikafka.transport.connector import Connector, _addresses_of
+from minikafka.transport.errors import (
     CannotConnect,
-    Connection,
     KafkaTimeout,
     NetworkException,
     UnsupportedByCluster,
-    _addresses_of,
 )
 
 from .scripted_broker import (
@@ -59,8 +58,7 @@ def request_for(name: str) -> MetadataRequest:
 
 async def connect(broker: ScriptedBroker, timeout_ms: int = LONG_MS) -> Connection:
     """Open a connection to the scripted broker."""
-    loop = asyncio.get_running_loop()
-    return await Connection.open(loop, "127.0.0.1", broker.port, timeout_ms=timeout_ms)
+    return await Connector().connect("127.0.0.1", broker.port, timeout_ms=timeout_ms)
 
 
 @pytest.fixture
@@ -370,11 +368,11 @@ async def test_a_closed_port_is_a_clear_error():
     reserved = ReservedPorts(1)
     (port,) = reserved.numbers
     with pytest.raises(CannotConnect, match=f"cannot connect to 127.0.0.1:{port}"):
-        await Connection.open(asyncio.get_running_loop(), "127.0.0.1", port)
+        await Connector().connect("127.0.0.1", port)
 
 
 async def test_a_host_is_reached_at_its_second_address(broker, monkeypatch):
-    limit = "minikafka.transport.connection.CONNECT_TIMEOUT_MS"
+    limit = "minikafka.transport.connector.CONNECT_TIMEOUT_MS"
     monkeypatch.setattr(limit, 50)
     loop = asyncio.get_running_loop()
     connect = loop.create_connection
@@ -390,7 +388,7 @@ async def test_a_host_is_reached_at_its_second_address(broker, monkeypatch):
 
     monkeypatch.setattr(loop, "getaddrinfo", resolve)
     monkeypatch.setattr(loop, "create_connection", connect_to_the_second)
-    connection = await Connection.open(loop, "kafka", broker.port)
+    connection = await Connector().connect("kafka", broker.port)
     assert (await connection.request(request_for("a"), MetadataResponse, LONG_MS)).brokers
     connection.close()
 

@@ -18,7 +18,7 @@ from minikafka.protocol.api.produce import (
 )
 from minikafka.protocol.batch import HEADER_BYTES, read_header, write_header
 from minikafka.protocol.records import Record, build_batch
-from minikafka.transport.connection import Connection
+from minikafka.transport.connector import Connector
 from minikafka.ui import records
 from minikafka.ui.records import parse_query
 
@@ -54,7 +54,7 @@ async def write_unreadable(broker, topic, count):
         topic_data=[ProduceRequestTopic(name=topic, partition_data=[partition])],
     )
     host, _, port = broker.bootstrap_servers.partition(":")
-    connection = await Connection.open(asyncio.get_running_loop(), host, int(port))
+    connection = await Connector().connect(host, int(port))
     answer = await connection.request(request, ProduceResponse, 5000, version=9)
     connection.close()
     assert answer.responses[0].partition_responses[0].error_code == 0

@@ -32,6 +32,7 @@ from minikafka.protocol.control import (
     WhoVotes,
 )
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode
+from minikafka.transport.connector import Connector
 
 from ..in_process import SteppedLoop, run_stepped
 
@@ -73,7 +74,7 @@ async def linked(answer: Answer) -> AsyncIterator[tuple[Link, Far]]:
     far = Far(answer)
     server = await asyncio.start_server(far.serve, "127.0.0.1", 0)
     address = server.sockets[0].getsockname()[:2]
-    link = Link(address, lambda: "c", lambda _: None, None, Random(1))
+    link = Link(Connector(), address, lambda: "c", lambda _: None, None, Random(1))
     try:
         yield link, far
     finally:

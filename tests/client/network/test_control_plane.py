@@ -14,6 +14,7 @@ from minikafka.client.network.control_plane import ControlLink, ControlPlane
 from minikafka.protocol.control import REQUESTS, Events, ReadEvents, Refused, Segments
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode
 from minikafka.protocol.errors import ErrorCode
+from minikafka.transport.connector import Connector
 
 Answer = Callable[[Any], Any]
 
@@ -44,7 +45,7 @@ async def link_to(answer: Answer) -> AsyncIterator[ControlLink]:
             writer.transport.abort()
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
-    link = await ControlLink.open(*server.sockets[0].getsockname(), "c", 5000)
+    link = await ControlLink.open(Connector(), *server.sockets[0].getsockname(), "c", 5000)
     yield link
     link.close()
     server.close()
@@ -69,7 +70,7 @@ async def test_an_unreachable_address_is_named():
     server.close()
     await server.wait_closed()
     with pytest.raises(CannotConnect, match=f"control plane at {host}:{port}"):
-        await ControlLink.open(host, port, "c", 5000)
+        await ControlLink.open(Connector(), host, port, "c", 5000)
 
 
 @pytest.mark.parametrize(
@@ -168,8 +169,8 @@ async def test_a_link_that_the_node_closed_is_replaced_and_closed(broker):
         await plane.ask(1, ReadEvents(), Events, 5000)
         (link,) = plane._links.values()
         broker.kill()
-        await link._reader.read()
+        await link._connection._reader.read()
         broker.start()
         await plane.ask(1, ReadEvents(), Events, 5000)
-        assert link._writer.is_closing()
+        assert link._connection._socket.is_closing()
         plane.close()

@@ -1,0 +1,64 @@
+"""The SASL mechanisms with one message: PLAIN (RFC 4616) and OAUTHBEARER (RFC 7628). PURE.
+
+    PLAIN         [identity] NUL user NUL password
+    OAUTHBEARER   n,, ^A auth=Bearer TOKEN ^A [name=value ^A ...] ^A
+
+SCRAM is in `scram`. As in Kafka, names and passwords are UTF-8 and are not normalised (SASLprep).
+No error contains a part of a message, because that may be a secret.
+"""
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+PLAIN: Final = "PLAIN"
+OAUTHBEARER: Final = "OAUTHBEARER"
+
+_TOKEN: Final = re.compile(r"[\x21-\x7e]+")
+_EXTENSION: Final = re.compile(r"(?!auth=)[A-Za-z]+=[\x20-\x7e\t\r\n]+")
+
+
+class SaslError(Exception):
+    """A SASL message is malformed, or does not prove what it has to."""
+
+
+def plain_message(user: str, password: str) -> bytes:
+    """Return the client's message of PLAIN."""
+    return f"\0{user}\0{password}".encode()
+
+
+def read_plain_message(message: bytes) -> tuple[str, str]:
+    """Return user and password, for the server to check; raises SaslError."""
+    parts = text_of(message).split("\0")
+    if len(parts) != 3 or not all(parts[1:]):
+        raise SaslError("a PLAIN message needs a user name and a password")
+    identity, user, password = parts
+    check_identity(identity, user)
+    return user, password
+
+
+def bearer_message(token: str, extensions: Mapping[str, str]) -> bytes:
+    """Return the client's message of OAUTHBEARER, with extensions (KIP-342); raises SaslError.
+
+    The server accepts it with an empty message, and otherwise describes the error in JSON.
+    """
+    pairs = [f"{name}={value}" for name, value in extensions.items()]
+    if not _TOKEN.fullmatch(token):
+        raise SaslError("a token must be printable ASCII without spaces, and not empty")
+    if not all(map(_EXTENSION.fullmatch, pairs)):
+        raise SaslError("an extension needs a name of letters, and a value of printable ASCII")
+    return "\x01".join(["n,,", f"auth=Bearer {token}", *pairs, "", ""]).encode()
+
+
+def check_identity(identity: str, user: str) -> None:
+    """Raise SaslError if a client wants to act as another user (CVE-2017-12610)."""
+    if identity not in ("", user):
+        raise SaslError("the authorization identity must be empty or equal to the user name")
+
+
+def text_of(message: bytes) -> str:
+    """Return a message as text; raises SaslError."""
+    try:
+        return str(message, "utf-8")
+    except UnicodeDecodeError:
+        raise SaslError("a SASL message is not UTF-8") from None

@@ -1,0 +1,54 @@
+"""The client side of a connection to a control port, for clients and for other nodes.
+
+It carries one request at a time, in the frames of `protocol/control_frame`. Any failure closes it,
+including the cancellation of a request: otherwise its response would be taken for that of the next.
+"""
+
+import asyncio
+from typing import Any, cast
+
+from ..protocol.control_frame import MAX_ANSWER_BYTES, SIZE, Known, decode, encode, payload_size
+from ..protocol.primitives import ProtocolError
+
+
+class ControlConnection(asyncio.StreamReaderProtocol):
+    """One connection to a control port, from `Connector.connect_control`."""
+
+    def __init__(self) -> None:
+        self._reader = asyncio.StreamReader()
+        self._socket: asyncio.Transport
+        super().__init__(self._reader)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Called by asyncio when the socket is connected."""
+        self._socket = cast(asyncio.Transport, transport)
+        super().connection_made(transport)
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether either side has closed the connection."""
+        return self._socket.is_closing() or self._reader.at_eof()
+
+    async def exchange(self, request: object, cluster_id: str, known: Known) -> tuple[str, Any]:
+        """Return the other node's cluster id and its response, of one of the `known` classes.
+
+        Raises ConnectionError with the reason.
+        """
+        try:
+            if self._socket.is_closing():
+                raise EOFError
+            self._socket.write(encode(request, cluster_id))
+            head = await self._reader.readexactly(SIZE.size)
+            payload = await self._reader.readexactly(payload_size(head, MAX_ANSWER_BYTES))
+            return decode(payload, known)
+        except (OSError, EOFError, ProtocolError) as error:
+            self.close()
+            reason = "the connection was lost" if isinstance(error, EOFError) else str(error)
+            raise ConnectionError(reason) from error
+        except BaseException:
+            self.close()
+            raise
+
+    def close(self) -> None:
+        """Close at once, without sending buffered data."""
+        self._socket.abort()

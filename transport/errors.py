@@ -1,0 +1,69 @@
+"""The errors of connections. A running client retries after CannotConnect and KafkaTimeout."""
+
+from typing import Final
+
+from ..protocol.errors import ErrorCode, KafkaError, error_class
+
+NetworkException: Final = error_class(ErrorCode.NETWORK_EXCEPTION)
+
+
+class KafkaTimeout(KafkaError, TimeoutError):
+    """An operation did not complete in time; it may still take effect."""
+
+    code = ErrorCode.REQUEST_TIMED_OUT
+
+
+class CannotConnect(KafkaError, ConnectionError):
+    """No connection: the address is unreachable, or the server is not a Kafka broker."""
+
+    code = ErrorCode.NETWORK_EXCEPTION
+
+
+class UnsupportedByCluster(KafkaError):
+    """The broker supports no compatible version of the API, or not a feature in the request."""
+
+    code = ErrorCode.UNSUPPORTED_VERSION
+
+
+class HungUp(CannotConnect):
+    """The server accepted the connection, and broke off the handshake without a reason."""
+
+
+class WrongSecurityProtocol(CannotConnect):
+    """The listener of the broker uses another `security_protocol` than the client."""
+
+
+class NoToken(CannotConnect):
+    """The callback for OAUTHBEARER has failed; its exception is the `__cause__`."""
+
+
+class AuthenticationFailed(KafkaError):
+    """Client and broker do not accept each other, by TLS or SASL; a retry would not help."""
+
+    code = ErrorCode.SASL_AUTHENTICATION_FAILED
+
+
+class MechanismNotEnabled(AuthenticationFailed):
+    """The listener does not offer this `sasl_mechanism`; the message names those that it does."""
+
+    code = ErrorCode.UNSUPPORTED_SASL_MECHANISM
+
+
+class WrongCredentials(AuthenticationFailed):
+    """The broker has rejected the user name and password, or the token."""
+
+
+class UnknownAuthority(AuthenticationFailed):
+    """No authority that the client trusts has signed the broker's certificate."""
+
+
+class CertificateExpired(AuthenticationFailed):
+    """The broker's certificate has expired, or is not valid yet."""
+
+
+class WrongHostName(AuthenticationFailed):
+    """The broker's certificate is for another host than the one that the client connects to."""
+
+
+class ClientCertificateRejected(AuthenticationFailed):
+    """The broker requires a client certificate, and has got none that it accepts."""
