@@ -14,13 +14,22 @@ if TYPE_CHECKING:
     from .client.consumer import Consumer
     from .client.dead_letters import DeadLetter, DeadLetterTopic
     from .client.errors import (
+        AuthenticationFailed,
         CannotConnect,
+        CertificateExpired,
+        ClientCertificateRejected,
         ClientNotRunning,
         KafkaTimeout,
         LogTruncation,
+        MechanismNotEnabled,
         NoOffset,
+        NoToken,
         ProducerFenced,
+        UnknownAuthority,
         UnsupportedByCluster,
+        WrongCredentials,
+        WrongHostName,
+        WrongSecurityProtocol,
     )
     from .client.group.offsets import OffsetAndMetadata
     from .client.network.metadata import TopicPartition
@@ -37,7 +46,10 @@ __version__ = "0.3.0"
 
 __all__ = [
     "AdminClient",
+    "AuthenticationFailed",
     "CannotConnect",
+    "CertificateExpired",
+    "ClientCertificateRejected",
     "ClientNotRunning",
     "Cluster",
     "ConfigChange",
@@ -53,9 +65,11 @@ __all__ = [
     "KafkaError",
     "KafkaTimeout",
     "LogTruncation",
+    "MechanismNotEnabled",
     "NewPartitions",
     "NewTopic",
     "NoOffset",
+    "NoToken",
     "OffsetAndMetadata",
     "Pause",
     "Pool",
@@ -71,14 +85,21 @@ __all__ = [
     "ThreadPerRecord",
     "Threads",
     "TopicPartition",
+    "UnknownAuthority",
     "UnsupportedByCluster",
     "Worker",
+    "WrongCredentials",
+    "WrongHostName",
+    "WrongSecurityProtocol",
     "current_attempt",
 ]
 
 _MODULES = {
     "AdminClient": "client.admin",
+    "AuthenticationFailed": "client.errors",
     "CannotConnect": "client.errors",
+    "CertificateExpired": "client.errors",
+    "ClientCertificateRejected": "client.errors",
     "ClientNotRunning": "client.errors",
     "Cluster": "client.cluster",
     "ConfigChange": "client.administration.configs",
@@ -94,9 +115,11 @@ _MODULES = {
     "KafkaError": "protocol.errors",
     "KafkaTimeout": "client.errors",
     "LogTruncation": "client.errors",
+    "MechanismNotEnabled": "client.errors",
     "NewPartitions": "client.administration.topics",
     "NewTopic": "client.administration.topics",
     "NoOffset": "client.errors",
+    "NoToken": "client.errors",
     "OffsetAndMetadata": "client.group.offsets",
     "Pause": "client.work.handler",
     "Pool": "client.work.runners",
@@ -112,8 +135,12 @@ _MODULES = {
     "ThreadPerRecord": "client.work.runners",
     "Threads": "client.work.runners",
     "TopicPartition": "client.network.metadata",
+    "UnknownAuthority": "client.errors",
     "UnsupportedByCluster": "client.errors",
     "Worker": "client.worker",
+    "WrongCredentials": "client.errors",
+    "WrongHostName": "client.errors",
+    "WrongSecurityProtocol": "client.errors",
     "current_attempt": "client.work.handler",
 }
 

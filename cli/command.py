@@ -23,9 +23,9 @@ from click.core import ParameterSource
 
 from ..client.admin import AdminClient
 from ..client.background_loop import AsyncioClient, new_loop
-from ..client.config import NetworkSettings, parse_servers
+from ..client.config import parse_servers
 from ..client.errors import CannotConnect, KafkaError, KafkaTimeout
-from ..client.network.network import Network
+from ..client.network.network import Network, NetworkSettings
 from ..client.producer import Acks
 from ..protocol.errors import ErrorCode
 from ..testing.broker import BrokerFailed

@@ -14,7 +14,7 @@ with a message that names everything that failed.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
-from types import TracebackType
+from typing import Unpack
 
 from ..protocol.api.alter_configs import AlterConfigsResponse
 from ..protocol.api.describe_configs import DescribeConfigsResponse
@@ -35,11 +35,11 @@ from .administration.configs import ConfigChange, ConfigEntry, ConfigResource
 from .administration.groups import GroupDescription, GroupListing, GroupMember
 from .administration.topics import NewPartitions, NewTopic, PartitionReassignment
 from .administration.transactions import TransactionDescription, TransactionListing
-from .config import NetworkSettings, options_of, parse_servers, suggest_keywords
+from .client import Client
+from .config import suggest_keywords
 from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
 from .group.coordinator import Coordinator
 from .group.offsets import OffsetAndMetadata, fetch_committed, fetch_committed_of_groups
-from .lifetime import Lifetime
 from .network import requests
 from .network.metadata import (
     BrokerAddress,
@@ -53,6 +53,7 @@ from .network.network import ANY_NODE, CONTROLLER, Network
 from .network.outcome import Outcome, raise_first, topic_outcome
 from .network.reactions import ADMIN
 from .network.requests import OffsetAndTimestamp, list_offsets
+from .security_options import SecurityOptions
 
 __all__ = [
     "AdminClient",
@@ -90,7 +91,7 @@ class ClusterDescription:
     brokers: tuple[BrokerAddress, ...]
 
 
-class AdminClient:
+class AdminClient(Client[Network]):
     """Describes and changes a cluster.
 
     Calls without a `timeout_ms` wait up to `request_timeout_ms`, then raise KafkaTimeout.
@@ -106,60 +107,35 @@ class AdminClient:
         retry_backoff_ms: int = 100,
         metadata_max_age_ms: int = 300_000,
         random: Random | None = None,
+        **security: Unpack[SecurityOptions],
     ) -> None:
         """Check the options; raises ValueError or TypeError. `start` opens the connections."""
-        self._random = random or Random()
         self._timeout_ms = request_timeout_ms
-        self._settings = NetworkSettings(
-            bootstrap_servers=parse_servers(bootstrap_servers),
+        super().__init__(
+            "admin client",
+            bootstrap_servers=bootstrap_servers,
             client_id=client_id,
             request_timeout_ms=request_timeout_ms,
             retry_backoff_ms=retry_backoff_ms,
             metadata_max_age_ms=metadata_max_age_ms,
             allow_auto_create_topics=False,
+            random=random,
+            security=security,
         )
-        self._network: Network | None = None
-        self._lifetime = Lifetime("admin client", self._start, self.close)
-
-    @classmethod
-    def from_config(cls, config: Mapping[str, object]) -> "AdminClient":
-        """Create an admin client from options with Java names, as strings or typed (see config).
-
-        Raises ValueError for an option that is unknown or not supported.
-        """
-        return cls(**options_of(cls, config))
-
-    async def start(self) -> "AdminClient":
-        """Find the cluster; raises CannotConnect or KafkaTimeout within `request_timeout_ms`."""
-        await self._lifetime.start()
-        return self
 
     async def _start(self) -> None:
-        if self._network is None:
-            network = Network(self._settings, self._random)
+        if self._running is None:
+            network = self._new_network()
             await network.start()
-            self._network = network
+            self._running = network
 
     async def close(self) -> None:
         """Close the connections."""
         self._lifetime.check_loop()
-        network, self._network = self._network, None
+        network, self._running = self._running, None
         self._lifetime.closed()
         if network is not None:
             await network.close()
-
-    async def __aenter__(self) -> "AdminClient":
-        """Call `start`, and return this client."""
-        return await self.start()
-
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        """Call `close`, also after an error."""
-        await self.close()
 
     async def create_topics(
         self,
@@ -554,11 +530,6 @@ class AdminClient:
 
     def _or_default(self, timeout_ms: int | None) -> int:
         return self._timeout_ms if timeout_ms is None else timeout_ms
-
-    def _require_running(self) -> Network:
-        if self._network is None:
-            raise self._lifetime.not_running()
-        return self._network
 
 
 def _listed(names: Sequence[str]) -> list[str]:

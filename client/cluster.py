@@ -12,11 +12,10 @@ only; other brokers cause UnsupportedByCluster.
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from types import TracebackType
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeVar, Unpack
 
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.control import (
@@ -34,15 +33,16 @@ from ..protocol.control import (
 )
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.primitives import ProtocolError
-from .config import NetworkSettings, options_of, parse_servers, suggest_keywords
+from .client import Client
+from .config import suggest_keywords
 from .errors import CannotConnect, UnsupportedByCluster
 from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
-from .lifetime import Lifetime
 from .network import requests
 from .network.control_plane import ControlPlane
 from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo, TopicPartition
 from .network.network import ANY_NODE, CONTROLLER, Network
 from .network.requests import EARLIEST, LATEST, list_offsets
+from .security_options import SecurityOptions
 
 __all__ = [
     "Broker",
@@ -73,7 +73,7 @@ GetRunning = Callable[[], Running]
 """Returns the parts of the cluster view; raises ClientNotRunning if it is closed."""
 
 
-class Cluster:
+class Cluster(Client[Running]):
     """A read-only view of a cluster."""
 
     @suggest_keywords
@@ -86,37 +86,25 @@ class Cluster:
         retry_backoff_ms: int = 100,
         metadata_max_age_ms: int = 300_000,
         random: Random | None = None,
+        **security: Unpack[SecurityOptions],
     ) -> None:
         """Check the options; raises ValueError or TypeError. `start` opens the connections."""
-        self._random = random or Random()
         self._timeout_ms = request_timeout_ms
-        self._settings = NetworkSettings(
-            bootstrap_servers=parse_servers(bootstrap_servers),
+        super().__init__(
+            "Cluster object",
+            bootstrap_servers=bootstrap_servers,
             client_id=client_id,
             request_timeout_ms=request_timeout_ms,
             retry_backoff_ms=retry_backoff_ms,
             metadata_max_age_ms=metadata_max_age_ms,
             allow_auto_create_topics=False,
+            random=random,
+            security=security,
         )
-        self._running: Running | None = None
-        self._lifetime = Lifetime("Cluster object", self._start, self._disconnect)
-
-    @classmethod
-    def from_config(cls, config: Mapping[str, object]) -> "Cluster":
-        """Create a cluster view from options with Java names, as strings or typed (see config).
-
-        Raises ValueError for an option that is unknown or not supported.
-        """
-        return cls(**options_of(cls, config))
-
-    async def start(self) -> "Cluster":
-        """Find the cluster; raises CannotConnect or KafkaTimeout within `request_timeout_ms`."""
-        await self._lifetime.start()
-        return self
 
     async def _start(self) -> None:
         if self._running is None or self._running.network.changed.is_closed:
-            network = Network(self._settings, self._random)
+            network = self._new_network()
             network.track_all()
             await network.start()
             self._running = Running(network, ControlPlane(network), self._timeout_ms)
@@ -129,23 +117,10 @@ class Cluster:
         if running is not None:
             await running.close()
 
-    async def _disconnect(self) -> None:
+    async def _end(self) -> None:
         """Keep the metadata: a program may read it after `asyncio.run` has returned."""
         if self._running is not None:
             await self._running.close()
-
-    async def __aenter__(self) -> "Cluster":
-        """Call `start`, and return this view."""
-        return await self.start()
-
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        """Call `close`, also after an error."""
-        await self.close()
 
     @property
     def id(self) -> str | None:
@@ -221,11 +196,6 @@ class Cluster:
         return await running.control.ask(
             node_id, request, NodeEvents, timeout_ms or running.timeout_ms
         )
-
-    def _require_running(self) -> Running:
-        if self._running is None:
-            raise self._lifetime.not_running()
-        return self._running
 
 
 T = TypeVar("T")

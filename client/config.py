@@ -5,7 +5,6 @@
     suggest_keywords    checks the keyword arguments of a client class
     options_of          converts options with Java names to these keyword arguments
     parse_servers       reads the option bootstrap_servers
-    NetworkSettings     the options for connections, which all clients have
 
 `options_of` understands the names of Kafka's Java clients and of librdkafka. Values can have a
 type, or be strings as in a properties file. For options that take a Java class or a short name, the
@@ -16,12 +15,17 @@ client uses (FIXED_VALUES).
 
 import functools
 import inspect
+import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any, Final, ParamSpec, TypeVar
 
-from ..transport.connector import PLAINTEXT, Connector
+from .security_options import (
+    SECURITY_KEYWORDS,
+    SECURITY_NAMES,
+    is_security_name,
+    security_options_of,
+)
 from .serializers import utf8_deserializer, utf8_serializer
 
 P = ParamSpec("P")
@@ -30,20 +34,7 @@ Reader = Callable[[Any], Any]
 """Converts the value of an option with a Java name; raises ValueError."""
 
 DEFAULT_PORT: Final = 9092
-
-
-@dataclass(frozen=True, slots=True)
-class NetworkSettings:
-    """The options of all clients for their connections and metadata."""
-
-    bootstrap_servers: tuple[tuple[str, int], ...]
-    client_id: str = "minikafka"
-    request_timeout_ms: int = 30_000
-    retry_backoff_ms: int = 100
-    reconnect_backoff_max_ms: int = 1000
-    metadata_max_age_ms: int = 300_000
-    allow_auto_create_topics: bool = True
-    connector: Connector = PLAINTEXT
+_PROTOCOL_PREFIX: Final = re.compile(r"^(SASL_)?(PLAINTEXT|SSL)://", re.IGNORECASE)
 
 
 def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
@@ -57,6 +48,8 @@ def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
         for each in parameters
         if each.kind is inspect.Parameter.KEYWORD_ONLY
     }
+    if any(each.name == "security" for each in parameters):
+        defaults |= dict.fromkeys(SECURITY_KEYWORDS)
     known = list(defaults)
     class_name = function.__qualname__.partition(".")[0]
 
@@ -88,14 +81,14 @@ def _check_number(class_name: str, name: str, value: object, default: object) ->
 def parse_servers(servers: str | list[str] | tuple[str, ...]) -> tuple[tuple[str, int], ...]:
     """Convert "HOST:PORT,HOST:PORT", or a list of such strings, to pairs; raises ValueError.
 
-    IPv6 addresses need brackets. The default port is 9092. The prefix PLAINTEXT:// is allowed, as
-    in Kafka's clients.
+    IPv6 addresses need brackets. The default port is 9092. A prefix such as SASL_SSL:// has no
+    effect, as in Kafka's clients.
     """
     if not isinstance(servers, str | list | tuple):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"bootstrap_servers must be a str or a list of str, not {servers!r}")
     texts = servers.split(",") if isinstance(servers, str) else list(servers)
     addresses: list[tuple[str, int]] = []
-    for text in (text.strip().removeprefix("PLAINTEXT://") for text in texts):
+    for text in (_PROTOCOL_PREFIX.sub("", text.strip()) for text in texts):
         host, colon, port = text.rpartition(":")
         if not colon or text.endswith("]"):
             host, port = text, str(DEFAULT_PORT)
@@ -113,9 +106,11 @@ def options_of(client_class: Callable[..., Any], config: Mapping[str, object]) -
     """
     known = inspect.signature(client_class).parameters
     class_name = getattr(client_class, "__name__", "this client")
-    options: dict[str, Any] = {}
+    options = security_options_of(config)
     java_names: dict[str, str] = {}
     for java_name, value in config.items():
+        if is_security_name(java_name):
+            continue
         if java_name not in OPTIONS:
             _check_fixed(java_name, value)
             continue
@@ -140,7 +135,9 @@ def _check_fixed(java_name: str, value: object) -> None:
     for name, remedy in UNSUPPORTED.items():
         if java_name == name or (name.endswith(".") and java_name.startswith(name)):
             raise ValueError(f"option {java_name!r} is not supported: {remedy}")
-    close = get_close_matches(java_name.replace("_", "."), OPTIONS, n=1, cutoff=0.5)
+    close = get_close_matches(
+        java_name.replace("_", "."), [*OPTIONS, *SECURITY_NAMES], n=1, cutoff=0.5
+    )
     hint = f"did you mean {close[0]}?" if close else "correct its name, or remove it"
     raise ValueError(f"unknown option {java_name!r}: {hint}")
 
@@ -298,7 +295,6 @@ OPTIONS: Final[dict[str, tuple[str, Reader]]] = {
 }
 """The option and the reader of its value, by the name in Java or librdkafka."""
 FIXED_VALUES: Final[dict[str, str]] = {
-    "security.protocol": "plaintext",
     "max.in.flight.requests.per.connection": "5",
     "max.in.flight": "5",
     "retries": "2147483647",
@@ -311,10 +307,11 @@ FIXED_VALUES: Final[dict[str, str]] = {
 }
 """Unsupported options that are accepted with one value, because the client behaves that way."""
 UNSUPPORTED: Final[dict[str, str]] = {
-    "security.protocol": "connections are plaintext: TLS and SASL are not supported",
-    "security.providers": "connections are plaintext: TLS is not supported",
-    "ssl.": "connections are plaintext: TLS is not supported",
-    "sasl.": "connections are plaintext: SASL is not supported",
+    "security.providers": "TLS is that of Python's module ssl",
+    "sasl.kerberos.": "Kerberos is not supported",
+    "sasl.oauthbearer.": "set oauth_cb to a function that returns the token",
+    "sasl.login.": "Java classes cannot log in: set sasl.jaas.config, or oauth_cb for a token",
+    "sasl.client.callback.handler.class": "Java classes cannot log in: set sasl.jaas.config",
     "transaction.two.phase.commit.enable": "two-phase commit is not supported",
     "retries": "set delivery.timeout.ms: records are retried until then",
     "message.send.max.retries": "set delivery.timeout.ms: records are retried until then",

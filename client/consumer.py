@@ -29,9 +29,10 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from random import Random
 from types import TracebackType
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal, Self, TypeVar, Unpack
 
-from .config import NetworkSettings, options_of, parse_servers, suggest_keywords
+from .client import Client
+from .config import options_of, suggest_keywords
 from .consume.fetcher import FetcherSettings
 from .consume.positions import READ_COMMITTED, READ_UNCOMMITTED, PositionSettings
 from .consume.session import (
@@ -48,11 +49,10 @@ from .group.assignors import ASSIGNORS, Assignor
 from .group.coordinator import Coordinator
 from .group.membership import MemberSettings
 from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed
-from .lifetime import Lifetime
 from .network.metadata import TopicPartition
-from .network.network import Network
 from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from .record import ConsumerRecord
+from .security_options import SecurityOptions
 
 log = logging.getLogger(__name__)
 
@@ -72,7 +72,7 @@ STRATEGIES: Final[tuple[AssignorName, ...]] = ("range", "roundrobin")
 """The default assignors; members with other client libraries support them as well."""
 
 
-class Consumer:
+class Consumer(Client[ConsumerSession]):
     """Reads records; only one task at a time may use it.
 
     `default_api_timeout_ms` limits every call that has no timeout of its own. If members list
@@ -120,6 +120,7 @@ class Consumer:
         metadata_max_age_ms: int = 300_000,
         random: Random | None = None,
         wall_clock: Callable[[], float] = time.time,
+        **security: Unpack[SecurityOptions],
     ) -> None:
         """Check the options; raises ValueError or TypeError. `start` opens the connections.
 
@@ -130,14 +131,16 @@ class Consumer:
         self._isolation = isolation
         self._selection = TopicSelection(topics) if topics else None
         self._listener: RebalanceListener | None = None
-        self._random = random or Random()
-        self._network_settings = NetworkSettings(
-            bootstrap_servers=parse_servers(bootstrap_servers),
+        super().__init__(
+            "consumer",
+            bootstrap_servers=bootstrap_servers,
             client_id=client_id,
             request_timeout_ms=request_timeout_ms,
             retry_backoff_ms=retry_backoff_ms,
             metadata_max_age_ms=metadata_max_age_ms,
             allow_auto_create_topics=allow_auto_create_topics,
+            random=random,
+            security=security,
         )
         fetcher_settings = FetcherSettings(
             fetch_min_bytes=fetch_min_bytes,
@@ -164,14 +167,12 @@ class Consumer:
         self._settings = SessionSettings(fetcher_settings, group, default_api_timeout_ms)
         self._max_poll_records = max_poll_records
         self._subscription = Subscription()
-        self._running: ConsumerSession | None = None
-        self._lifetime = Lifetime("consumer", self._start, self._end)
         self._since_yield = 0
         self._earlier_error = sys.exception()
         """An exception that the program handled before it had records; it shows no failure."""
 
     @classmethod
-    def from_config(cls, config: Mapping[str, object], *topics: str) -> "Consumer":
+    def from_config(cls, config: Mapping[str, object], *topics: str) -> Self:
         """Create a consumer from options with Java names, as strings or typed (see config).
 
         Raises ValueError for an option that is unknown or not supported.
@@ -193,7 +194,7 @@ class Consumer:
         """The bootstrap servers from the options, as HOST:PORT."""
         return [f"{host}:{port}" for host, port in self._network_settings.bootstrap_servers]
 
-    async def start(self) -> "Consumer":
+    async def start(self) -> Self:
         """Find the cluster and the topics; without a group, also the position in each partition.
 
         Partitions without a leader get their positions later.
@@ -204,13 +205,12 @@ class Consumer:
         Raises CannotConnect or KafkaTimeout, and UnknownTopicOrPartition for a missing topic. The
         consumer joins its group in the background, and gets partitions during later polls.
         """
-        await self._lifetime.start()
-        return self
+        return await super().start()
 
     async def _start(self) -> None:
         if self._running is not None:
             return
-        network = Network(self._network_settings, self._random)
+        network = self._new_network()
         await network.start()
         self._running = ConsumerSession(network, self._subscription, self._settings)
         try:
@@ -225,10 +225,6 @@ class Consumer:
         During an exception, as in `finally`, records that may be unfinished are not committed.
         """
         await self._close(sys.exception())
-
-    async def __aenter__(self) -> "Consumer":
-        """Call `start`, and return this consumer."""
-        return await self.start()
 
     async def __aexit__(
         self,
@@ -649,11 +645,6 @@ class Consumer:
             self._running, self._is_unfinished, self._earlier_error = None, False, None
             self._lifetime.closed()
             await running.close()
-
-    def _require_running(self) -> ConsumerSession:
-        if self._running is None:
-            raise self._lifetime.not_running()
-        return self._running
 
     def _require_group(self) -> tuple[GroupSession, Coordinator]:
         running = self._require_running()

@@ -18,10 +18,11 @@ import contextlib
 import logging
 from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Coroutine, Sequence
 from contextlib import AsyncExitStack, aclosing
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Unpack
 
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.records import RecordHeader
+from ..transport.connector import Connector
 from .admin import AdminClient, ConfigResource, NewTopic
 from .config import parse_servers, suggest_keywords
 from .consumer import Consumer, IsolationLevel
@@ -33,6 +34,8 @@ from .produce.partitioner import murmur2
 from .producer import Producer
 from .record import ConsumerRecord
 from .resend_log import BLOCK_OFFSETS, Batch, Claim, ResendLog
+from .security import connector_of
+from .security_options import SecurityOptions
 from .work.results import COMPRESSION, MAX_RECORD_BYTES
 
 log = logging.getLogger(__name__)
@@ -121,11 +124,14 @@ class DeadLetterTopic:
         bootstrap_servers: str | list[str] = "localhost:9092",
         client_id: str = "minikafka",
         request_timeout_ms: int = 30_000,
+        **security: Unpack[SecurityOptions],
     ) -> None:
         """`topic` is the `dead_letter_topic` of a worker. Raises ValueError or TypeError."""
         parse_servers(bootstrap_servers)
         self._topic = topic
-        self._clients = _Clients(bootstrap_servers, client_id, request_timeout_ms)
+        self._clients = _Clients(
+            bootstrap_servers, client_id, request_timeout_ms, connector_of(security)
+        )
 
     async def letters(
         self,
@@ -269,6 +275,7 @@ class _Clients(NamedTuple):
     bootstrap_servers: str | list[str]
     client_id: str
     request_timeout_ms: int
+    connector: Connector
 
     def admin(self) -> _Admin:
         """Return a new admin client."""

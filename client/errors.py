@@ -2,6 +2,8 @@
 
     KafkaTimeout           an operation did not finish in time; the message names it
     CannotConnect          no broker can be reached
+    WrongSecurityProtocol  the same, because the listener expects something else; also NoToken
+    AuthenticationFailed   TLS or SASL has failed; each cause has a subclass (transport/errors)
     UnsupportedByCluster   the cluster lacks a feature
     ClientNotRunning       the client was used before start(), after close(), or in another loop
     NoOffset               a partition has no position, and `auto_offset_reset` is "none"
@@ -14,16 +16,38 @@ client. Their messages say what to do.
 from typing import Final
 
 from ..protocol.errors import ErrorCode, KafkaError, error_class
-from ..transport.errors import CannotConnect, KafkaTimeout, UnsupportedByCluster
+from ..transport.errors import (
+    AuthenticationFailed,
+    CannotConnect,
+    CertificateExpired,
+    ClientCertificateRejected,
+    KafkaTimeout,
+    MechanismNotEnabled,
+    NoToken,
+    UnknownAuthority,
+    UnsupportedByCluster,
+    WrongCredentials,
+    WrongHostName,
+    WrongSecurityProtocol,
+)
 
 __all__ = [
+    "AuthenticationFailed",
     "CannotConnect",
+    "CertificateExpired",
+    "ClientCertificateRejected",
     "ClientNotRunning",
     "KafkaError",
     "KafkaTimeout",
     "LogTruncation",
+    "MechanismNotEnabled",
     "NoOffset",
+    "NoToken",
+    "UnknownAuthority",
     "UnsupportedByCluster",
+    "WrongCredentials",
+    "WrongHostName",
+    "WrongSecurityProtocol",
 ]
 
 

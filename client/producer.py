@@ -19,7 +19,7 @@ Invariants:
 With a `transactional_id`, records are sent in transactions, which a `TransactionalSender` runs.
 `send_later` writes to a delay topic, from which a Worker forwards the record (see delay_steps).
 
-Left out: TLS and SASL; two-phase commit (KIP-939).
+Left out: two-phase commit (KIP-939).
 """
 
 import asyncio
@@ -30,7 +30,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequenc
 from datetime import datetime
 from random import Random
 from types import TracebackType
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, Self, Unpack
 
 from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
@@ -38,10 +38,11 @@ from ..protocol.records import HEADER_BYTES, RecordHeader
 from ..transport.connection import MAX_QUOTA_DELAY_MS
 from . import delay_steps
 from .administration.delay_topic import DelayTopics
-from .config import NetworkSettings, options_of, parse_servers, suggest_keywords
+from .client import Client
+from .config import suggest_keywords
 from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
 from .group.offsets import GroupMetadata, Offsets, committable
-from .lifetime import END_S, Lifetime
+from .lifetime import END_S
 from .network.metadata import TopicInfo
 from .network.network import Network
 from .network.tasks import require_loop
@@ -64,6 +65,7 @@ from .produce.partitioner import (
 from .produce.sender import Record, Sender
 from .produce.transactional_sender import TransactionalSender
 from .record import ConsumerRecord, RecordMetadata
+from .security_options import SecurityOptions
 
 log = logging.getLogger(__name__)
 
@@ -80,7 +82,7 @@ NO_TIMESTAMP: Final = -1
 MAX_TIMESTAMP_MS: Final = 2**63 - 1
 
 
-class Producer:
+class Producer(Client["_Running"]):
     """Writes records; one per program is enough, since all tasks of its event loop can share it."""
 
     @suggest_keywords
@@ -109,6 +111,7 @@ class Producer:
         metadata_max_age_ms: int = 300_000,
         random: Random | None = None,
         wall_clock: Callable[[], float] = time.time,
+        **security: Unpack[SecurityOptions],
     ) -> None:
         """Check the options; raises ValueError or TypeError. `start` opens the connections.
 
@@ -135,13 +138,16 @@ class Producer:
                 f"request_timeout_ms = {linger_ms + request_timeout_ms}: raise "
                 "delivery_timeout_ms, or lower the other two"
             )
-        self._random = random or Random()
-        self._network_settings = NetworkSettings(
-            bootstrap_servers=parse_servers(bootstrap_servers),
+        super().__init__(
+            "producer",
+            bootstrap_servers=bootstrap_servers,
             client_id=client_id,
             request_timeout_ms=request_timeout_ms,
             retry_backoff_ms=retry_backoff_ms,
             metadata_max_age_ms=metadata_max_age_ms,
+            allow_auto_create_topics=True,
+            random=random,
+            security=security,
         )
         self._settings = AccumulatorSettings(
             batch_size_bytes=min(batch_size_bytes, max_request_bytes),
@@ -163,30 +169,20 @@ class Producer:
         self._serializes = key_serializer is not None or value_serializer is not None
         self._max_block_ms = max_block_ms
         self._wall_clock = wall_clock
-        self._running: _Running | None = None
-        self._lifetime = Lifetime("producer", self._start, self.close, self._undelivered_count)
 
-    @classmethod
-    def from_config(cls, config: Mapping[str, object]) -> "Producer":
-        """Create a producer from options with Java names, as strings or typed (see config).
-
-        Raises ValueError for an option that is unknown or not supported.
-        """
-        return cls(**options_of(cls, config))
-
-    async def start(self) -> "Producer":
+    async def start(self) -> Self:
         """Find the cluster; raises CannotConnect or KafkaTimeout within `request_timeout_ms`.
 
         With a `transactional_id`, this aborts the open transaction of an earlier producer with the
         same id, which cannot continue. Raises UnsupportedByCluster if there are no transactions.
         """
-        await self._lifetime.start()
+        await super().start()
         return self
 
     async def _start(self) -> None:
         if self._running is not None:
             return
-        network = Network(self._network_settings, self._random)
+        network = self._new_network()
         await network.start()
         accumulator = Accumulator(self._settings, network.loop)
         if self._transactional_id is None:
@@ -255,10 +251,6 @@ class Producer:
             running.sender.close()
             sigterm.discard(self)
             await running.network.close()
-
-    async def __aenter__(self) -> "Producer":
-        """Call `start`, and return this producer."""
-        return await self.start()
 
     async def __aexit__(
         self,
@@ -488,12 +480,11 @@ class Producer:
         return sum(batch.record_count for batch in batches)
 
     def _require_running(self) -> "_Running":
-        if self._running is None:
-            raise self._lifetime.not_running()
+        running = super()._require_running()
         self._lifetime.check_loop()
-        if self._running.sender.error is not None:
-            raise self._running.sender.error
-        return self._running
+        if running.sender.error is not None:
+            raise running.sender.error
+        return running
 
     def _require_transactional(self) -> TransactionalSender:
         sender = self._require_running().sender

@@ -11,9 +11,9 @@ from typing import Any, Final
 
 from ..client.administration.topics import NewTopic, create_topics
 from ..client.background_loop import BackgroundLoop, background_loop
-from ..client.config import NetworkSettings, parse_servers
+from ..client.config import parse_servers
 from ..client.errors import KafkaTimeout
-from ..client.network.network import Network
+from ..client.network.network import Network, NetworkSettings
 from ..client.network.outcome import raise_first
 from ..client.producer import Producer
 from ..client.record import RecordMetadata

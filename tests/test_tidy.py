@@ -65,6 +65,7 @@ TESTED_ELSEWHERE = {
     "client/errors": "tests/client/test_public_face.py",
     "client/process_end": "tests/client/test_hosts.py",
     "client/record": "tests/client/test_public_face.py",
+    "client/security_options": "tests/client/test_security.py",
     "client/threads": "tests/client/test_hosts.py",
     "history/evidence": "tests/history/test_operation.py",
     "history/finding": "tests/history/test_timeline.py",
@@ -74,6 +75,11 @@ TESTED_ELSEWHERE = {
     "protocol/header": "tests/protocol/test_codec_tables.py",
     "protocol/primitives": "tests/protocol/test_codec_tables.py",
     "protocol/schema": "tests/protocol/test_codec_tables.py",
+    "protocol/scram": "tests/protocol/test_sasl.py",
+    "transport/control_connection": "tests/client/network/test_control_plane.py",
+    "transport/errors": "tests/transport/test_connector.py",
+    "transport/pem": "tests/client/test_security.py",
+    "transport/tls": "tests/transport/test_connector.py",
 }
 """Modules of mirrored packages that are tested together with others, and where."""
 

@@ -22,6 +22,7 @@ from .control_connection import ControlConnection
 from .errors import (
     AuthenticationFailed,
     CannotConnect,
+    ClientCertificateRejected,
     HungUp,
     KafkaTimeout,
     NetworkException,
@@ -112,20 +113,17 @@ class Connector:
         from .tls import certificate_rejected, trusting_context
 
         address, has_tls = f"{host}:{port}", self.tls is not None
-        try:
-            theirs = await Connector(self.tls)._protocol_of(host, port)
-        except HungUp:
-            try:
-                other = Connector(None if has_tls else trusting_context())
-                theirs = await other._protocol_of(host, port)
-            except (HungUp, AuthenticationFailed) as error:
-                # In TLS 1.3, a server checks the client's certificate after the handshake.
-                is_refusal = isinstance(error, AuthenticationFailed)
-                if not is_refusal and not await (self if has_tls else other)._has_tls(host, port):
-                    return None
-                if has_tls:
-                    return certificate_rejected(address, "it closes each connection at once")
-                theirs = "SSL or SASL_SSL, with a client certificate"
+        other = Connector(None if has_tls else trusting_context())
+        theirs = await Connector(self.tls)._protocol_of(host, port)
+        theirs = theirs or await other._protocol_of(host, port)
+        if theirs is None:
+            if not await (self if has_tls else other)._has_tls(host, port):
+                return None
+            # In TLS 1.3, a server checks the client's certificate after the handshake.
+            if has_tls:
+                evidence = "it hangs up after each handshake; so may a proxy whose broker is down"
+                return certificate_rejected(address, evidence)
+            theirs = "SSL or SASL_SSL, with a client certificate"
         if theirs == self.security_protocol:
             return None
         return WrongSecurityProtocol(
@@ -133,11 +131,14 @@ class Connector:
             f"{self.security_protocol}: change security_protocol (security.protocol), or the port"
         )
 
-    async def _protocol_of(self, host: str, port: int) -> str:
-        """Return the security protocol of a listener that this connector can talk to."""
+    async def _protocol_of(self, host: str, port: int) -> str | None:
+        """Return the security protocol of a listener; None if this connector cannot talk to it."""
         from .login import mechanisms_of
 
-        connection = await self.connect(host, port)
+        try:
+            connection = await self.connect(host, port)
+        except (HungUp, AuthenticationFailed):
+            return None
         try:
             offered = await mechanisms_of(connection, "", DIAGNOSIS_TIMEOUT_MS)
         finally:
@@ -145,9 +146,11 @@ class Connector:
         return _protocol_name(has_tls=self.tls is not None, has_sasl=offered is not None)
 
     async def _has_tls(self, host: str, port: int) -> bool:
-        """Return whether the handshake of TLS succeeds."""
+        """Return whether the handshake of TLS succeeds, apart from the client's certificate."""
         try:
             (await self.connect_control(host, port, DIAGNOSIS_TIMEOUT_MS)).close()
+        except ClientCertificateRejected:
+            pass
         except OSError:
             return False
         return True

@@ -121,9 +121,10 @@ class Login:
 
     async def _bearer_message(self) -> bytes:
         provider = self._token_provider
+        has_extensions = hasattr(provider, "extensions")
         try:
             token = await self._call(getattr(provider, "token", provider))
-            extensions = await self._call(provider.extensions) if _has_extensions(provider) else {}
+            extensions = await self._call(provider.extensions) if has_extensions else None
         except Exception as error:
             # Its text may contain a secret, such as a URL with a password.
             raise NoToken(f"the token callback has raised {type(error).__name__}") from error
@@ -140,16 +141,12 @@ class Login:
         return await result if inspect.isawaitable(result) else result
 
 
-def _has_extensions(provider: object) -> bool:
-    return callable(getattr(provider, "extensions", None))
-
-
 async def mechanisms_of(connection: Connection, wanted: str, timeout_ms: int) -> list[str] | None:
     """Start to authenticate; return the mechanisms of the listener, or None if it has no SASL."""
     if not connection.serves(SaslAuthenticateRequest):
         return None
     request = SaslHandshakeRequest(mechanism=wanted)
     response = await connection.request(request, SaslHandshakeResponse, timeout_ms)
-    if response.error_code == ErrorCode.UNSUPPORTED_SASL_MECHANISM:
+    if response.error_code == int(ErrorCode.UNSUPPORTED_SASL_MECHANISM):
         return [each for each in response.mechanisms if each != wanted]
     return None if response.error_code else [wanted]

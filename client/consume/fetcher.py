@@ -45,7 +45,7 @@ from ...protocol.compression import MAX_DECOMPRESSED_BYTES
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
 from ...transport.connection import Connection
-from ...transport.errors import NetworkException
+from ...transport.errors import AuthenticationFailed, NetworkException
 from ..group.coordinator import Coordinator
 from ..network.metadata import MAX_BACKOFF_MS, TopicPartition
 from ..network.network import Lane, Network, Signal, Wakeup
@@ -229,7 +229,9 @@ class Fetcher:
     def _retry_refused(self, state: PartitionState) -> bool:
         """Fetch a partition again if its error is a missing permission; return whether it is."""
         error = state.error
-        if error is None or error.code not in _NO_PERMISSION:
+        if error is None or not (
+            error.code in _NO_PERMISSION or isinstance(error, AuthenticationFailed)
+        ):
             return False
         state.error = None
         self._back_off(state, error)
@@ -285,9 +287,18 @@ class Fetcher:
             is_beside_full = len(with_room) < len(states)
             if is_beside_full:
                 with_room = [state for state in with_room if state.rest_until_ms <= now_ms]
-            connection = self._network.ready(leader, Lane.FETCHES) if with_room else None
+            connection = self._connection(leader, with_room) if with_room else None
             if connection is not None:
                 self._fetch(leader, connection, with_room, is_long_poll=not is_beside_full)
+
+    def _connection(self, leader: int, states: list[PartitionState]) -> Connection | None:
+        """Return the open connection to a leader, or None; a refusal stops the partitions."""
+        connection = self._network.ready(leader, Lane.FETCHES)
+        if connection is None and (error := self._network.refusal(leader, Lane.FETCHES)):
+            for state in states:
+                state.error = error
+            self.updated.fire()
+        return connection
 
     def _checked(self, leader: int, states: list[PartitionState]) -> list[PartitionState]:
         """Return the partitions that may be fetched now; start to check the others for truncation.
@@ -304,7 +315,7 @@ class Fetcher:
                 self._back_off(state)
         if not drained:
             return [state for state in states if state not in unchecked]
-        connection = self._network.ready(leader, Lane.FETCHES)
+        connection = self._connection(leader, drained)
         if connection is not None and not can_check(connection):
             return states
         if connection is not None:

@@ -18,11 +18,15 @@ Fetches and joins have connections of their own, because a broker responds in or
 connection, all later responses would wait behind a fetch that waits for records, or a join that
 waits for members.
 
-Left out: TLS and SASL; fetching from the nearest replica (KIP-392).
+If a broker and this client do not accept each other (AuthenticationFailed), the calls that need
+this broker fail at once. The client still tries to connect, because the cause may be corrected.
+
+Left out: fetching from the nearest replica (KIP-392).
 """
 
 import asyncio
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from enum import Enum
 from functools import partial
 from random import Random
@@ -32,8 +36,15 @@ from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
 from ...transport.connection import Connection
-from ...transport.errors import CannotConnect, KafkaTimeout
-from ..config import NetworkSettings
+from ...transport.connector import PLAINTEXT, Connector
+from ...transport.errors import (
+    AuthenticationFailed,
+    CannotConnect,
+    KafkaTimeout,
+    NoToken,
+    WrongCredentials,
+    WrongSecurityProtocol,
+)
 from ..errors import ClientNotRunning, last_error
 from .metadata import FIRST_VERSION_OF_EPOCHS, Metadata, TopicInfo, without_epochs
 from .reactions import METADATA
@@ -50,8 +61,24 @@ changed."""
 REFRESH_MS: Final = 1000
 """Minimum time for a response with metadata. After that another broker gets the request, as the
 first one may be frozen."""
+REFUSAL_MS: Final = 500
+"""How long after the pause of a channel its AuthenticationFailed still counts; then it is old."""
 UNKNOWN_TOPIC_GRACE_MS: Final = 3000
 """How long to wait for an unknown topic or partition: brokers learn of new ones with a delay."""
+
+
+@dataclass(frozen=True, slots=True)
+class NetworkSettings:
+    """The options of all clients for their connections and metadata."""
+
+    bootstrap_servers: tuple[tuple[str, int], ...]
+    client_id: str = "minikafka"
+    request_timeout_ms: int = 30_000
+    retry_backoff_ms: int = 100
+    reconnect_backoff_max_ms: int = 1000
+    metadata_max_age_ms: int = 300_000
+    allow_auto_create_topics: bool = True
+    connector: Connector = PLAINTEXT
 
 
 class Lane(Enum):
@@ -173,6 +200,14 @@ class Network:
             return None
         return KafkaError.of(channel.error.code, self._unreachable(node_id, lane))
 
+    def refusal(self, node_id: int, lane: Lane = Lane.DEFAULT) -> AuthenticationFailed | None:
+        """Return the error if the last attempt to connect to a node has just failed for good."""
+        channel = self._channels.get((node_id, lane))
+        if channel is None or not isinstance(error := channel.error, AuthenticationFailed):
+            return None
+        is_old = self.now_ms() > channel.retry_at_ms + REFUSAL_MS
+        return None if is_old else type(error)(str(error))
+
     def feature_level(self, name: str) -> int | None:
         """Return the finalized level of a feature, 0 by default; None if no connection is open."""
         channels = self._channels.values()
@@ -190,13 +225,15 @@ class Network:
             connections = [self.ready(node_id) for node_id in brokers]
             if any(connections):
                 return
+            if all(map(self.refusal, brokers)):
+                self._raise_refusal(brokers[0])
             if not await self.changed.wait(deadline_ms):
                 raise KafkaTimeout(self._unreachable(brokers[0]))
 
     async def connection(
         self, node_id: int, timeout_ms: int, lane: Lane = Lane.DEFAULT
     ) -> Connection:
-        """Return the connection to a node; raises KafkaTimeout.
+        """Return the connection to a node; raises KafkaTimeout or AuthenticationFailed.
 
         ANY_NODE is the best node at present. CONTROLLER is the controller, even if it changes
         during the call, or any node if it is unknown.
@@ -212,6 +249,7 @@ class Network:
             connection = self.ready(chosen, lane)
             if connection is not None:
                 return connection
+            self._raise_refusal(chosen, lane)
             if not await self.changed.wait(deadline_ms):
                 raise KafkaTimeout(self._unreachable(chosen, lane))
 
@@ -247,6 +285,7 @@ class Network:
                     f"no metadata of topic {name!r} within {timeout_ms} ms"
                     f"{last_error(self._refresh_error)}"
                 )
+            self._raise_refusal(self._choose())
             await self.changed.wait(retry_until_ms)
         return known
 
@@ -274,6 +313,7 @@ class Network:
         number = self.metadata.last_request + 1
         self.request_refresh()
         while self.metadata.last_answered < number:
+            self._raise_refusal(self._choose())
             if not await self.changed.wait(deadline_ms):
                 raise KafkaTimeout(
                     f"no new metadata within {timeout_ms} ms{last_error(self._refresh_error)}"
@@ -285,7 +325,7 @@ class Network:
         They share the time limit evenly, so that a frozen server leaves time for the others.
         """
         deadline_ms = self.now_ms() + self.settings.request_timeout_ms
-        errors: list[KafkaError | None] = []
+        errors: list[KafkaError] = []
         nodes = self._bootstrap_ids()
         self._random.shuffle(nodes)
         for number, node_id in enumerate(nodes):
@@ -303,7 +343,13 @@ class Network:
             except TimeoutError:
                 channel.close()  # Later requests must not use this connection.
                 channel.error = KafkaTimeout(f"no answer from {host}:{port} within {timeout_ms} ms")
-            errors.append(channel.error)
+            if channel.error is not None:
+                errors.append(await self.settings.connector.diagnose(host, port, channel.error))
+            if isinstance(channel.error, WrongCredentials | NoToken):
+                break  # The other servers would say the same.
+        for error in errors:
+            if isinstance(error, AuthenticationFailed | WrongSecurityProtocol | NoToken):
+                raise error
         kind = KafkaTimeout if any(isinstance(e, KafkaTimeout) for e in errors) else CannotConnect
         raise kind("; ".join(map(str, errors)) + "; is a broker running there?")
 
@@ -327,6 +373,12 @@ class Network:
                 self._refresh_error = error
                 self.retry_log.note("Metadata", "the cluster", error)
                 self._patience_ms = min(2 * self._patience_ms, self.settings.request_timeout_ms)
+                if isinstance(error, AuthenticationFailed):  # It came without a wait.
+                    await self.changed.wait(self.now_ms() + REFUSAL_MS)
+
+    def _raise_refusal(self, node_id: int, lane: Lane = Lane.DEFAULT) -> None:
+        if (error := self.refusal(node_id, lane)) is not None:
+            raise error
 
     def _other_broker(self) -> Connection | None:
         """Return an idle connection to a random broker; start to open one if there is none.

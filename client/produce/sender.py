@@ -32,7 +32,7 @@ from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.records import RecordHeader
 from ...transport.connection import Connection
-from ...transport.errors import KafkaTimeout, NetworkException
+from ...transport.errors import AuthenticationFailed, KafkaTimeout, NetworkException
 from ..errors import named
 from ..network.metadata import TopicPartition, error_code_of
 from ..network.network import Network, Signal, Wakeup, resolve
@@ -182,7 +182,8 @@ class Sender:
                 raise KafkaError.of(response.error_code, f"cannot get a producer id: {error}")
         except KafkaError as error:
             backoff_ms = settings.retry_backoff_ms
-            if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            is_denied = error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+            if is_denied or isinstance(error, AuthenticationFailed):
                 self._fail_all(error)
                 backoff_ms = MAX_BACKOFF_MS
             elif not INIT_PRODUCER_ID[error.code].asks_again:
@@ -235,6 +236,10 @@ class Sender:
                 by_leader.setdefault(leader, []).append(partition)
         for leader, partitions in by_leader.items():
             connection = self._network.ready(leader)
+            if connection is None and (error := self._network.refusal(leader)) is not None:
+                self._wakeup.set()  # The partitions may have more ready batches.
+                for batch in self._take(partitions):
+                    self._fail_refused(batch, error)
             if connection is None or self._in_flight.get(leader, 0) >= MAX_REQUESTS:
                 continue
             connection.on_writable = self._wakeup.set

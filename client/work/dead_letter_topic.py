@@ -55,7 +55,9 @@ class DeadLetterSetup:
     async def _create(self) -> None:
         consumer = self._consumer
         sources = consumer.subscription() | {name.topic for name in consumer.assignment()}
-        async with AdminClient(bootstrap_servers=consumer.known_servers()) as admin:
+        async with AdminClient(
+            bootstrap_servers=consumer.known_servers(), connector=consumer.connector
+        ) as admin:
             existing = await admin.list_topics()
             if self.name in existing:
                 return

@@ -25,15 +25,16 @@ from random import Random
 from typing import Final
 
 from ...protocol.errors import ErrorCode, KafkaError
+from ...transport.connector import Connector
 from .. import delay_steps
 from ..administration import delay_topic
 from ..administration.topics import delete_records
-from ..config import NetworkSettings, parse_servers
+from ..config import parse_servers
 from ..consume.session import RebalanceListener
 from ..consumer import Consumer
 from ..errors import named
 from ..network.metadata import TopicPartition
-from ..network.network import Network
+from ..network.network import Network, NetworkSettings
 from ..network.outcome import raise_first, topic_outcome
 from ..producer import Producer
 from ..record import ConsumerRecord, OffsetAndMetadata, ProducerRecord
@@ -125,7 +126,7 @@ class Forwarders:
         with self._clock.keep_sessions(self._consumer.group_id):
             while True:
                 try:
-                    async with _connect(self._consumer.known_servers()) as network:
+                    async with _connect(self._consumer) as network:
                         while True:
                             await asyncio.sleep(await self._look(network))
                 except KafkaError as error:
@@ -150,7 +151,9 @@ class Forwarders:
         for name, topic in wanted.items():
             error_code = found[name].error_code if name in found else None
             if error_code == int(ErrorCode.NONE):
-                forwarder = Forwarder(topic, consumer.known_servers(), self._clock)
+                forwarder = Forwarder(
+                    topic, consumer.known_servers(), consumer.connector, self._clock
+                )
                 self._running[topic] = forwarder, self._start(forwarder.run(), repr(topic))
             elif error_code == int(ErrorCode.TOPIC_AUTHORIZATION_FAILED):
                 # Kafka also says so if the topic does not exist, so this is no error.
@@ -163,13 +166,16 @@ class Forwarders:
 class Forwarder(RebalanceListener):
     """Moves the jobs in those steps of one delay topic that the group assigns to it."""
 
-    def __init__(self, topic: str, bootstrap_servers: list[str], clock: Clock) -> None:
+    def __init__(
+        self, topic: str, bootstrap_servers: list[str], connector: Connector, clock: Clock
+    ) -> None:
         """`topic` is that of the jobs. A forwarder runs only once."""
         self._topic = topic
         self._name = delay_steps.delay_topic_of(topic)
         self._clock = clock
         self._consumer = Consumer(
             bootstrap_servers=bootstrap_servers,
+            connector=connector,
             client_id=CLIENT_ID,
             group_id=self._name,
             enable_auto_commit=False,
@@ -181,6 +187,7 @@ class Forwarder(RebalanceListener):
         )
         self._producer = Producer(
             bootstrap_servers=bootstrap_servers,
+            connector=connector,
             client_id=CLIENT_ID,
             compression_type="gzip",  # A job may fit into its topic only if it is compressed.
             linger_ms=0,
@@ -201,7 +208,7 @@ class Forwarder(RebalanceListener):
         """Forward jobs until `stop` is called or the delay topic is deleted; raises KafkaError."""
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(self._clock.keep_sessions(self._name))
-            network = await stack.enter_async_context(_connect(self._consumer.bootstrap_servers))
+            network = await stack.enter_async_context(_connect(self._consumer))
             self._topic_id = await delay_topic.repair(network, self._name, TIMEOUT_MS)
             stack.push_async_callback(self._close_consumer)
             stack.push_async_callback(self._close_producer)
@@ -391,9 +398,10 @@ def _park(record: ConsumerRecord, reason: str) -> ProducerRecord:
 
 
 @contextlib.asynccontextmanager
-async def _connect(bootstrap_servers: list[str]) -> AsyncGenerator[Network]:
+async def _connect(consumer: Consumer) -> AsyncGenerator[Network]:
     settings = NetworkSettings(
-        bootstrap_servers=parse_servers(bootstrap_servers),
+        bootstrap_servers=parse_servers(consumer.known_servers()),
+        connector=consumer.connector,
         client_id=CLIENT_ID,
         allow_auto_create_topics=False,
     )

@@ -201,6 +201,7 @@ class DeadLetters:
         self._is_own = producer is None
         self._producer = producer or Producer(
             bootstrap_servers=consumer.bootstrap_servers,
+            connector=consumer.connector,
             compression_type=COMPRESSION,
             max_request_bytes=MAX_RECORD_BYTES,
         )

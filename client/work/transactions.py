@@ -122,6 +122,7 @@ class WorkTransactions(WorkCommits):
     def _new_producer(self) -> Producer:
         return Producer(
             bootstrap_servers=self._consumer.known_servers(),
+            connector=self._consumer.connector,
             transactional_id=f"{self._consumer.group_id}-{self._random.getrandbits(64):016x}",
             transaction_timeout_ms=TRANSACTION_TIMEOUT_MS,
             compression_type=COMPRESSION,
@@ -209,7 +210,9 @@ class WorkTransactions(WorkCommits):
         await self._producer.partitions_for(record.topic)  # This may create the topic.
         topic = ConfigResource.topic(record.topic)
         try:
-            async with AdminClient(bootstrap_servers=self._consumer.known_servers()) as admin:
+            async with AdminClient(
+                bootstrap_servers=self._consumer.known_servers(), connector=self._consumer.connector
+            ) as admin:
                 limit = (await admin.describe_configs([topic]))[topic]["max.message.bytes"].value
         except KafkaError:  # It needs a permission that a producer may lack.
             return

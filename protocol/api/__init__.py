@@ -8,6 +8,8 @@ A module has the name of the API in snake_case, and its classes are named after 
 or Response. Fields have Kafka's names in snake_case. Modules do not share structures, because
 Kafka's messages change independently of each other: a field can be tagged in one `NodeEndpoint` and
 not in another.
+
+The client also uses sasl_handshake and sasl_authenticate, which the broker does not serve.
 """
 
 import functools

@@ -5,9 +5,8 @@ from contextlib import asynccontextmanager
 from random import Random
 from typing import Any
 
-from minikafka.client.config import NetworkSettings
 from minikafka.client.group import coordinator
-from minikafka.client.network.network import Network
+from minikafka.client.network.network import Network, NetworkSettings
 from minikafka.protocol.api.api_versions import ApiVersion
 from minikafka.protocol.api.find_coordinator import (
     Coordinator,

@@ -13,6 +13,7 @@ from minikafka.client.config import (
     parse_servers,
     suggest_keywords,
 )
+from minikafka.client.security_options import is_security_name
 from minikafka.serializers import json_serializer, utf8_deserializer, utf8_serializer
 
 CLIENTS = (AdminClient, Cluster, Consumer, Producer)
@@ -62,7 +63,9 @@ def test_every_option_has_a_java_name(client):
 
 
 def test_every_java_option_is_known():
-    assert [name for name in JAVA_NAMES.split() if not known(name)] == []
+    assert [
+        name for name in JAVA_NAMES.split() if not known(name) and not is_security_name(name)
+    ] == []
     assert [name for name in FIXED_VALUES if not known(name)] == []
 
 
@@ -90,7 +93,10 @@ def test_every_java_option_is_known():
             {"partitioner": "round_robin"},
         ),
         ({"partitioner": "murmur2_random"}, {"partitioner": "murmur2"}),
-        ({"security.protocol": "PLAINTEXT", "max.in.flight": 5}, {}),
+        (
+            {"security.protocol": "PLAINTEXT", "max.in.flight": 5},
+            {"security_protocol": "PLAINTEXT"},
+        ),
     ],
 )
 def test_options_of_a_producer_are_converted(config, options):
@@ -131,8 +137,8 @@ def test_assignors_can_have_short_names_or_java_class_names():
             {"transaction.two.phase.commit.enable": "true"},
             "option 'transaction.two.phase.commit.enable' is not supported: two-phase",
         ),
-        ({"ssl.ca.location": "a"}, "option 'ssl.ca.location' is not supported: connections"),
-        ({"security.protocol": "SSL"}, "option 'security.protocol' is not supported: connect"),
+        ({"ssl.ca.location": "a"}, "ssl_cafile needs security_protocol"),
+        ({"sasl.kerberos.service.name": "kafka"}, "Kerberos is not supported"),
         ({"retries": 3}, "option 'retries' is not supported: set delivery.timeout"),
         ({"group.id": "g"}, "Producer has no option 'group.id': remove it"),
         ({"linger.ms": "5s"}, "linger.ms='5s': invalid literal for int"),

@@ -39,6 +39,7 @@ TWINS = [(getattr(minikafka, name), getattr(sync, name)) for name in sync.__all_
 FOR_THE_WORKER = {
     "hand_over",
     "known_servers",
+    "connector",
     "leaving",
     "release",
     "start_of",

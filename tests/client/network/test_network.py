@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from minikafka.client.config import NetworkSettings
 from minikafka.client.errors import CannotConnect, KafkaTimeout
 from minikafka.client.network.network import (
     ANY_NODE,
@@ -14,6 +13,7 @@ from minikafka.client.network.network import (
     Channel,
     Lane,
     Network,
+    NetworkSettings,
     Signal,
     Wakeup,
 )

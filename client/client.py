@@ -1,0 +1,104 @@
+"""What producer, consumer, admin client and cluster view share: connections and life cycle."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from random import Random
+from types import TracebackType
+from typing import Generic, Self, TypeVar
+
+from ..transport.connector import Connector
+from .config import options_of, parse_servers
+from .lifetime import Lifetime
+from .network.network import Network, NetworkSettings
+from .security import connector_of
+from .security_options import SecurityOptions
+
+Parts = TypeVar("Parts")
+
+
+class Client(ABC, Generic[Parts]):
+    """A client of a cluster. It has its `Parts` only between `start` and `close`."""
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        bootstrap_servers: str | list[str],
+        client_id: str,
+        request_timeout_ms: int,
+        retry_backoff_ms: int,
+        metadata_max_age_ms: int,
+        allow_auto_create_topics: bool,
+        random: Random | None,
+        security: SecurityOptions,
+    ) -> None:
+        """`name` is for messages; the other arguments are the options of all clients."""
+        self._random = random or Random()
+        self._network_settings = NetworkSettings(
+            bootstrap_servers=parse_servers(bootstrap_servers),
+            client_id=client_id,
+            request_timeout_ms=request_timeout_ms,
+            retry_backoff_ms=retry_backoff_ms,
+            metadata_max_age_ms=metadata_max_age_ms,
+            allow_auto_create_topics=allow_auto_create_topics,
+            connector=connector_of(security),
+        )
+        self._running: Parts | None = None
+        self._lifetime = Lifetime(name, self._start, self._end, self._undelivered_count)
+
+    @classmethod
+    def from_config(cls, config: Mapping[str, object]) -> Self:
+        """Create a client from options with Java names, as strings or typed (see config).
+
+        Raises ValueError for an option that is unknown or not supported.
+        """
+        return cls(**options_of(cls, config))
+
+    @property
+    def connector(self) -> Connector:
+        """The settings for TLS and SASL; with `connector=`, another client uses them too."""
+        return self._network_settings.connector
+
+    async def start(self) -> Self:
+        """Find the cluster; raises CannotConnect or KafkaTimeout within `request_timeout_ms`.
+
+        Raises AuthenticationFailed if client and cluster do not accept each other.
+        """
+        await self._lifetime.start()
+        return self
+
+    @abstractmethod
+    async def close(self) -> None:
+        """Close the connections."""
+
+    async def __aenter__(self) -> Self:
+        """Call `start`, and return this client."""
+        return await self.start()
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        """Call `close`, also after an error."""
+        await self.close()
+
+    @abstractmethod
+    async def _start(self) -> None:
+        """Create the parts, unless the client runs."""
+
+    async def _end(self) -> None:
+        """Close for a program that has not."""
+        await self.close()
+
+    def _undelivered_count(self) -> int:
+        return 0
+
+    def _new_network(self) -> Network:
+        return Network(self._network_settings, self._random)
+
+    def _require_running(self) -> Parts:
+        if self._running is None:
+            raise self._lifetime.not_running()
+        return self._running

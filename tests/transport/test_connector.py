@@ -1,0 +1,94 @@
+"""Tests of connections with TLS and SASL: each way to fail has its own error."""
+
+import ssl
+
+import pytest
+import trustme
+
+import minikafka
+from minikafka import AdminClient
+
+from ..certificates import identity
+from .scripted_broker import API_VERSIONS, HANG_UP, ScriptedBroker
+from .secure_front import MECHANISMS, PASSWORD, SecureFront
+
+PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+FOR_EVER_MS = 3_600_000
+
+
+async def error_of(**options) -> minikafka.KafkaError:
+    """Return the error of a start, which must not wait for its timeout or show the password."""
+    with pytest.raises(minikafka.KafkaError) as caught:
+        await AdminClient(**options, request_timeout_ms=FOR_EVER_MS).start()
+    assert PASSWORD[:2] not in repr(caught.value)
+    return caught.value
+
+
+async def reaches(**options) -> bool:
+    async with AdminClient(**options) as admin:
+        return bool((await admin.describe_cluster()).brokers)
+
+
+@pytest.mark.parametrize("theirs", PROTOCOLS)
+@pytest.mark.parametrize("ours", PROTOCOLS)
+async def test_only_the_same_protocol_connects(shared_broker, ours, theirs):
+    async with SecureFront(shared_broker.bootstrap_servers, theirs) as front:
+        options = front.options(security_protocol=ours)
+        if ours == theirs:
+            assert await reaches(**options)
+        else:
+            assert type(await error_of(**options)) is minikafka.WrongSecurityProtocol
+            assert front.logins == []
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS[1:])
+async def test_a_node_without_security_is_named_as_such(shared_broker, protocol):
+    options = SecureFront(":1", protocol).options(bootstrap_servers=shared_broker.bootstrap_servers)
+    assert type(await error_of(**options)) is minikafka.WrongSecurityProtocol
+
+
+async def test_a_server_that_hangs_up_on_all_protocols_gives_no_diagnosis():
+    async with ScriptedBroker({API_VERSIONS: lambda _: HANG_UP}) as broker:
+        error = await error_of(bootstrap_servers=broker.bootstrap_servers)
+    assert type(error) is minikafka.CannotConnect
+
+
+@pytest.mark.parametrize("mechanism", MECHANISMS)
+async def test_each_mechanism_needs_its_credentials_and_has_to_be_enabled(shared_broker, mechanism):
+    async with SecureFront(shared_broker.bootstrap_servers) as front:
+        assert await reaches(**front.options(mechanism))
+        wrong = {"sasl_plain_password": PASSWORD + "!", "sasl_oauth_token_provider": lambda: "x"}
+        error = await error_of(**front.options(mechanism, **wrong))
+        assert type(error) is minikafka.WrongCredentials
+        front.mechanisms.remove(mechanism)
+        assert type(await error_of(**front.options(mechanism))) is minikafka.MechanismNotEnabled
+
+
+@pytest.mark.parametrize(
+    ("certificate", "error", "switch"),
+    [
+        ({"issuer": trustme.CA()}, minikafka.UnknownAuthority, "ssl_check_certificate"),
+        ({"expired": True}, minikafka.CertificateExpired, "ssl_check_certificate"),
+        ({"name": "other.example"}, minikafka.WrongHostName, "ssl_check_hostname"),
+    ],
+)
+async def test_a_wrong_certificate_gets_no_credentials(shared_broker, certificate, error, switch):
+    async with SecureFront(shared_broker.bootstrap_servers, **certificate) as front:
+        assert type(await error_of(**front.options())) is error
+        assert front.logins == []
+        assert await reaches(**front.options(**{switch: False}))
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+async def test_a_listener_may_require_a_client_certificate(shared_broker, version):
+    front = SecureFront(shared_broker.bootstrap_servers, "SSL", needs_client=True)
+    front.tls.maximum_version = version
+    async with front:
+        certificate, key = identity("billing", password="x")
+        assert await reaches(**front.options(ssl_certdata=key + certificate, ssl_password="x"))
+        if version is ssl.TLSVersion.TLSv1_3:  # In TLS 1.2, asyncio's server only hangs up.
+            foreign = "".join(identity("billing", issuer=trustme.CA()))
+            for options in (front.options(), front.options(ssl_certdata=foreign)):
+                assert type(await error_of(**options)) is minikafka.ClientCertificateRejected
+            error = await error_of(bootstrap_servers=front.bootstrap_servers)
+            assert type(error) is minikafka.WrongSecurityProtocol
