@@ -30,6 +30,7 @@ lab/               runs the experiments of the tutorials
 tutorial           writes and checks the broker that readers of the tutorials build
 
 command            the event loop, the connection and the options of client commands
+client_config      reads the settings for TLS and SASL from a properties file
 completion         completes the names of topics, groups and transactional ids in a shell
 table              output as a table or as JSON
 printable          escapes control characters in names that clients chose

@@ -30,7 +30,7 @@ from ..client.consumer import Consumer
 from ..client.producer import Acks, CompressionName, Producer
 from ..protocol.errors import ErrorCode, error_class
 from . import command
-from .command import acks_option, compression_option
+from .command import Bootstrap, acks_option, compression_option
 from .failure import Failure
 from .in_flight import InFlight
 from .table import counted
@@ -120,7 +120,7 @@ def bench() -> None:
 @command.output_option
 @command.cluster_options
 def produce(
-    topic: str, partitions: int, records: int, output: str, bootstrap: str, **options: Any
+    topic: str, partitions: int, records: int, output: str, bootstrap: Bootstrap, **options: Any
 ) -> None:
     """Measure how fast the cluster acknowledges records.
 
@@ -144,7 +144,7 @@ def produce(
 @records_option(500_000)
 @command.output_option
 @command.cluster_options
-def consume(topic: str, records: int, output: str, bootstrap: str) -> None:
+def consume(topic: str, records: int, output: str, bootstrap: Bootstrap) -> None:
     """Measure how fast records are read from the beginning of a topic.
 
     \b
@@ -162,7 +162,7 @@ def consume(topic: str, records: int, output: str, bootstrap: str) -> None:
 @command.output_option
 @command.cluster_options
 def latency(
-    topic: str, records: int, record_bytes: int, acks: Acks, output: str, bootstrap: str
+    topic: str, records: int, record_bytes: int, acks: Acks, output: str, bootstrap: Bootstrap
 ) -> None:
     """Measure the latency of single records.
 
@@ -265,17 +265,15 @@ def _rank(share: float, count: int) -> int:
     return max(-(-int(share * 10) * count // 1000) - 1, 0)
 
 
-async def _produce(bootstrap: str, load: Load, output: str) -> None:
+async def _produce(bootstrap: Bootstrap, load: Load, output: str) -> None:
     async with _topic(bootstrap, load):
         measurement = await _send(bootstrap, load, output)
         _print_result(measurement, perf_counter(), output)
 
 
-async def _send(bootstrap: str, load: Load, output: str) -> Measurement:
+async def _send(bootstrap: Bootstrap, load: Load, output: str) -> Measurement:
     """Send all records; with the output "table", print a line every WINDOW_S seconds."""
-    producer = Producer(
-        bootstrap_servers=bootstrap, acks=load.acks, compression_type=load.compression
-    )
+    producer = Producer(**bootstrap.options, acks=load.acks, compression_type=load.compression)
     async with await command.connect(producer):
         measurement = Measurement("sent", perf_counter())
         in_flight, value = InFlight(), load.value()
@@ -303,7 +301,7 @@ async def _send(bootstrap: str, load: Load, output: str) -> Measurement:
         return measurement
 
 
-async def _consume(bootstrap: str, topic: str, record_count: int, output: str) -> None:
+async def _consume(bootstrap: Bootstrap, topic: str, record_count: int, output: str) -> None:
     if topic != TOPIC:
         await _read(bootstrap, topic, record_count, output)
         return
@@ -313,10 +311,10 @@ async def _consume(bootstrap: str, topic: str, record_count: int, output: str) -
         await _read(bootstrap, topic, record_count, output)
 
 
-async def _read(bootstrap: str, topic: str, record_count: int, output: str) -> None:
+async def _read(bootstrap: Bootstrap, topic: str, record_count: int, output: str) -> None:
     consumer = Consumer(
         topic,
-        bootstrap_servers=bootstrap,
+        **bootstrap.options,
         auto_offset_reset="earliest",
         allow_auto_create_topics=False,
     )
@@ -346,14 +344,14 @@ async def _read(bootstrap: str, topic: str, record_count: int, output: str) -> N
         _print_result(measurement, last_s, output)
 
 
-async def _latency(bootstrap: str, load: Load, output: str) -> None:
+async def _latency(bootstrap: Bootstrap, load: Load, output: str) -> None:
     async with _topic(bootstrap, load):
         await _measure_latency(bootstrap, load, output)
 
 
-async def _measure_latency(bootstrap: str, load: Load, output: str) -> None:
-    producer = Producer(bootstrap_servers=bootstrap, acks=load.acks, linger_ms=0)
-    consumer = Consumer(load.topic, bootstrap_servers=bootstrap, auto_offset_reset="latest")
+async def _measure_latency(bootstrap: Bootstrap, load: Load, output: str) -> None:
+    producer = Producer(**bootstrap.options, acks=load.acks, linger_ms=0)
+    consumer = Consumer(load.topic, **bootstrap.options, auto_offset_reset="latest")
     async with await command.connect(producer), await command.connect(consumer):
         value = load.value()
         acknowledged = Measurement("acknowledged", perf_counter())
@@ -371,7 +369,7 @@ async def _measure_latency(bootstrap: str, load: Load, output: str) -> None:
 
 
 @asynccontextmanager
-async def _topic(bootstrap: str, load: Load) -> AsyncGenerator[None]:
+async def _topic(bootstrap: Bootstrap, load: Load) -> AsyncGenerator[None]:
     """Create the topic if it does not exist; delete the default topic at the end."""
     async with await command.connect_admin(bootstrap) as admin:
         with suppress(TopicAlreadyExists):

@@ -19,7 +19,6 @@ import shlex
 import signal
 import socket
 from collections.abc import Callable
-from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, TypeAlias
@@ -42,7 +41,7 @@ from ..ui.process import UiProcess
 from .failure import DONE, FAILED, Failure
 from .node_options import build_config, read_pairs
 from .table import counted
-from .ui_option import listen_for_ui, ui_option
+from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
 
 COLOURS: Final = ("green", "yellow", "blue", "magenta", "cyan", "red")
 RESTART_AFTER_S: Final = 1.0
@@ -140,11 +139,16 @@ def cluster(
     )
     if ui is None:
         return asyncio.run(_run(nodes, log, restart))
+    properties = client_properties_for_ui()
     with (
         UiProcess(listen_for_ui(ui, "--ui", is_insecure=False)) as page,
         cluster_server.serve(nodes) as url,
     ):
-        return asyncio.run(_run(nodes, log, restart, partial(page.start, nodes_url=url)))
+
+        def start_page(servers: str) -> str:
+            return page.start(servers, nodes_url=url, client_properties=properties(servers))
+
+        return asyncio.run(_run(nodes, log, restart, start_page))
 
 
 def default_directory(count: int) -> Path:

@@ -10,8 +10,10 @@ import click
 from ..client.admin import ClusterDescription, PartitionReassignment, QuorumInfo, TopicInfo
 from ..client.errors import KafkaTimeout, UnsupportedByCluster
 from ..client.network.metadata import TopicPartition
+from ..protocol.errors import ErrorCode, KafkaError
 from . import command
 from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known
+from .command import Bootstrap
 from .failure import Failure
 from .table import show
 
@@ -24,7 +26,7 @@ Reassignments = Mapping[TopicPartition, PartitionReassignment]
 @click.option("--quorum", "with_quorum", is_flag=True, help="Also show the metadata quorum.")
 @command.output_option
 @command.cluster_options
-def cluster_info(with_quorum: bool, output: str, bootstrap: str) -> None:
+def cluster_info(with_quorum: bool, output: str, bootstrap: Bootstrap) -> None:
     """Show brokers, controller and under-replicated partitions.
 
     It warns of partitions without a leader, and of voters that have lost their vote.
@@ -79,7 +81,7 @@ def cluster_info(with_quorum: bool, output: str, bootstrap: str) -> None:
 
 
 async def _describe(
-    bootstrap: str, with_quorum: bool
+    bootstrap: Bootstrap, with_quorum: bool
 ) -> tuple[ClusterDescription, list[TopicInfo], Reassignments, QuorumInfo | None]:
     """Return the cluster, its topics, running reassignments, and the quorum if it is known."""
     async with await command.connect_admin(bootstrap) as admin:
@@ -89,6 +91,10 @@ async def _describe(
             moving = {}
         except KafkaTimeout as error:
             raise Failure(f"{NO_CONTROLLER} ({error})") from error
+        except KafkaError as error:
+            if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+                raise
+            moving = {}  # The rest needs no permission for the cluster.
         quorum = None
         if with_quorum:
             quorum = await admin.describe_quorum()

@@ -7,16 +7,18 @@
     await connect_admin(bootstrap)      starts an AdminClient
     await check_advertised(bootstrap)   fails if brokers cannot be reached where they advertise
 
-`cluster_options` gives a command -b/--bootstrap, `output_option` gives it -o/--output, and
-`acks_option` and `compression_option` give it the options of a producer.
+`cluster_options` gives a command -b/--bootstrap and --client-config, which become one argument, a
+Bootstrap. `output_option` gives it -o/--output, and `acks_option` and `compression_option` give it
+the options of a producer.
 """
 
 import asyncio
 import signal
 from collections.abc import Awaitable, Callable, Coroutine
+from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypedDict, TypeVar
 
 import click
 from click.core import ParameterSource
@@ -24,15 +26,18 @@ from click.core import ParameterSource
 from ..client.admin import AdminClient
 from ..client.background_loop import AsyncioClient, new_loop
 from ..client.config import parse_servers
-from ..client.errors import CannotConnect, KafkaError, KafkaTimeout
+from ..client.errors import CannotConnect, KafkaError, KafkaTimeout, WrongSecurityProtocol
 from ..client.network.network import Network, NetworkSettings
 from ..client.producer import Acks
 from ..protocol.errors import ErrorCode
 from ..testing.broker import BrokerFailed
+from ..transport.connector import PLAINTEXT, Connector
+from .client_config import ClientConfig, client_config_option, config_of
 from .failure import Failure, NoBroker
 
 REQUEST_TIMEOUT_MS: Final = 10_000
 """Shorter than the client's default, because a person waits at a terminal."""
+SECURITY_HINT: Final = "; a command reads these settings from --client-config FILE"
 ADVERTISED_TIMEOUT_MS: Final = 5000
 ACKS: Final[dict[str, Acks]] = {"all": "all", "1": 1, "0": 0}
 COMPRESSIONS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
@@ -53,6 +58,32 @@ C = TypeVar("C", bound=AsyncioClient)
 Command = TypeVar("Command", bound=Callable[..., Any])
 
 
+class _ClientOptions(TypedDict):
+    bootstrap_servers: str
+    connector: Connector
+
+
+@dataclass(frozen=True, slots=True)
+class Bootstrap:
+    """How to reach a cluster; `config` is the file that has the settings for TLS and SASL."""
+
+    servers: str
+    config: ClientConfig | None = None
+
+    @property
+    def connector(self) -> Connector:
+        """The connector with the settings of the file."""
+        return PLAINTEXT if self.config is None else self.config.connector
+
+    @property
+    def options(self) -> _ClientOptions:
+        """The keyword arguments for a client of this cluster."""
+        return {"bootstrap_servers": self.servers, "connector": self.connector}
+
+    def __str__(self) -> str:
+        return self.servers
+
+
 def run(work: Coroutine[Any, Any, T]) -> T:
     """Run `work` on a new event loop and return its result.
 
@@ -64,6 +95,8 @@ def run(work: Coroutine[Any, Any, T]) -> T:
             return runner.run(work)
     except asyncio.CancelledError as error:
         raise KeyboardInterrupt from error
+    except WrongSecurityProtocol as error:
+        raise NoBroker(f"{error}{SECURITY_HINT}") from error
     except CannotConnect as error:
         raise NoBroker(f"{error}{_other_node_hint()}") from error
     except KafkaError as error:
@@ -120,14 +153,16 @@ async def connect(client: C) -> C:
     return client
 
 
-async def connect_admin(bootstrap: str, timeout_ms: int | None = None) -> AdminClient:
+async def connect_admin(bootstrap: Bootstrap, timeout_ms: int | None = None) -> AdminClient:
     """Start an AdminClient with the request timeout of commands, or another one."""
     timeout_ms = timeout_ms or REQUEST_TIMEOUT_MS
-    return await connect(AdminClient(bootstrap_servers=bootstrap, request_timeout_ms=timeout_ms))
+    return await connect(AdminClient(**bootstrap.options, request_timeout_ms=timeout_ms))
 
 
 def ask(
-    bootstrap: str, request: Callable[[AdminClient], Awaitable[T]], timeout_ms: int | None = None
+    bootstrap: Bootstrap,
+    request: Callable[[AdminClient], Awaitable[T]],
+    timeout_ms: int | None = None,
 ) -> T:
     """Connect an AdminClient, and return the answer to one request; raises as `run` does."""
 
@@ -138,13 +173,17 @@ def ask(
     return run(work())
 
 
-async def check_advertised(bootstrap: str) -> None:
+async def check_advertised(bootstrap: Bootstrap) -> None:
     """Raise KafkaTimeout if no broker can be reached at the address that it advertises.
 
     Producers and consumers retry for minutes, because a broker may be restarting. At the start of
     a command the likely reason is a wrong address.
     """
-    settings = NetworkSettings(parse_servers(bootstrap), request_timeout_ms=REQUEST_TIMEOUT_MS)
+    settings = NetworkSettings(
+        parse_servers(bootstrap.servers),
+        connector=bootstrap.connector,
+        request_timeout_ms=REQUEST_TIMEOUT_MS,
+    )
     network = await connect(Network(settings, Random()))
     try:
         await network.reach_any_broker(ADVERTISED_TIMEOUT_MS)
@@ -153,7 +192,7 @@ async def check_advertised(bootstrap: str) -> None:
 
 
 def cluster_options(command: Command) -> Command:
-    """Add the option -b/--bootstrap to a command."""
+    """Add the options -b/--bootstrap and --client-config; the argument is a Bootstrap."""
     return click.option(
         "-b",
         "--bootstrap",
@@ -161,12 +200,23 @@ def cluster_options(command: Command) -> Command:
         envvar="MINIKAFKA_BOOTSTRAP",
         default="127.0.0.1:9092",
         show_default=True,
-        callback=check_bootstrap,
+        callback=_bootstrap,
         help="Address of one or more brokers (env var: MINIKAFKA_BOOTSTRAP).",
-    )(command)
+    )(client_config_option()(command))
 
 
-def check_bootstrap(context: click.Context, parameter: click.Parameter, value: str) -> str:
+def _bootstrap(context: click.Context, parameter: click.Parameter, value: str) -> Bootstrap:
+    """Take the address from -b, the file of the option, the variables, or the default."""
+    config, source = config_of(context), context.get_parameter_source("bootstrap")
+    if config is not None and config.servers:
+        is_outranked = source is ParameterSource.ENVIRONMENT and not config.is_from_variable
+        if source is ParameterSource.DEFAULT or is_outranked:
+            context.set_parameter_source("bootstrap", ParameterSource.DEFAULT_MAP)
+            value = config.servers
+    return Bootstrap(check_servers(value), config)
+
+
+def check_servers(value: str) -> str:
     """Return the value if it is a list of bootstrap servers; otherwise raise click.BadParameter."""
     try:
         parse_servers(value)

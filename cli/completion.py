@@ -42,8 +42,11 @@ def transactional_ids(
 def _names(
     context: click.Context, incomplete: str, request: Callable[[AdminClient], Awaitable[list[str]]]
 ) -> list[str]:
+    bootstrap = context.params.get("bootstrap")
+    if not isinstance(bootstrap, command.Bootstrap):  # An option has a wrong value.
+        return []
     try:
-        found = command.ask(context.params["bootstrap"], request, TIMEOUT_MS)
+        found = command.ask(bootstrap, request, TIMEOUT_MS)
     except click.ClickException:
         return []
     # The shell would print control characters as they are.

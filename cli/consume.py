@@ -25,6 +25,7 @@ from ..client.network.metadata import TopicPartition
 from ..client.record import ConsumerRecord
 from ..protocol.errors import ErrorCode, error_class
 from . import command, completion
+from .command import Bootstrap
 from .failure import INTERRUPTED, Failure
 from .record_format import DEFAULT_FORMAT, Formatter, json_line, parse_format
 from .start_position import (
@@ -108,7 +109,7 @@ def consume(
     isolation_level: IsolationLevel,
     format_text: str,
     output: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """Write the records of topics to stdout.
 
@@ -163,10 +164,10 @@ class Membership(RebalanceListener):
         self.is_assigned = False
 
 
-async def _consume(bootstrap: str, task: Task) -> None:
+async def _consume(bootstrap: Bootstrap, task: Task) -> None:
     membership = Membership()
     consumer = Consumer(
-        bootstrap_servers=bootstrap,
+        **bootstrap.options,
         group_id=task.group,
         auto_offset_reset="latest" if isinstance(task.start, End) else "earliest",
         allow_auto_create_topics=not task.exit_at_end,  # A misspelt name creates no topic.
@@ -193,7 +194,7 @@ async def _consume(bootstrap: str, task: Task) -> None:
         await write_records(consumer, task, membership)
 
 
-async def _missing_topics(bootstrap: str, names: Sequence[str]) -> list[str]:
+async def _missing_topics(bootstrap: Bootstrap, names: Sequence[str]) -> list[str]:
     """Return the topics that do not exist; raises KafkaError for an invalid name."""
     missing: list[str] = []
     async with await command.connect_admin(bootstrap) as admin:

@@ -14,7 +14,7 @@ import click
 
 from ..client.dead_letters import DeadLetter, DeadLetterTopic
 from . import command, completion
-from .command import Command
+from .command import Bootstrap, Command
 from .failure import Failure
 from .log.segment_dump import shown_time
 from .printable import printable
@@ -109,7 +109,7 @@ def selection_options(function: Command) -> Command:
 @dead_letters.command("list")
 @selection_options
 @click.option("--pending", is_flag=True, help="Leave out letters that were resent.")
-def list_(topic: str, output: str, bootstrap: str, pending: bool, **selection: Any) -> None:
+def list_(topic: str, output: str, bootstrap: Bootstrap, pending: bool, **selection: Any) -> None:
     """List dead letters with their errors.
 
     \b
@@ -132,7 +132,7 @@ def list_(topic: str, output: str, bootstrap: str, pending: bool, **selection: A
 
 @dead_letters.command("show")
 @selection_options
-def show_(topic: str, output: str, bootstrap: str, **selection: Any) -> None:
+def show_(topic: str, output: str, bootstrap: Bootstrap, **selection: Any) -> None:
     """Print dead letters with key, value and headers.
 
     \b
@@ -158,7 +158,7 @@ def show_(topic: str, output: str, bootstrap: str, **selection: Any) -> None:
 @dead_letters.command()
 @selection_options
 @click.option("--dry-run", is_flag=True, help="Only list the letters that would be resent.")
-def resend(topic: str, output: str, bootstrap: str, dry_run: bool, **selection: Any) -> None:
+def resend(topic: str, output: str, bootstrap: Bootstrap, dry_run: bool, **selection: Any) -> None:
     """Write dead letters to their original topics, each only once.
 
     Without a condition, this resends all letters that were not resent before. Every consumer group
@@ -189,12 +189,12 @@ def resend(topic: str, output: str, bootstrap: str, dry_run: bool, **selection: 
     click.echo(f"{verb} {counted(result.resent, 'dead letter')}{before}", err=True)
 
 
-def _run(topic: str, bootstrap: str, work: Callable[[DeadLetterTopic], Awaitable[T]]) -> T:
+def _run(topic: str, bootstrap: Bootstrap, work: Callable[[DeadLetterTopic], Awaitable[T]]) -> T:
     async def connected() -> T:
         await command.check_advertised(bootstrap)
         timeout_ms = command.REQUEST_TIMEOUT_MS
         return await work(
-            DeadLetterTopic(topic, bootstrap_servers=bootstrap, request_timeout_ms=timeout_ms)
+            DeadLetterTopic(topic, **bootstrap.options, request_timeout_ms=timeout_ms)
         )
 
     try:

@@ -26,18 +26,18 @@ from ..broker.log import checkpoints
 from ..broker.process import raise_descriptor_limit
 from ..broker.raft.peers import ForeignDirectory
 from ..client.config import parse_servers
-from ..client.errors import KafkaError
+from ..client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
 from ..protocol.api import api_name, request_class
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.api.produce import ProduceRequest
 from ..protocol.compression import CompressionType, compress, decompress
 from ..protocol.crc32c import crc32c
-from ..protocol.primitives import ProtocolError
 from ..protocol.schema import schema_of
 from ..transport.connection import Connection
 from ..transport.connector import Connector
 from . import command
 from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known
+from .command import Bootstrap
 from .failure import Failure
 from .table import show
 
@@ -100,7 +100,7 @@ def bad(check: str, what: str) -> Finding:
 @command.output_option
 @command.cluster_options
 @click.pass_context
-def doctor(context: click.Context, data_dir: str, output: str, bootstrap: str) -> None:
+def doctor(context: click.Context, data_dir: str, output: str, bootstrap: Bootstrap) -> None:
     """Check this machine, the data directory and the brokers.
 
     The command changes nothing. The exit status is 1 if a check fails. A missing broker is a
@@ -254,30 +254,42 @@ def _size(size_bytes: int) -> str:
     return f"{size_bytes / (1 << 30):.1f} GiB"
 
 
-async def broker_findings(bootstrap: str, is_expected: bool) -> list[Finding]:
+async def broker_findings(bootstrap: Bootstrap, is_expected: bool) -> list[Finding]:
     """Check the broker at each address; a missing broker is bad only if one `is_expected`."""
     findings: list[Finding] = []
-    for host, port in parse_servers(bootstrap):
-        try:
-            connection = await _connect(host, port)
-        except KafkaError as error:
-            sentence = f"{error}; start one with `minikafka serve`, or name another with -b"
-            findings.append((bad if is_expected else warn)("broker", sentence))
-            continue
-        try:
-            findings.append(_apis(connection))
-            findings += await _advertised(connection)
-        except (KafkaError, ProtocolError) as error:
-            findings.append(bad("broker", f"{host}:{port} accepts connections, but: {error}"))
-        finally:
-            connection.close()
-            await connection.wait_closed()
+    for host, port in parse_servers(bootstrap.servers):
+        findings += await _broker(bootstrap.connector, host, port, is_expected)
     if any(each.check == "advertised" and each.status is Status.OK for each in findings):
         findings += await _cluster(bootstrap)
     return findings
 
 
-async def _cluster(bootstrap: str) -> list[Finding]:
+async def _broker(connector: Connector, host: str, port: int, is_expected: bool) -> list[Finding]:
+    connection = None
+    try:
+        connection = await connector.connect(host, port, timeout_ms=TIMEOUT_MS)
+        apis, advertised = _apis(connection), await _advertised(connector, connection)
+    except KafkaError as failure:
+        error = await connector.diagnose(host, port, failure)
+        if isinstance(error, WrongSecurityProtocol):
+            return [bad("security", f"{error}{command.SECURITY_HINT}")]
+        if isinstance(error, AuthenticationFailed):
+            return [bad("security", str(error))]
+        if connection is not None:
+            problem = f"{host}:{port} accepts connections, but: {error}"
+            return [_apis(connection), bad("broker", problem)]
+        sentence = f"{error}; start one with `minikafka serve`, or name another with -b"
+        return [(bad if is_expected else warn)("broker", sentence)]
+    finally:
+        if connection is not None:
+            connection.close()
+            await connection.wait_closed()
+    security = ok("security", f"{host}:{port} accepts this client by {connector.security_protocol}")
+    is_secured = connector.tls is not None or connector.login is not None
+    return [apis, *([security] if is_secured else []), *advertised]
+
+
+async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
     """Check that all partitions have a leader, and all voters their vote."""
     check = "cluster"
     try:
@@ -310,7 +322,7 @@ def _is_served(connection: Connection, key: int) -> bool:
     return request is not None and connection.serves(request)
 
 
-async def _advertised(connection: Connection) -> list[Finding]:
+async def _advertised(connector: Connector, connection: Connection) -> list[Finding]:
     """Check that each broker of the cluster can be reached at its advertised address."""
     request = MetadataRequest(topics=[], allow_auto_topic_creation=False)
     response = await connection.request(request, MetadataResponse, TIMEOUT_MS)
@@ -321,7 +333,10 @@ async def _advertised(connection: Connection) -> list[Finding]:
     for broker in response.brokers:
         address = f"{broker.host}:{broker.port}"
         try:
-            reached = await _connect(broker.host, broker.port)
+            reached = await connector.connect(broker.host, broker.port, timeout_ms=TIMEOUT_MS)
+        except AuthenticationFailed as error:
+            findings.append(bad("security", f"broker {broker.node_id}: {error}"))
+            continue
         except KafkaError as error:
             remedy = "set --advertise on that broker to an address that this machine can reach"
             sentence = f"broker {broker.node_id} advertises {address}: {error}; {remedy}"
@@ -331,7 +346,3 @@ async def _advertised(connection: Connection) -> list[Finding]:
         await reached.wait_closed()
         findings.append(ok(check, f"broker {broker.node_id} is reachable at {address}"))
     return findings
-
-
-async def _connect(host: str, port: int) -> Connection:
-    return await Connector().connect(host, port, timeout_ms=TIMEOUT_MS)

@@ -18,6 +18,7 @@ from ..client.cluster import Cluster
 from ..client.node_events import NodeEventReader, chapter_of
 from ..protocol.control import NodeEvent
 from . import command
+from .command import Bootstrap
 from .printable import printable
 
 POLL_S: Final = 0.5
@@ -42,7 +43,7 @@ COLOURS: Final = {"debug": "bright_black", "info": None, "warning": "yellow"}
 )
 @command.output_option
 @command.cluster_options
-def events(follow: bool, details: bool, source: bool, output: str, bootstrap: str) -> None:
+def events(follow: bool, details: bool, source: bool, output: str, bootstrap: Bootstrap) -> None:
     """Show what the nodes have decided recently, and why.
 
     Examples are elections, rebalances and changes of the in-sync replicas. Each node keeps its
@@ -58,10 +59,10 @@ def events(follow: bool, details: bool, source: bool, output: str, bootstrap: st
 
 
 async def _show_events(
-    bootstrap: str, follow: bool, details: bool, source: bool, output: str
+    bootstrap: Bootstrap, follow: bool, details: bool, source: bool, output: str
 ) -> None:
     cluster = Cluster(
-        bootstrap_servers=bootstrap,
+        **bootstrap.options,
         request_timeout_ms=command.REQUEST_TIMEOUT_MS,
         metadata_max_age_ms=METADATA_MAX_AGE_MS,
     )

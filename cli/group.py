@@ -17,6 +17,7 @@ from ..client.network.metadata import TopicInfo, TopicPartition
 from ..client.network.requests import EARLIEST, LATEST, NO_OFFSET
 from ..protocol.errors import ErrorCode, KafkaError
 from . import command, completion
+from .command import Bootstrap
 from .failure import Failure
 from .printable import printable
 from .start_position import (
@@ -106,7 +107,7 @@ def group() -> None:
 )
 @command.output_option
 @command.cluster_options
-def list_(states: tuple[str, ...], output: str, bootstrap: str) -> None:
+def list_(states: tuple[str, ...], output: str, bootstrap: Bootstrap) -> None:
     """List the groups of all brokers.
 
     \b
@@ -124,7 +125,7 @@ def list_(states: tuple[str, ...], output: str, bootstrap: str) -> None:
 @click.option("--members", is_flag=True, help="Show members and partitions instead of offsets.")
 @command.output_option
 @command.cluster_options
-def describe(names: tuple[str, ...], members: bool, output: str, bootstrap: str) -> None:
+def describe(names: tuple[str, ...], members: bool, output: str, bootstrap: Bootstrap) -> None:
     """Show the committed offsets and the lag of groups.
 
     The lag is the number of offsets from the committed offset to the end of the partition. A
@@ -168,7 +169,7 @@ def reset_offsets(
     where: str,
     dry_run: bool,
     output: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """Reset the committed offsets of a group.
 
@@ -198,7 +199,7 @@ def reset_offsets(
 @click.argument("names", nargs=-1, required=True, shell_complete=completion.groups)
 @command.output_option
 @command.cluster_options
-def delete(names: tuple[str, ...], output: str, bootstrap: str) -> None:
+def delete(names: tuple[str, ...], output: str, bootstrap: Bootstrap) -> None:
     """Delete groups with their committed offsets.
 
     A group with members is not deleted: stop the members first.
@@ -212,7 +213,7 @@ def delete(names: tuple[str, ...], output: str, bootstrap: str) -> None:
 
 
 async def _describe(
-    bootstrap: str, names: tuple[str, ...], with_lag: bool
+    bootstrap: Bootstrap, names: tuple[str, ...], with_lag: bool
 ) -> tuple[list[GroupDescription], list[PartitionLag]]:
     async with await command.connect_admin(bootstrap) as admin:
         groups = list((await admin.describe_groups(names)).values())
@@ -298,7 +299,7 @@ async def _ends(
     return {partition: each.offset for partition, each in found.items()}
 
 
-async def _reset(bootstrap: str, reset: Reset) -> list[tuple[str, int, int | None, int]]:
+async def _reset(bootstrap: Bootstrap, reset: Reset) -> list[tuple[str, int, int | None, int]]:
     """Reset the offsets, unless it is a dry run; return a row for each partition."""
     async with await command.connect_admin(bootstrap) as admin:
         await _check_is_empty(admin, reset.group)

@@ -27,7 +27,9 @@ from .text_encoding import decode, unify_line_ends
 log = logging.getLogger("minikafka.node")
 
 ENVIRONMENT_PREFIX: Final = "MINIKAFKA_"
-NOT_NODE_OPTIONS: Final = frozenset({"MINIKAFKA_BOOTSTRAP", "MINIKAFKA_CONFIG", "MINIKAFKA_FAULTS"})
+NOT_NODE_OPTIONS: Final = frozenset(
+    {"MINIKAFKA_BOOTSTRAP", "MINIKAFKA_CLIENT_CONFIG", "MINIKAFKA_CONFIG", "MINIKAFKA_FAULTS"}
+)
 """Variables with the prefix that belong to other commands, not to nodes."""
 _SERVICE: Final = re.compile(r"MINIKAFKA_(\w+_)?(SERVICE_HOST|SERVICE_PORT|PORT_\d+_|PORT=\w+://)")
 """The start of NAME=VALUE, if Kubernetes set the variable for a Service such as `minikafka`."""

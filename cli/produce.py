@@ -23,7 +23,7 @@ from ..client.producer import MAX_REQUEST_BYTES, Acks, CompressionName, Producer
 from ..client.record import ProducerRecord
 from ..protocol.errors import ErrorCode, error_class
 from . import command, completion
-from .command import acks_option, compression_option
+from .command import Bootstrap, acks_option, compression_option
 from .failure import Failure
 from .in_flight import InFlight
 from .input_lines import MAX_LINE_BYTES, byte_lines
@@ -113,7 +113,7 @@ def produce(
     key_delimiter: str | None,
     headers: tuple[str, ...],
     file: str | None,
-    bootstrap: str,
+    bootstrap: Bootstrap,
     **options: Any,
 ) -> None:
     """Write each line of the input to a topic as a record.
@@ -153,10 +153,10 @@ def produce(
         command.run_until_terminated(_produce(bootstrap, task, descriptor))
 
 
-async def _produce(bootstrap: str, task: Task, descriptor: int) -> None:
+async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
     """Send every line; raises Failure if a record was not written."""
     producer = Producer(
-        bootstrap_servers=bootstrap,
+        **bootstrap.options,
         acks=task.acks,
         compression_type=task.compression,
         max_request_bytes=task.max_request_bytes,

@@ -26,6 +26,7 @@ from ..testing.broker import BrokerFailed
 from ..testing.cluster import Cluster
 from ..testing.cluster_server import serve
 from ..testing.faults import Redelivery
+from .client_config import VARIABLE
 from .failure import Failure
 from .node_options import build_config, read_pairs
 
@@ -116,8 +117,10 @@ def run(
                 cluster.create_topic(name, count)
             faults = [cluster.faults.redeliver(group) for group in redelivered]
             addresses = dict.fromkeys(ADDRESS_VARIABLES, cluster.bootstrap_servers)
+            # The settings and credentials in this file belong to another cluster.
+            inherited = {name: value for name, value in os.environ.items() if name != VARIABLE}
             with serve(cluster) as url:
-                status = child.run(command, {**os.environ, **addresses, FAULTS_VARIABLE: url})
+                status = child.run(command, {**inherited, **addresses, FAULTS_VARIABLE: url})
             report_exits(cluster)
             report_redeliveries(cluster, faults, status)
             return status

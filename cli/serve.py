@@ -21,7 +21,7 @@ from ..broker.options import ConfigError
 from .failure import Failure
 from .node_options import build_config, read_pairs
 from .printable import printable
-from .ui_option import listen_for_ui, ui_option
+from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
 
 if TYPE_CHECKING:
     from ..broker.node import Node, OnReady
@@ -164,12 +164,14 @@ def _run_with_ui(run_node: "RunNode", config: BrokerConfig, ui: str) -> int:
     """Run a node, and beside it the web UI on this address."""
     from ..ui.process import UiProcess
 
+    properties = client_properties_for_ui()
+
     def start(node: "Node") -> None:
         clients, metrics = (
             format_address(*local_address(each))
             for each in (node.client_address, node.metrics_address)
         )
-        url = page.start(clients, metrics if config.metrics else "")
+        url = page.start(clients, metrics if config.metrics else "", "", properties(clients))
         click.echo(f"web UI: {url}")
 
     with UiProcess(listen_for_ui(ui, "--ui", is_insecure=config.insecure_listen)) as page:

@@ -25,6 +25,7 @@ from ..client.cluster import Cluster, Segment
 from ..client.network.metadata import NO_LEADER, TopicInfo, TopicPartition
 from ..client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp
 from . import command, completion
+from .command import Bootstrap
 from .failure import Failure
 from .log.segment_dump import shown_time
 from .node_options import read_pairs
@@ -103,7 +104,7 @@ def create(
     replication_factor: int | None,
     pairs: tuple[str, ...],
     output: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """Create a topic.
 
@@ -122,7 +123,7 @@ def create(
 @click.option("--internal", is_flag=True, help="Also list internal topics.")
 @command.output_option
 @command.cluster_options
-def list_(internal: bool, output: str, bootstrap: str) -> None:
+def list_(internal: bool, output: str, bootstrap: Bootstrap) -> None:
     """List the topics.
 
     \b
@@ -143,7 +144,9 @@ def list_(internal: bool, output: str, bootstrap: str) -> None:
 @click.option("--segments", "with_segments", is_flag=True, help="Also list the log segments.")
 @command.output_option
 @command.cluster_options
-def describe(names: tuple[str, ...], with_segments: bool, output: str, bootstrap: str) -> None:
+def describe(
+    names: tuple[str, ...], with_segments: bool, output: str, bootstrap: Bootstrap
+) -> None:
     """Show the options and partitions of topics.
 
     Only options that differ from the default are shown. END OFFSET is the offset of the next
@@ -204,7 +207,7 @@ def alter(
     pairs: tuple[str, ...],
     deleted: tuple[str, ...],
     output: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """Change the options of a topic, or add partitions.
 
@@ -227,7 +230,7 @@ def alter(
 @click.argument("names", nargs=-1, required=True, shell_complete=completion.topics)
 @command.output_option
 @command.cluster_options
-def delete(names: tuple[str, ...], output: str, bootstrap: str) -> None:
+def delete(names: tuple[str, ...], output: str, bootstrap: Bootstrap) -> None:
     """Delete topics with all their records.
 
     If one of the topics does not exist, none is deleted.
@@ -264,7 +267,7 @@ def elect(
     indexes: tuple[int, ...],
     unclean: bool,
     output: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """Elect the preferred leader of each partition.
 
@@ -289,7 +292,7 @@ def elect(
 
 
 async def _describe_with_offsets(
-    bootstrap: str, names: tuple[str, ...]
+    bootstrap: Bootstrap, names: tuple[str, ...]
 ) -> tuple[Entries, list[TopicInfo], dict[TopicPartition, int], dict[TopicPartition, int]]:
     """Return topics, their options, and start and end offset of each partition with a leader."""
     async with await command.connect_admin(bootstrap) as admin:
@@ -336,9 +339,9 @@ def _replication_factor(topic: TopicInfo) -> int:
     return max((len(each.replicas) for each in topic.partitions), default=0)
 
 
-async def read_segments(bootstrap: str, partitions: Iterable[TopicPartition]) -> Segments:
+async def read_segments(bootstrap: Bootstrap, partitions: Iterable[TopicPartition]) -> Segments:
     """Return the segments of each partition; all of them need a leader."""
-    cluster = Cluster(bootstrap_servers=bootstrap, request_timeout_ms=command.REQUEST_TIMEOUT_MS)
+    cluster = Cluster(**bootstrap.options, request_timeout_ms=command.REQUEST_TIMEOUT_MS)
     async with await command.connect(cluster):
         return {
             each: await cluster.topics[each.topic].partitions[each.partition].segments()
@@ -367,7 +370,7 @@ def segment_objects(segments: Sequence[Segment] | None) -> list[dict[str, Any]] 
 
 
 async def _alter(
-    bootstrap: str, name: str, changes: list[ConfigChange], partitions: int | None
+    bootstrap: Bootstrap, name: str, changes: list[ConfigChange], partitions: int | None
 ) -> None:
     """Change options and partitions; the cluster first checks whether it can do both."""
     async with await command.connect_admin(bootstrap) as admin:
@@ -394,14 +397,17 @@ async def _check_options(
             raise Failure(f"unknown option {name!r}{hint}")
 
 
-async def _delete(bootstrap: str, names: tuple[str, ...]) -> None:
+async def _delete(bootstrap: Bootstrap, names: tuple[str, ...]) -> None:
     async with await command.connect_admin(bootstrap) as admin:
         await admin.describe_topics(names)  # Raises if a topic does not exist.
         await admin.delete_topics(names)
 
 
 async def _elect(
-    bootstrap: str, names: Sequence[str] | None, indexes: Sequence[int], election_type: ElectionType
+    bootstrap: Bootstrap,
+    names: Sequence[str] | None,
+    indexes: Sequence[int],
+    election_type: ElectionType,
 ) -> list[tuple[str, int, int]]:
     """Elect leaders in these topics, or in all; return the changed partitions and their leaders."""
     async with await command.connect_admin(bootstrap) as admin:

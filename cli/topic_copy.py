@@ -29,6 +29,8 @@ from ..client.producer import Producer
 from ..client.record import ConsumerRecord
 from ..protocol.api.describe_configs import ConfigSource
 from . import command, completion
+from .client_config import ClientConfig, client_config_option, config_of
+from .command import Bootstrap
 from .failure import Failure
 from .in_flight import InFlight
 from .progress_reporter import ProgressReporter, progress_reporter
@@ -60,12 +62,14 @@ class Progress(NamedTuple):
     "--to",
     "destination",
     metavar="HOST:PORT[,...]",
-    required=True,
-    callback=command.check_bootstrap,
     help="Address of one or more brokers of the destination.",
 )
+@client_config_option("--to-client-config", "The same as --client-config, for the destination.")
 @command.cluster_options
-def copy(names: tuple[str, ...], destination: str, bootstrap: str) -> None:
+@click.pass_context
+def copy(
+    context: click.Context, names: tuple[str, ...], destination: str | None, bootstrap: Bootstrap
+) -> None:
     """Copy topics and group offsets to another cluster.
 
     Missing topics are created with the same partitions and options. Run the command again to resume
@@ -73,11 +77,34 @@ def copy(names: tuple[str, ...], destination: str, bootstrap: str) -> None:
     nothing else may write to the topics at the destination.
 
     \b
-    Example:
+    Examples:
       minikafka topic copy orders payments --to kafka.example.com:9092
+      minikafka topic copy orders --to-client-config cloud.properties
     """
+    sides = _sides(bootstrap, destination, config_of(context, "--to-client-config"))
     with progress_reporter() as reporter:
-        command.run_until_terminated(_copy(bootstrap, destination, sorted(set(names)), reporter))
+        command.run_until_terminated(_copy(*sides, sorted(set(names)), reporter))
+
+
+def _sides(
+    source: Bootstrap, servers: str | None, config: ClientConfig | None
+) -> tuple[Bootstrap, Bootstrap]:
+    """Return source and destination; raises click.UsageError.
+
+    If the file of the variable names its cluster, only the side with that cluster uses it.
+    """
+    if servers is None and config is not None:
+        servers = config.servers or None
+    if servers is None:
+        raise click.UsageError("give --to, or --to-client-config with bootstrap.servers in it")
+    command.check_servers(servers)
+    general = source.config
+    if general is not None and general.is_from_variable and general.servers:
+        if not general.is_for(source.servers):
+            source = Bootstrap(source.servers)
+        if config is None and general.is_for(servers):
+            config = general
+    return source, Bootstrap(servers, config)
 
 
 class PartitionCopy:
@@ -156,17 +183,17 @@ Records = dict[TopicPartition, ConsumerRecord]
 
 
 async def _copy(
-    bootstrap: str, destination: str, names: list[str], reporter: ProgressReporter
+    bootstrap: Bootstrap, destination: Bootstrap, names: list[str], reporter: ProgressReporter
 ) -> None:
     consumer = Consumer(
-        bootstrap_servers=bootstrap,
+        **bootstrap.options,
         auto_offset_reset="earliest",  # The source may delete the next records during the copy.
         isolation_level="read_committed",
         allow_auto_create_topics=False,
         request_timeout_ms=command.REQUEST_TIMEOUT_MS,
     )
     producer = Producer(
-        bootstrap_servers=destination,
+        **destination.options,
         batch_size_bytes=BATCH_BYTES,
         enable_gapless_guarantee=True,  # An interrupted copy resumes after the last record.
         max_request_bytes=MAX_RECORD_BYTES,
@@ -298,9 +325,9 @@ async def _prepare(
     return copies
 
 
-async def _last_records(bootstrap: str, ends: Mapping[TopicPartition, int]) -> Records:
+async def _last_records(bootstrap: Bootstrap, ends: Mapping[TopicPartition, int]) -> Records:
     """Return the last record before each end offset, unless it was deleted."""
-    consumer = Consumer(bootstrap_servers=bootstrap, request_timeout_ms=command.REQUEST_TIMEOUT_MS)
+    consumer = Consumer(**bootstrap.options, request_timeout_ms=command.REQUEST_TIMEOUT_MS)
     found: Records = {}
     async with await command.connect(consumer):
         consumer.assign(list(ends))

@@ -20,6 +20,7 @@ from ..client.administration.configs import AlterConfigOperation, ConfigChange, 
 from ..client.errors import KafkaError
 from ..client.network.metadata import TopicPartition
 from . import command, completion
+from .command import Bootstrap
 from .failure import Failure
 from .progress_reporter import ProgressReporter, progress_reporter
 from .table import show
@@ -55,7 +56,7 @@ def reassign(
     no_wait: bool,
     throttle: int | None,
     output: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """Spread partitions evenly over brokers.
 
@@ -108,7 +109,7 @@ def _parse_ids(text: str | None) -> list[int] | None:
 
 
 async def _plan(
-    bootstrap: str, names: Sequence[str] | None, brokers: Sequence[int] | None
+    bootstrap: Bootstrap, names: Sequence[str] | None, brokers: Sequence[int] | None
 ) -> tuple[Assignment, Assignment]:
     """Return the current assignment, and the new replicas of the partitions to move."""
     async with await command.connect_admin(bootstrap) as admin:
@@ -144,7 +145,7 @@ def current_assignment(
 
 
 async def _move(
-    bootstrap: str,
+    bootstrap: Bootstrap,
     plan: Assignment,
     reporter: ProgressReporter | None,
     throttle: int | None,
@@ -191,7 +192,7 @@ async def _throttled(admin: AdminClient, rate: int | None) -> AsyncGenerator[Non
         await admin.incremental_alter_configs({brokers: [reset]})
 
 
-async def _cancel(bootstrap: str, names: Sequence[str] | None) -> list[TopicPartition]:
+async def _cancel(bootstrap: Bootstrap, names: Sequence[str] | None) -> list[TopicPartition]:
     async with await command.connect_admin(bootstrap) as admin:
         moving = await admin.list_partition_reassignments()
         chosen = [each for each in moving if names is None or each.topic in names]

@@ -18,6 +18,7 @@ import click
 from ..client.admin import AdminClient, TransactionDescription
 from ..client.network.metadata import TopicPartition
 from . import command, completion
+from .command import Bootstrap
 from .failure import Failure
 from .group import ChosenTopic, choose_partitions
 from .table import counted, show
@@ -90,7 +91,7 @@ def list_(
     older_than_s: int | None,
     pattern: str | None,
     output: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """List the transactional ids of all brokers.
 
@@ -121,7 +122,7 @@ def list_(
 )
 @command.output_option
 @command.cluster_options
-def describe(transactional_ids: tuple[str, ...], output: str, bootstrap: str) -> None:
+def describe(transactional_ids: tuple[str, ...], output: str, bootstrap: Bootstrap) -> None:
     """Show transactions with their partitions.
 
     \b
@@ -145,7 +146,9 @@ def describe(transactional_ids: tuple[str, ...], output: str, bootstrap: str) ->
 )
 @command.output_option
 @command.cluster_options
-def find_hanging(topics: tuple[str, ...], older_than_s: int, output: str, bootstrap: str) -> None:
+def find_hanging(
+    topics: tuple[str, ...], older_than_s: int, output: str, bootstrap: Bootstrap
+) -> None:
     """Find transactions that will never end.
 
     A transaction hangs if it is open in a partition, but its coordinator does not know that.
@@ -182,7 +185,7 @@ def find_hanging(topics: tuple[str, ...], older_than_s: int, output: str, bootst
 @command.output_option
 @command.cluster_options
 def abort(
-    topic: str, partition: int, start_offset: int, force: bool, output: str, bootstrap: str
+    topic: str, partition: int, start_offset: int, force: bool, output: str, bootstrap: Bootstrap
 ) -> None:
     """Abort a hanging transaction in one partition of TOPIC.
 
@@ -213,7 +216,7 @@ def _row(each: TransactionDescription) -> TransactionRow:
 
 
 async def _find_hanging(
-    bootstrap: str, names: tuple[str, ...], older_than_s: int
+    bootstrap: Bootstrap, names: tuple[str, ...], older_than_s: int
 ) -> list[OpenTransaction]:
     """Search these topics, or all; partitions without a leader are skipped, with a message."""
     async with await command.connect_admin(bootstrap) as admin:
@@ -266,7 +269,7 @@ async def _hanging(admin: AdminClient, found: Sequence[OpenTransaction]) -> list
 
 
 async def _abort(
-    bootstrap: str, partition: TopicPartition, start_offset: int, is_forced: bool
+    bootstrap: Bootstrap, partition: TopicPartition, start_offset: int, is_forced: bool
 ) -> None:
     """Abort the transaction; raises Failure if its coordinator will end it, unless forced."""
     async with await command.connect_admin(bootstrap) as admin:

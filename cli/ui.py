@@ -3,6 +3,7 @@
 import click
 
 from . import command
+from .command import Bootstrap
 from .ui_option import DEFAULT_ADDRESS, listen_for_ui
 
 
@@ -20,7 +21,7 @@ from .ui_option import DEFAULT_ADDRESS, listen_for_ui
     help="Allow a --listen address on which other machines can connect and read all records.",
 )
 @command.cluster_options
-def ui(listen: str, insecure_listen: bool, bootstrap: str) -> None:
+def ui(listen: str, insecure_listen: bool, bootstrap: Bootstrap) -> None:
     """Show a cluster in the browser.
 
     The command prints the URL of the page. The page works with any Kafka cluster, and waits for a
@@ -35,5 +36,7 @@ def ui(listen: str, insecure_listen: bool, bootstrap: str) -> None:
     from ..ui.server import Settings, serve  # Not at the top: its package is optional.
 
     click.echo(f"web UI of {bootstrap}: {listener.url}")
-    settings = Settings(bootstrap, listener.token, listener.host_names)
+    settings = Settings(
+        bootstrap.servers, listener.token, listener.host_names, connector=bootstrap.connector
+    )
     command.run_until_terminated(serve(settings, listener.socket))

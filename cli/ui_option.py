@@ -1,10 +1,11 @@
 """The option --ui of `minikafka serve` and `minikafka cluster`, which starts the web UI."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
+from .client_config import VARIABLE, client_config_option, config_of
 from .failure import Failure
 
 if TYPE_CHECKING:
@@ -16,14 +17,31 @@ DEFAULT_ADDRESS: Final = "127.0.0.1:8080"
 
 
 def ui_option(command: Command) -> Command:
-    """Add the option --ui; its value is an address or None."""
+    """Add the option --ui, whose value is an address or None, and --client-config for it."""
+    text = f"Properties file with the web UI's settings for TLS and SASL (env var: {VARIABLE})."
     return click.option(
         "--ui",
         is_flag=False,
         flag_value=DEFAULT_ADDRESS,
         metavar="[HOST:PORT]",
         help=f"Serve a web page that shows the cluster; default address: {DEFAULT_ADDRESS}.",
-    )(command)
+    )(client_config_option(text=text)(command))
+
+
+def client_properties_for_ui() -> Callable[[str], Mapping[str, str]]:
+    """Read --client-config now; return a function from the cluster's address to its properties.
+
+    The file of the variable is left out if it names another cluster. Raises click.UsageError.
+    """
+    config = config_of(click.get_current_context())
+
+    def properties(servers: str) -> Mapping[str, str]:
+        if config is None:
+            return {}
+        is_foreign = config.is_from_variable and config.servers and not config.is_for(servers)
+        return {} if is_foreign else config.properties
+
+    return properties
 
 
 def listen_for_ui(address: str, option: str, *, is_insecure: bool) -> "Listener":

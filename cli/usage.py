@@ -11,6 +11,7 @@ FAMILIAR_OPTIONS: Final = {
     "--port": ("--listen", "--listen 127.0.0.1:PORT"),
     "--bootstrap-server": ("--bootstrap", "-b HOST:PORT"),
     "--bootstrap-servers": ("--bootstrap", "-b HOST:PORT"),
+    "--command-config": ("--client-config", "--client-config FILE"),
     "--topic": ("topics", "TOPICS without an option"),
     "--transactional-id": ("transactional_ids", "TRANSACTIONAL_IDS without an option"),
     "--from-beginning": ("--from", "--from beginning, which is the default"),

@@ -35,6 +35,7 @@ from ..client.work.handler import Handler, describe, is_async
 from ..client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
 from ..client.worker import Worker
 from . import command, completion
+from .command import Bootstrap
 from .failure import Failure
 from .handler_import import import_handler
 from .serve import TEXT_FORMAT, TEXT_TIME_FORMAT, JsonFormatter, TextFormatter
@@ -162,7 +163,7 @@ def worker(
     insecure_listen: bool,
     log_format: str,
     log_level: str,
-    bootstrap: str,
+    bootstrap: Bootstrap,
 ) -> None:
     """Call a Python function for each record.
 
@@ -192,7 +193,7 @@ def worker(
         raise click.UsageError(f"--max-in-flight must be at least {slots}, the calls at once")
     client_id = f"{socket.gethostname()}-{os.getpid()}"
     consumer = Consumer(
-        bootstrap_servers=bootstrap,
+        **bootstrap.options,
         client_id=client_id,
         group_id=group,
         auto_offset_reset="earliest",

@@ -13,8 +13,9 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from ..protocol.control import NodeEvent, NodeEvents
+from ..protocol.errors import ErrorCode
 from .cluster import Cluster
-from .errors import KafkaError, UnsupportedByCluster
+from .errors import AuthenticationFailed, KafkaError, UnsupportedByCluster
 
 ANSWER_TIMEOUT_MS: Final = 2000
 CHAPTERS: Final[Mapping[str, int]] = {
@@ -38,6 +39,11 @@ CHAPTERS: Final[Mapping[str, int]] = {
 def chapter_of(event: NodeEvent) -> int | None:
     """Return the chapter of the tutorials about the subject of an event, None if there is none."""
     return next((CHAPTERS[start] for start in CHAPTERS if event.file.startswith(start)), None)
+
+
+def _is_final(error: KafkaError) -> bool:
+    is_denied = error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+    return is_denied or isinstance(error, UnsupportedByCluster | AuthenticationFailed)
 
 
 class NodeEventReader:
@@ -66,7 +72,8 @@ class NodeEventReader:
         """Return the events since the last call, in order of time.
 
         It takes at most ANSWER_TIMEOUT_MS; events of a slower node are in a later result. Raises
-        UnsupportedByCluster if no node has a control plane, as in a cluster of Apache Kafka.
+        UnsupportedByCluster if no node has a control plane, as in a cluster of Apache Kafka, and
+        the error of a missing permission or of the authentication if no node has answered.
         """
         # A node that is cut off from the others is missing in the metadata, but may still answer.
         for node_id in {each.id for each in self._cluster.brokers} | set(self._next):
@@ -75,7 +82,7 @@ class NodeEventReader:
         requests = self._requests
         await asyncio.wait(requests.values(), timeout=ANSWER_TIMEOUT_MS / 1000)
         events: list[NodeEvent] = []
-        unsupported: list[UnsupportedByCluster] = []
+        refusals: list[KafkaError] = []
         for node_id, request in list(requests.items()):
             if not request.done():
                 self._report(node_id, f"no answer for {ANSWER_TIMEOUT_MS / 1000:.0f} s")
@@ -86,12 +93,12 @@ class NodeEventReader:
                 events += request.result()
                 self._failing.discard(node_id)
             elif isinstance(error, KafkaError):
-                unsupported += [error] if isinstance(error, UnsupportedByCluster) else []
+                refusals += [error] if _is_final(error) else []
                 self._report(node_id, str(error))
             else:
                 raise error
-        if unsupported and not self._next:
-            raise unsupported[0]
+        if refusals and not self._next:
+            raise refusals[0]
         return sorted(events, key=lambda each: (each.timestamp_ms, each.node_id, each.sequence))
 
     async def close(self) -> None:

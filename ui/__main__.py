@@ -5,6 +5,8 @@ import json
 import socket
 import sys
 
+from ..client.security import connector_of
+from ..client.security_options import security_options_of
 from .server import Settings, serve
 
 
@@ -22,8 +24,7 @@ async def serve_until_parent_ends(settings: Settings, listening: socket.socket) 
 
 
 if __name__ == "__main__":
-    asyncio.run(
-        serve_until_parent_ends(
-            Settings(**json.loads(sys.stdin.readline())), socket.socket(fileno=int(sys.argv[1]))
-        )
-    )
+    fields = json.loads(sys.stdin.readline())
+    connector = connector_of(security_options_of(fields.pop("client_properties")))
+    listening = socket.socket(fileno=int(sys.argv[1]))
+    asyncio.run(serve_until_parent_ends(Settings(**fields, connector=connector), listening))

@@ -64,6 +64,7 @@ class ClusterChanger:
         partition = _optional(body, "partition", int)
         async with Producer(
             bootstrap_servers=await self._cluster.find_server(),
+            connector=self._cluster.connector,
             client_id=CLIENT_ID,
             acks=cast(Acks, body.get("acks", "all")),  # The producer checks it.
             linger_ms=0,
@@ -83,6 +84,7 @@ class ClusterChanger:
         letters = DeadLetterTopic(
             topic,
             bootstrap_servers=await self._cluster.find_server(),
+            connector=self._cluster.connector,
             client_id=CLIENT_ID,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
         )
@@ -144,6 +146,7 @@ class ClusterChanger:
     async def _admin(self) -> AdminClient:
         return AdminClient(
             bootstrap_servers=await self._cluster.find_server(),
+            connector=self._cluster.connector,
             client_id=CLIENT_ID,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
         )

@@ -10,6 +10,7 @@ process exits, even by SIGKILL, and the child then exits as well.
 import json
 import subprocess
 import sys
+from collections.abc import Mapping
 from typing import Final, Self
 
 from .listener import Listener
@@ -38,11 +39,18 @@ class UiProcess:
             self._process.kill()
             self._process.wait()
 
-    def start(self, bootstrap_servers: str, metrics_address: str = "", nodes_url: str = "") -> str:
+    def start(
+        self,
+        bootstrap_servers: str,
+        metrics_address: str = "",
+        nodes_url: str = "",
+        client_properties: Mapping[str, str] | None = None,
+    ) -> str:
         """Start the child for this cluster, and return the URL of the page.
 
         `metrics_address` is HOST:PORT of a node's metrics, which the UI then serves too.
         `nodes_url` is the URL of `testing/cluster_server`, if it controls the nodes.
+        `client_properties` has the settings for TLS and SASL, with the names of Java or librdkafka.
         """
         number = self._listener.socket.fileno()
         self._process = subprocess.Popen(
@@ -58,6 +66,7 @@ class UiProcess:
             "host_names": self._listener.host_names,
             "metrics_address": metrics_address,
             "nodes_url": nodes_url,
+            "client_properties": dict(client_properties or {}),
         }
         self._listener.socket.close()  # So that browsers notice if the child has exited.
         if self._process.stdin is not None:

@@ -28,12 +28,13 @@ from ..client.admin import (
     OffsetAndMetadata,
 )
 from ..client.cluster import Broker, Cluster, Partition, PartitionOffsets, Topic
-from ..client.errors import CannotConnect, KafkaError, KafkaTimeout
+from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
 from ..client.group.offsets import CommittedOffsets
 from ..client.network.metadata import TopicPartition
 from ..protocol.api.describe_configs import ConfigSource
 from ..protocol.control_frame import CONTROL_LISTENER
 from ..protocol.errors import ErrorCode
+from ..transport.connector import PLAINTEXT, Connector
 
 T = TypeVar("T")
 Fields: TypeAlias = dict[str, Any]
@@ -65,16 +66,19 @@ UNAVAILABLE: Final = "unavailable"
 class ClusterReader:
     """Reads the state of one cluster, which may start later than the UI."""
 
-    def __init__(self, bootstrap_servers: str) -> None:
+    def __init__(self, bootstrap_servers: str, connector: Connector = PLAINTEXT) -> None:
         """`bootstrap_servers` is HOST:PORT[,…]. Connections are opened on first use."""
         self.bootstrap_servers = bootstrap_servers
+        self.connector = connector
         self._cluster = Cluster(
             bootstrap_servers=bootstrap_servers,
+            connector=connector,
             client_id=CLIENT_ID,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
         )
         self._admin = AdminClient(
             bootstrap_servers=bootstrap_servers,
+            connector=connector,
             client_id=CLIENT_ID,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
         )
@@ -136,7 +140,7 @@ class ClusterReader:
                 self._find_under_replicated(partitions),
                 self._forget_removed_nodes(),
             )
-        except (CannotConnect, KafkaTimeout) as error:
+        except (AuthenticationFailed, CannotConnect, KafkaTimeout) as error:
             return {
                 "cluster_id": None,
                 "name": self.bootstrap_servers,

@@ -210,7 +210,10 @@ class RecordReader:
         try:
             async with asyncio.timeout(MAX_READ_S):
                 resent = await DeadLetterTopic(
-                    topic, bootstrap_servers=await self._cluster.find_server(), client_id=CLIENT_ID
+                    topic,
+                    bootstrap_servers=await self._cluster.find_server(),
+                    connector=self._cluster.connector,
+                    client_id=CLIENT_ID,
                 ).resent_offsets()
         except (KafkaError, TimeoutError, ValueError) as error:
             return f"cannot tell which dead letters were resent: {str(error) or 'timed out'}"
@@ -223,6 +226,7 @@ class RecordReader:
         return Consumer(
             fetch_max_wait_ms=fetch_max_wait_ms,
             bootstrap_servers=await self._cluster.find_server(),
+            connector=self._cluster.connector,
             client_id=CLIENT_ID,
             auto_offset_reset="earliest",
             max_partition_fetch_bytes=PARTITION_FETCH_BYTES,

@@ -51,8 +51,9 @@ from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
 from ..broker.metrics.page_server import PROMETHEUS_TEXT
 from ..client.admin import ConfigResource
-from ..client.errors import CannotConnect, KafkaError, KafkaTimeout
+from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
 from ..protocol.errors import ErrorCode
+from ..transport.connector import PLAINTEXT, Connector
 from .changing import ClusterChanger
 from .chapters import chapter_page, chapter_picture
 from .guard import SECURITY_HEADERS, Guard
@@ -97,6 +98,7 @@ class Settings(NamedTuple):
     """HOST:PORT of a node's metrics, which the UI serves at /metrics; "" for none."""
     nodes_url: str = ""
     """The URL of `testing/cluster_server` if it controls the nodes, else ""."""
+    connector: Connector = PLAINTEXT
 
 
 class UiServer:
@@ -105,7 +107,7 @@ class UiServer:
     def __init__(self, settings: Settings) -> None:
         self._guard = Guard(settings.token, settings.host_names)
         self._metrics_address = settings.metrics_address
-        self._reader = reader = ClusterReader(settings.bootstrap_servers)
+        self._reader = reader = ClusterReader(settings.bootstrap_servers, settings.connector)
         self._nodes = NodeController(settings.nodes_url)
         self._records = RecordReader(reader)
         self._changer = ClusterChanger(reader)
@@ -340,7 +342,7 @@ async def answer_errors(request: web.Request, handler: Handler) -> web.StreamRes
         return await handler(request)
     except web.HTTPException as error:
         return failure(error.status, error.reason)
-    except (CannotConnect, KafkaTimeout) as error:
+    except (AuthenticationFailed, CannotConnect, KafkaTimeout) as error:
         return failure(503, str(error))
     except KafkaError as error:
         return failure(404 if error.code in NOT_FOUND else 400, str(error))

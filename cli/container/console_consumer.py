@@ -90,9 +90,10 @@ def consume(options: Namespace) -> int:
 
 
 async def _consume(options: Namespace) -> None:
+    config = options.bootstrap.config
     task = Task(
         topics=(options.topic,),
-        group=options.group,
+        group=options.group or (config and config.properties.get("group.id")) or None,
         start=None,
         max_records=options.max_messages if options.max_messages >= 0 else None,
         exit_at_end=False,
@@ -101,14 +102,14 @@ async def _consume(options: Namespace) -> None:
     )
     consumer = _ConsoleConsumer(
         options.topic,
-        bootstrap_servers=options.bootstrap_server,
+        **options.bootstrap.options,
         group_id=task.group,
         auto_offset_reset="earliest" if options.from_beginning else "latest",
         isolation_level=task.isolation_level,
         request_timeout_ms=command.REQUEST_TIMEOUT_MS,
     )
     consumer.idle_ms = options.timeout_ms
-    await command.check_advertised(options.bootstrap_server)
+    await command.check_advertised(options.bootstrap)
     async with await command.connect(consumer):
         with suppress(_Idle):
             await write_records(consumer, task, Membership())

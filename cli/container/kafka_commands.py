@@ -17,6 +17,7 @@ Kafka's own tools do.
 
 import io
 import json
+import os
 import re
 import secrets
 import socket
@@ -31,6 +32,8 @@ from typing import Final
 from ...broker.log.checkpoints import encode_uuid
 from ...client.config import parse_servers
 from ...client.consumer import ISOLATION
+from ..client_config import VARIABLE, read_client_config
+from ..command import Bootstrap
 from ..failure import DONE, FAILED, WRONG_USAGE
 from ..main import run
 from . import console_consumer
@@ -41,6 +44,12 @@ CONNECT_TIMEOUT_S: Final = 5.0
 RETRY_S: Final = 0.1
 READER_PROPERTIES: Final = {"parse.key": "false", "key.separator": "\t"}
 """The supported properties of Kafka's LineMessageReader, with their defaults."""
+_CONFIG_OPTIONS: Final = {
+    "kafka-console-producer": ("--producer.config",),
+    "kafka-console-consumer": ("--consumer.config",),
+    "kafka-cluster": ("--config", "-c"),
+}
+"""The older names of --command-config."""
 _TOPIC_NAME: Final = re.compile(r"[\w.-]+")
 
 
@@ -60,14 +69,20 @@ def main(program: str, arguments: Sequence[str]) -> int:
         print(f"{name} is not part of minikafka: see `minikafka --help`", file=sys.stderr)
         return FAILED
     parser = ArgumentParser(name, allow_abbrev=False)
-    parser.add_argument(
-        "--bootstrap-server", "--broker-list", type=_servers, default="localhost:9092"
-    )
+    parser.add_argument("--bootstrap-server", "--broker-list", type=_servers)
+    parser.add_argument(*_CONFIG_OPTIONS.get(name, ()), "--command-config", dest="config_file")
     add_options, run_tool = _TOOLS[name]
     add_options(parser)
     options = parser.parse_args(arguments)
+    path = options.config_file = options.config_file or os.environ.get(VARIABLE)
+    try:
+        config = read_client_config(path) if path else None
+    except ValueError as error:
+        parser.error(str(error))
+    servers = options.bootstrap_server or (config and config.servers) or "localhost:9092"
+    options.bootstrap = Bootstrap(servers, config)
     if name != "kafka-broker-api-versions":  # Kafka's own one does not wait either.
-        _wait_for_broker(options.bootstrap_server)
+        _wait_for_broker(servers)
     try:
         return run_tool(options)
     except _CommandFailed as failure:
@@ -113,7 +128,8 @@ def _storage(arguments: Sequence[str]) -> int:
 
 def _run(options: Namespace, *command: str) -> int:
     """Run a command of `minikafka` on the tool's cluster; raises _CommandFailed."""
-    if status := run([*command, "--bootstrap", options.bootstrap_server]):
+    config = ["--client-config", options.config_file] if options.config_file else []
+    if status := run([*command, "--bootstrap", options.bootstrap.servers, *config]):
         raise _CommandFailed(status)
     return DONE
 

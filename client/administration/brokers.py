@@ -44,7 +44,7 @@ from ..errors import UnsupportedByCluster
 from ..network import requests
 from ..network.metadata import TopicPartition, by_topic, error_code_of
 from ..network.network import ANY_NODE, Network
-from ..network.outcome import Outcome, raise_first
+from ..network.outcome import Outcome, raise_error, raise_first
 from ..network.reactions import ADMIN
 from ..network.requests import PartitionResults, partition_results, query_leaders
 
@@ -104,7 +104,7 @@ async def describe_cluster(network: Network, timeout_ms: int) -> DescribeCluster
         request = DescribeClusterRequest(include_fenced_brokers=True)
         left_ms = max(deadline_ms - network.now_ms(), 1)
         response = await connection.request(request, DescribeClusterResponse, left_ms)
-        _raise_error(response.error_code, response.error_message)
+        raise_error(response.error_code, response.error_message)
         return response
 
     return await requests.retry(network, attempt, timeout_ms)
@@ -122,10 +122,10 @@ async def _describe_quorum_once(network: Network, timeout_ms: int) -> QuorumInfo
     )
     request = DescribeQuorumRequest(topics=[topic])
     response = await network.request(request, DescribeQuorumResponse, timeout_ms)
-    _raise_error(response.error_code, response.error_message)
+    raise_error(response.error_code, response.error_message)
     for topic in response.topics:
         for each in topic.partitions:
-            _raise_error(each.error_code, each.error_message)
+            raise_error(each.error_code, each.error_message)
             endpoints = {
                 node.node_id: tuple((each.host, each.port) for each in node.listeners)
                 for node in response.nodes
@@ -134,11 +134,6 @@ async def _describe_quorum_once(network: Network, timeout_ms: int) -> QuorumInfo
     raise KafkaError.of(
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "the broker returned no information about the quorum"
     )
-
-
-def _raise_error(error_code: int, message: str | None) -> None:
-    if error_code:
-        raise KafkaError.of(error_code, message)
 
 
 def _quorum(data: PartitionData, endpoints: Mapping[int, Sequence[Endpoint]]) -> QuorumInfo:

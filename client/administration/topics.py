@@ -58,12 +58,12 @@ from ...protocol.api.list_partition_reassignments import (
     ListPartitionReassignmentsResponse,
     ListPartitionReassignmentsTopics,
 )
-from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.errors import ErrorCode
 from ...transport.connection import Connection
 from ..network import requests
 from ..network.metadata import TopicPartition, by_topic
 from ..network.network import CONTROLLER, Network
-from ..network.outcome import Outcome, partition_outcome, raise_first, topic_outcome
+from ..network.outcome import Outcome, partition_outcome, raise_error, raise_first, topic_outcome
 from ..network.reactions import ADMIN
 from ..network.requests import PartitionResults, partition_results, query_leaders
 
@@ -345,7 +345,7 @@ async def list_reassignments(
         )
         if response.error_code:
             network.request_refresh()
-            raise KafkaError.of(response.error_code, response.error_message)
+            raise_error(response.error_code, response.error_message)
         return response
 
     response = await requests.retry(network, attempt, timeout_ms)

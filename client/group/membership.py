@@ -604,7 +604,8 @@ class Membership:
             return []
         effects = self._forget_generation()
         self.state = State.FAILED
-        self.error = KafkaError.of(error.code, f"group {self._group_id!r}: {error}")
+        subject = f"group {self._group_id!r}: "
+        self.error = type(error)(subject + str(error).removeprefix(subject))
         return [*effects, Notify()]
 
     def _forget_generation(self) -> list[Effect]:

@@ -1,10 +1,14 @@
 """Results of a request about several things, and one error for all that failed. PURE."""
 
+import re
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from ...protocol.errors import KafkaError
 from .metadata import error_code_of
+
+_SAYS_NOTHING: Final = r"(?is)(\w+ )*authorization failed\.|Request Request\(.* permission\."
+"""Apache Kafka's messages about a missing permission; the second one dumps its internal state."""
 
 
 class Outcome(NamedTuple):
@@ -32,9 +36,16 @@ def raise_first(outcomes: Iterable[Outcome]) -> None:
         raise KafkaError.of(failed[0].error_code, "; ".join(map(_message, failed)))
 
 
+def raise_error(error_code: int, message: str | None) -> None:
+    """Raise the error of a whole response, if it has one."""
+    if error_code:
+        is_useful = message and not re.fullmatch(_SAYS_NOTHING, message)
+        raise KafkaError.of(error_code, message if is_useful else None)
+
+
 def _message(outcome: Outcome) -> str:
     """Return the broker's message, prefixed with the subject unless it contains it."""
     subject, error_code, message = outcome
-    if message is None:
+    if message is None or re.fullmatch(_SAYS_NOTHING, message):
         return f"{subject}: {error_code_of(error_code).message}"
     return message if subject.casefold() in message.casefold() else f"{subject}: {message}"

@@ -26,6 +26,7 @@ from minikafka.testing.ports import HOST, ReservedPorts
 
 from ..waiting import DEADLINE_S, block_until
 from .json_program import JsonProgram
+from .secure_listeners import SecureListeners
 
 LIB = Path(os.environ.get("KAFKA_LIB") or Path.home() / ".cache/minikafka/apache-kafka-4.4.0")
 """The directory with the jars; the Makefile has the same default."""
@@ -53,8 +54,18 @@ def missing() -> str | None:
 class ApacheKafka:
     """A node of Apache Kafka: broker and controller on free ports of 127.0.0.1."""
 
-    def __init__(self, directory: Path, java: Sequence[str] = JAVA, **settings: str) -> None:
-        """`settings` are added to its server.properties, with underscores for dots."""
+    def __init__(
+        self,
+        directory: Path,
+        java: Sequence[str] = JAVA,
+        *,
+        is_secure: bool = False,
+        **settings: str,
+    ) -> None:
+        """`settings` are added to its server.properties, with underscores for dots.
+
+        `is_secure` adds the listeners of `secure`, and an authorizer.
+        """
         self._java = java
         self._ports = ReservedPorts(2)  # Kept for the next start.
         self.bootstrap_servers, controller = (f"{HOST}:{port}" for port in self._ports.numbers)
@@ -62,6 +73,11 @@ class ApacheKafka:
         self.log_file = directory / "output.txt"
         self._properties = directory / "server.properties"
         self.data_dir.mkdir(parents=True)
+        listeners = [f"PLAINTEXT://{self.bootstrap_servers}", f"CONTROLLER://{controller}"]
+        if is_secure:
+            self.secure = SecureListeners(directory)
+            listeners += self.secure.listeners()
+            settings |= self.secure.settings()
         _write_properties(
             self.data_dir / "meta.properties",
             {"version": "1", "cluster.id": "bWluaWthZmthLXRlc3RzIQ", "node.id": "1"},
@@ -73,7 +89,7 @@ class ApacheKafka:
                 "node.id": "1",
                 "controller.quorum.voters": f"1@{controller}",
                 "controller.listener.names": "CONTROLLER",
-                "listeners": f"PLAINTEXT://{self.bootstrap_servers},CONTROLLER://{controller}",
+                "listeners": ",".join(listeners),
                 "log.dirs": str(self.data_dir),
                 "offsets.topic.num.partitions": "1",
                 "offsets.topic.replication.factor": "1",

@@ -11,7 +11,7 @@ from .apache_kafka import ApacheKafka, KafkaTools, missing
 def apache_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKafka]:
     """A node of Apache Kafka."""
     _need_apache_kafka()
-    node = ApacheKafka(tmp_path_factory.mktemp("apache-kafka"))
+    node = ApacheKafka(tmp_path_factory.mktemp("apache-kafka"), is_secure=True)
     try:
         yield node.start()
     finally:

@@ -1,0 +1,138 @@
+"""The option --client-config: a properties file of Java or librdkafka, as providers hand it out.
+
+Only the address of the cluster and the settings for TLS and SASL count. Such files often configure
+a schema registry, a producer or a consumer too, so other properties are ignored.
+
+The variable MINIKAFKA_CLIENT_CONFIG stands for the option. Where a command has two clusters, or
+starts its own, `is_for` keeps the credentials away from a cluster that the file does not name.
+"""
+
+import os
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+import click
+from click.core import ParameterSource
+
+from . import text_encoding
+
+if TYPE_CHECKING:
+    from ..transport.connector import Connector
+
+Command = TypeVar("Command", bound=Callable[..., Any])
+
+VARIABLE: Final = "MINIKAFKA_CLIENT_CONFIG"
+MAX_FILE_BYTES: Final = 4 << 20
+SERVERS_NAMES: Final = ("bootstrap.servers", "metadata.broker.list")
+_LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
+_OF_LIBRDKAFKA: Final = ("sasl.password", "ssl.key.location", "ssl.key.pem")
+_NAME: Final = r"[a-z]+(\.\w+)+|acks|retries"
+_CREDENTIAL: Final = r"(?m)^[ \t]*(sasl\.username|sasl\.password|ssl\.key\.password)[ \t]*=(.*)"
+
+
+@dataclass(frozen=True, slots=True)
+class ClientConfig:
+    """The content of a file; `servers` is empty if it names no cluster."""
+
+    servers: str
+    connector: "Connector"
+    properties: Mapping[str, str] = field(repr=False)
+    is_from_variable: bool = False
+
+    def is_for(self, servers: str) -> bool:
+        """Return whether the file names one of these brokers."""
+        return bool(self.servers) and not _addresses(self.servers).isdisjoint(_addresses(servers))
+
+
+def client_config_option(
+    name: str = "--client-config",
+    text: str = f"Properties file with the settings for TLS and SASL (env var: {VARIABLE}).",
+) -> Callable[[Command], Command]:
+    """Add an option for a file. It is no argument of the command: see `config_of`."""
+    return click.option(
+        name,
+        metavar="FILE",
+        type=click.Path(dir_okay=False),
+        envvar=VARIABLE if name == "--client-config" else None,
+        is_eager=True,  # The callbacks of other options need it.
+        expose_value=False,
+        callback=_note_path,
+        help=text,
+    )
+
+
+def _note_path(context: click.Context, parameter: click.Parameter, path: str | None) -> None:
+    source = context.get_parameter_source(parameter.name or "")
+    context.meta[parameter.opts[0]] = path, source is ParameterSource.ENVIRONMENT
+
+
+def config_of(context: click.Context, name: str = "--client-config") -> ClientConfig | None:
+    """Read the file of an option, only once because it may be a pipe; raises click.UsageError."""
+    path, is_from_variable = context.meta.get(name, (None, False))
+    try:
+        return None if path is None else read_client_config(path, is_from_variable)
+    except ValueError as error:
+        source = VARIABLE if is_from_variable else name
+        raise click.UsageError(f"{source}: {error}", context) from error
+
+
+def read_client_config(path: str, is_from_variable: bool = False) -> ClientConfig:
+    """Read a file, and the certificates that it names; raises ValueError."""
+    # Imported on use: `minikafka serve` has the option too.
+    from ..client.config import parse_servers
+    from ..client.security import connector_of
+    from ..client.security_options import security_options_of
+
+    properties = _read_properties(path)
+    if properties and not any(re.fullmatch(_NAME, name) for name in properties):
+        example = "security.protocol=SASL_SSL"
+        raise ValueError(f"{path} is not a properties file, with lines such as {example}")
+    for name, value in properties.items():
+        if name.startswith("ssl.") and name.endswith(".location"):
+            properties[name] = _locate(value, path)
+    servers = next(filter(None, map(properties.get, SERVERS_NAMES)), "")
+    try:
+        if servers:
+            parse_servers(servers)
+        connector = connector_of(security_options_of(properties))
+    except ValueError as error:
+        raise ValueError(f"{path}: {error}") from error
+    return ClientConfig(servers, connector, properties, is_from_variable)
+
+
+def _read_properties(path: str) -> dict[str, str]:
+    from .kafka_properties import read_properties
+
+    if "=" in path and not os.path.lexists(path):
+        raise ValueError("expected the path of a file, not properties")  # They may be secret.
+    try:
+        with open(path, "rb") as file:
+            data = file.read(MAX_FILE_BYTES)
+    except OSError as error:
+        raise ValueError(f"cannot read {path!r}: {error.strerror}") from error
+    try:
+        text = text_encoding.decode(data)
+    except UnicodeDecodeError:
+        text = data.decode("latin-1")  # as Java does
+    properties = {name: value.strip() for name, value in read_properties(text).items()}
+    if any(name in properties for name in _OF_LIBRDKAFKA):
+        # In these files, a backslash is a character like any other.
+        found = re.findall(_CREDENTIAL, text_encoding.unify_line_ends(text))
+        properties |= {name: value.strip() for name, value in found}
+    return properties
+
+
+def _locate(location: str, config_path: str) -> str:
+    """Return a path as it is, unless the file exists only relative to the properties file."""
+    beside = os.path.join(os.path.dirname(config_path), location)
+    is_beside = location and not os.path.exists(location) and os.path.exists(beside)
+    return beside if is_beside else location
+
+
+def _addresses(servers: str) -> set[tuple[str, int]]:
+    from ..client.config import parse_servers
+
+    found = ((host.lower(), port) for host, port in parse_servers(servers))
+    return {(_LOOPBACK[0] if host in _LOOPBACK else host, port) for host, port in found}
