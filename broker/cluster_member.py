@@ -32,6 +32,7 @@ from ..protocol.control import (
     SupportedFeature,
 )
 from ..protocol.errors import ErrorCode
+from ..transport.connector import Connector
 from .addresses import inter_broker_listener
 from .config import Address, BrokerConfig
 from .controller.brokers import leads_partitions
@@ -254,11 +255,13 @@ class ClusterMember:
         clock: WallClock,
         random: Random,
         loop: asyncio.AbstractEventLoop,
+        connector: Connector,
         *,
         on_replaced: Callable[[BrokerIdTaken], None],
     ) -> None:
         self._on_replaced = on_replaced
         self._live = live
+        self._connector = connector
         self._config = live.config
         self._controller = controller
         self._replicas = replicas
@@ -421,6 +424,7 @@ class ClusterMember:
             self._replicas,
             self._clock,
             self._loop,
+            self._connector,
         )
         self._replica_host.start_fetching(self._fetcher)
 

@@ -32,6 +32,7 @@ from random import Random, SystemRandom
 from typing import TYPE_CHECKING, TypeAlias, cast
 
 from ..protocol.control import Forward, RegisterBroker, SupportedFeature
+from ..transport.connector import Connector
 from .addresses import (
     check_cluster_options,
     check_exposure,
@@ -112,6 +113,8 @@ class Node:
         self._clock = clock or WallClock()
         self._expiration_clock = ExpirationClock(self._clock)
         self._random = random or SystemRandom()
+        self._connector = Connector()
+        """Opens all connections to other nodes, on both of their ports."""
         self._dir = DataDir(self._files, self.data_dir)
         self.events = RecentEvents(config.node_id, self._clock.now_ms())
         self.stopping: asyncio.Future[Exception | None]
@@ -197,7 +200,7 @@ class Node:
             await self._member.finish_start()
         self._housekeeping.start()
         if self._endpoints is not None:
-            self._endpoints.started()
+            self._endpoints.started(self._connector)
 
     async def _shut_down(self, *, is_clean: bool) -> None:
         """Stop all parts. An incomplete start ends without the steps that write or respond."""
@@ -292,6 +295,7 @@ class Node:
 
     def _new_coordinators(self) -> Coordinators:
         parts = NodeParts(
+            connector=self._connector,
             config=self.config,
             image=self._controller.image,
             replicas=self._replicas,
@@ -319,6 +323,7 @@ class Node:
             tuple(config.join_addresses),
             self._secret,
             is_member=bool(identity.cluster_id),
+            connector=self._connector,
         )
 
     def _control_context(self) -> ControlContext:
@@ -355,6 +360,7 @@ class Node:
             self._clock,
             self._random,
             self._loop,
+            self._connector,
             on_replaced=self.fail,
         )
         self._controller.request_handlers[Forward] = lambda question, _: answer_forwarded(

@@ -8,6 +8,7 @@ from random import Random
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
+from ...transport.connector import Connector
 from ..addresses import peer_address
 from ..config import BrokerConfig
 from ..process import ExpirationClock, WallClock
@@ -29,6 +30,7 @@ class NodeParts:
     clock: WallClock
     expiration_clock: ExpirationClock
     random: Random
+    connector: Connector
     loop: asyncio.AbstractEventLoop
     group_loop: asyncio.AbstractEventLoop
     """Runs the timers of groups; the test kit can advance its time."""
@@ -44,7 +46,7 @@ class NodeParts:
 
             brokers, routes = self.image.brokers, self.config.routes
             address_of = partial(peer_address, brokers=brokers, routes=routes)
-            self._brokers = Brokers(self.config.node_id, address_of, self.loop)
+            self._brokers = Brokers(self.config.node_id, address_of, self.loop, self.connector)
         return self._brokers
 
     def metadata_changed(self) -> None:

@@ -12,6 +12,7 @@ import asyncio
 from http import HTTPStatus
 from typing import Final
 
+from ...transport.connector import Connector
 from ..config import Address
 from ..http_server import Response
 from ..network.server import Server
@@ -43,9 +44,9 @@ class Endpoints:
         """Start to accept requests, and return the address; OSError if it is not available."""
         return await self._http.serve(host, port)
 
-    def started(self) -> None:
+    def started(self, connector: Connector) -> None:
         """Report the node as ready, and serve its metrics."""
-        self._metrics = NodeMetrics(self._server, self._times)
+        self._metrics = NodeMetrics(self._server, self._times, connector)
 
     def stopping(self) -> None:
         """Report the node as not ready, because it shuts down."""

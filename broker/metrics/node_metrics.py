@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 from ...protocol.api.describe_quorum import missing_votes
+from ...transport.connector import Connector
 from ..controller.image import Image
 from ..controller.records import BrokerState
 from ..coordinator.registry import OFFSETS_TOPIC
@@ -48,13 +49,13 @@ COUNTS: Final = {
 class NodeMetrics:
     """Creates the page with the metrics of a running node."""
 
-    def __init__(self, server: Server, times: RequestTimes) -> None:
+    def __init__(self, server: Server, times: RequestTimes, connector: Connector) -> None:
         self.state = RUNNING
         self._server = server
         self._times = times
         self._load = EventLoopLoad()
         context = server.context
-        self._leaders = OtherLeaders(context.controller.image, context.config.routes)
+        self._leaders = OtherLeaders(context.controller.image, context.config.routes, connector)
         self._lag = ConsumerLag(context.replicas, self._leaders)
 
     async def page(self) -> list[bytes]:
