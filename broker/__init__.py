@@ -13,6 +13,7 @@ raft/         replicates the metadata log between the controllers
 security/     ACLs, and the authorizer that decides with them
 
 node                                   creates all parts, and starts and stops them
+node_process                           runs a node as a process: signals and exit status
 ports, addresses                       bind the node's addresses, and say which these are
 data_dir, checkpointer                 its lock, identity and markers, and its checkpoints
 replica_host, cluster_member           apply metadata changes, and connect the node to its cluster

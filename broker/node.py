@@ -20,16 +20,15 @@ another process uses the node's id: only the registration shows that.
 
 A start that fails or is cancelled ends through the same steps as a stop, except those that write or
 respond. If the disk fails, the node ends at once: without further responses, and without a clean
-marker. `run` turns signals into these calls, and the result into an exit status.
+marker. `node_process.py` turns signals into these calls, and the result into an exit status.
 """
 
 import asyncio
 import logging
-import signal
-from collections.abc import Callable, Coroutine
+from collections.abc import Coroutine
 from dataclasses import replace
 from random import Random, SystemRandom
-from typing import TYPE_CHECKING, TypeAlias, cast
+from typing import TYPE_CHECKING, cast
 
 from ..protocol.control import Forward, RegisterBroker, SupportedFeature
 from ..transport.connector import Connector
@@ -63,7 +62,7 @@ from .network.control_port import ControlContext, ControlServer
 from .network.server import Server
 from .options import ConfigError, warn_of_no_effect
 from .ports import NOT_BOUND, CannotListen, Ports
-from .process import ExpirationClock, WallClock, raise_descriptor_limit
+from .process import ExpirationClock, WallClock
 from .raft.cluster_secret import ClusterSecret, read_secret
 from .raft.messages import UnknownRecord
 from .raft.metadata_log import METADATA_LOG
@@ -503,69 +502,3 @@ def _new_endpoints(server: Server) -> "Endpoints":
             f"--metrics needs the package prometheus-client: {how_to_install('prometheus-client')}"
         ) from error
     return Endpoints(server)
-
-
-OnReady: TypeAlias = Callable[[Node], None]
-
-
-def run(
-    config: BrokerConfig,
-    on_ready: OnReady | None = None,
-    create: Callable[[BrokerConfig], Node] = Node,
-) -> int:
-    """Run a node in this process until it stops, and return the exit status.
-
-    Raises ConfigError or NodeError if the start is refused.
-    """
-    raise_descriptor_limit()
-    try:
-        import uvloop
-    except ImportError:
-        return asyncio.run(run_until_stopped(create(config), on_ready))
-    return uvloop.run(run_until_stopped(create(config), on_ready))
-
-
-async def run_until_stopped(node: Node, on_ready: OnReady | None = None) -> int:
-    """Run a node until SIGTERM, SIGINT or a failure, and return the exit status.
-
-    Calls `on_ready` when clients can use the node.
-    """
-    node.events.install()
-    if not await _start_unless_signalled(node):
-        return 0
-    where = f"{node.ports.describe()}, data {node.data_dir}"
-    print(f"minikafka node {node.config.node_id} ready: {where}", flush=True)
-    if on_ready is not None:
-        on_ready(node)
-    failure = await node.stopping
-    if failure is not None:
-        cause = "the disk failed, " if isinstance(failure, StorageFailed) else ""
-        log.critical("%sthe node stops immediately: %s", cause, failure)
-        return 1
-    try:
-        await node.stop()
-    except StorageError as error:
-        node.fail(error)
-        log.error("unclean shutdown: %s; the next start will run log recovery", error)
-        return 1
-    return 0
-
-
-async def _start_unless_signalled(node: Node) -> bool:
-    """Start the node; return False if a signal stops it before the start is complete."""
-    loop = asyncio.get_running_loop()
-    starting = loop.create_task(node.start())
-
-    def stop_soon() -> None:
-        if not starting.done():
-            starting.cancel()
-        elif not node.stopping.done():
-            node.stopping.set_result(None)
-
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop_soon)
-    try:
-        await starting
-    except asyncio.CancelledError:
-        return False
-    return True

@@ -198,7 +198,7 @@ def last_node(data_dir: Path) -> int:
 
 def _is_running(node_dir: Path) -> bool:
     """Return whether a node uses this data directory."""
-    from ..broker.node import LOCK_FILE  # Not at the top: the import would delay every start.
+    from ..broker.data_dir import LOCK_FILE  # Not at the top: the import would delay every start.
 
     try:
         Files().lock(str(node_dir / LOCK_FILE)).close()

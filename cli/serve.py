@@ -1,6 +1,6 @@
 """`minikafka serve`: runs a node in this process until SIGTERM or Ctrl-C.
 
-The command reads the options, sets up logging and runs broker/node.py, which prints the ready line.
+The command reads the options, sets up logging and runs broker/node_process.py.
 The imports of this file are part of the start-up time of a node: the broker and click, never the
 client or rich.
 """
@@ -24,7 +24,8 @@ from .printable import printable
 from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
 
 if TYPE_CHECKING:
-    from ..broker.node import Node, OnReady
+    from ..broker.node import Node
+    from ..broker.node_process import OnReady
 
     RunNode: TypeAlias = Callable[[BrokerConfig, OnReady | None], int]
 
@@ -147,9 +148,9 @@ def serve(
     set_up_logging(config.log_format, config.log_level)
     for warning in warnings:
         logging.getLogger("minikafka.node").warning("%s", warning)
-    from ..broker import node  # Not at the top: a wrong option is reported sooner.
+    from ..broker import node, node_process  # Not at the top: a wrong option is reported sooner.
 
-    run_node = run_node or node.run
+    run_node = run_node or node_process.run
     try:
         if ui is None:
             return run_node(config, None)
@@ -169,7 +170,7 @@ def _run_with_ui(run_node: "RunNode", config: BrokerConfig, ui: str) -> int:
     def start(node: "Node") -> None:
         clients, metrics = (
             format_address(*local_address(each))
-            for each in (node.client_address, node.metrics_address)
+            for each in (node.client_address, node.ports.metrics)
         )
         url = page.start(clients, metrics if config.metrics else "", "", properties(clients))
         click.echo(f"web UI: {url}")

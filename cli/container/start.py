@@ -21,7 +21,7 @@ from pathlib import Path
 from struct import Struct
 from typing import Final
 
-from ...broker import node
+from ...broker import node, node_process
 from ...broker.addresses import client_address
 from ...broker.config import BrokerConfig
 from ...broker.kafka_directory import refuse_kafka_directory
@@ -134,7 +134,7 @@ def _escape(value: str) -> str:
     return value.replace("\\", "\\\\").replace("\n", "\\n")
 
 
-def run_node(config: BrokerConfig, on_ready: node.OnReady | None = None) -> int:
+def run_node(config: BrokerConfig, on_ready: node_process.OnReady | None = None) -> int:
     """Run a node that also prints `READY_LINES`; raises NodeError for a volume of Kafka."""
     # The default data directory is below the volume, where Kafka allows no foreign directory.
     if not config.data_dir and not os.path.exists(DEFAULT_DATA_PARENT):
@@ -142,7 +142,7 @@ def run_node(config: BrokerConfig, on_ready: node.OnReady | None = None) -> int:
             refuse_kafka_directory(".")
         except ForeignDirectory as error:
             raise node.NodeError(f"volume {os.getcwd()}: {error}") from error
-    return node.run(config, on_ready, ContainerNode)
+    return node_process.run(config, on_ready, ContainerNode)
 
 
 def check_health(root: Path, environment: Mapping[str, str]) -> int:

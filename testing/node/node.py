@@ -5,7 +5,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ...broker import node
 from ...broker.config import BrokerConfig
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command, Controller
@@ -15,6 +14,7 @@ from ...broker.coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
 from ...broker.network.server import Server
+from ...broker.node import Node
 from ...broker.raft.records import MetadataRecord
 from .clock import AdjustableClock, GroupTimers, stamp_records
 from .outgoing_connections import OutgoingConnections
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ...broker.transaction.coordinator import TransactionCoordinator
 
 
-class TestedNode(node.Node):
+class TestedNode(Node):
     """A node, and the parts of it that tests may change."""
 
     def __init__(self, config: BrokerConfig) -> None:

@@ -15,7 +15,7 @@ from inspect import isawaitable
 from itertools import count
 from typing import Any, Final
 
-from ...broker import node
+from ...broker import node_process
 from ...broker.config import BrokerConfig
 from ..json_server import JsonServer, find_route
 from .fault import Fault
@@ -65,9 +65,9 @@ class NodeWithPort(TestedNode):
         await super().stop()
 
 
-def run(config: BrokerConfig, on_ready: node.OnReady | None = None) -> int:
+def run(config: BrokerConfig, on_ready: node_process.OnReady | None = None) -> int:
     """Run a broker with a test port until a signal stops it, and return the exit status."""
-    return node.run(config, on_ready, NodeWithPort)
+    return node_process.run(config, on_ready, NodeWithPort)
 
 
 def list_routes(node: NodeWithPort, body: dict[str, Any]) -> list[str]:

@@ -15,7 +15,8 @@ from minikafka.broker.log.checkpoints import (
     RECOVERY_POINT,
 )
 from minikafka.broker.log.last_run import LAST_RUN
-from minikafka.broker.node import Node, NodeError, run_until_stopped
+from minikafka.broker.node import Node, NodeError
+from minikafka.broker.node_process import run_until_stopped
 from minikafka.broker.options import ConfigError
 from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest

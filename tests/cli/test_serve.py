@@ -28,8 +28,8 @@ FORBIDDEN_AT_START = (
 )
 LIST_MODULES = """
 import sys
-from minikafka.broker import node
-node.run = lambda *arguments: print(*sorted(sys.modules), sep="\\n") or 0
+from minikafka.broker import node_process
+node_process.run = lambda *arguments: print(*sorted(sys.modules), sep="\\n") or 0
 from minikafka.cli import main
 main.main(["serve", "--data-dir", "nowhere"])
 """

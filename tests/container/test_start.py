@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker import node
+from minikafka.broker import node, node_process
 from minikafka.broker.config import BrokerConfig
 from minikafka.broker.options import ConfigError
 from minikafka.cli.container.start import read_variables, run_node, with_listeners
@@ -90,7 +90,7 @@ def test_bitnamis_variables_for_security_members_and_data_are_refused(variable: 
 
 def test_no_data_directory_is_created_in_a_volume_of_kafka(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(node, "run", lambda *arguments: 0)
+    monkeypatch.setattr(node_process, "run", lambda *arguments: 0)
     (tmp_path / "meta.properties").write_text(JAVA_COMMENT)
     (tmp_path / "orders-0").mkdir()
     (tmp_path / "orders-0" / f"{0:020}.log").write_bytes(b"records")
