@@ -31,6 +31,7 @@ from random import Random
 from types import TracebackType
 from typing import Final, Literal, Self, TypeVar, Unpack
 
+from ..protocol.assignors import ASSIGNORS, Assignor
 from .client import Client
 from .config import options_of, suggest_keywords
 from .consume.fetcher import FetcherSettings
@@ -45,7 +46,6 @@ from .consume.session import (
 )
 from .consume.subscription import Deserializer, PartitionState, Subscription, TopicSelection
 from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
-from .group.assignors import ASSIGNORS, Assignor
 from .group.coordinator import Coordinator
 from .group.membership import MemberSettings
 from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed

@@ -7,6 +7,9 @@ header                request and response headers, and the frame around a messa
 api/                  the messages, one module per API
 acls                  access control lists, and filters for them
 consumer_protocol     subscriptions and assignments of consumer groups
+assignors             divide the partitions of a group between its members
+topic_partition       the name of a partition
+patterns              regular expressions in requests, matched in linear time
 control               messages of the control plane
 control_frame         their encoding in msgpack
 sasl, scram           the SASL mechanisms: PLAIN and OAUTHBEARER; SCRAM

@@ -76,6 +76,7 @@ TESTED_ELSEWHERE = {
     "protocol/primitives": "tests/protocol/test_codec_tables.py",
     "protocol/schema": "tests/protocol/test_codec_tables.py",
     "protocol/scram": "tests/protocol/test_sasl.py",
+    "protocol/topic_partition": "tests/protocol/test_assignors.py",
     "transport/control_connection": "tests/client/network/test_control_plane.py",
     "transport/errors": "tests/transport/test_connector.py",
     "transport/pem": "tests/client/test_security.py",

@@ -12,10 +12,10 @@ from ...protocol.api.list_transactions import (
     TransactionState,
 )
 from ...protocol.errors import ErrorCode
+from ...protocol.patterns import InvalidPattern, Pattern
 from ..transaction.transaction import State, TransactionMetadata
 from .context import Context
 from .exchange import Exchange
-from .shared.patterns import InvalidPattern, Pattern
 
 _STATES = frozenset({*(each.value for each in State), "Dead", "PrepareEpochFence"})
 """The states that Kafka knows; transactional ids are never in the last two here."""

@@ -25,8 +25,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Final
 
+from ...protocol.assignors import Assignor
 from ...protocol.errors import ErrorCode, KafkaError
-from ..group.assignors import Assignor
 from ..group.coordinator import Coordinator
 from ..group.driver import MembershipDriver
 from ..group.membership import Change, MemberSettings, Membership

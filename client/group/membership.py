@@ -66,6 +66,13 @@ from ...protocol.api.sync_group import (
     SyncGroupRequestAssignment,
     SyncGroupResponse,
 )
+from ...protocol.assignors import (
+    NO_GENERATION,
+    Assignor,
+    MemberSubscription,
+    partitions_by_topic,
+    partitions_of,
+)
 from ...protocol.consumer_protocol import (
     CONSUMER_PROTOCOL_TYPE,
     ConsumerProtocolAssignment,
@@ -77,13 +84,6 @@ from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
 from ..network.metadata import TopicPartition, error_code_of
 from ..network.reactions import HEARTBEAT, JOIN_GROUP, Reaction
-from .assignors import (
-    NO_GENERATION,
-    Assignor,
-    MemberSubscription,
-    partitions_by_topic,
-    partitions_of,
-)
 
 
 class State(Enum):

@@ -25,7 +25,7 @@ Invariants:
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Final
 
 from ...protocol.api.metadata import (
     MetadataRequest,
@@ -36,6 +36,7 @@ from ...protocol.api.metadata import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID, ProtocolError
+from ...protocol.topic_partition import TopicPartition
 from .reactions import METADATA
 
 NO_LEADER: Final = -1
@@ -48,13 +49,6 @@ MAX_BACKOFF_MS: Final = 1000
 SOON_MS: Final = 5000
 _USABLE: Final = frozenset({ErrorCode.NONE, ErrorCode.REPLICA_NOT_AVAILABLE})
 _GONE: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
-
-
-class TopicPartition(NamedTuple):
-    """The name of a partition."""
-
-    topic: str
-    partition: int
 
 
 def by_topic(partitions: Iterable[TopicPartition]) -> dict[str, list[int]]:

@@ -7,7 +7,6 @@ TOPIC.
 
 from minikafka.broker.group.group import Group, GroupLimits, Join, Joined, Save, Sync, Synced
 from minikafka.broker.group.kind import Identity
-from minikafka.client.group.assignors import ASSIGNORS
 from minikafka.client.group.membership import (
     FindPartitionCounts,
     MemberSettings,
@@ -25,6 +24,7 @@ from minikafka.protocol.api.join_group import (
 )
 from minikafka.protocol.api.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from minikafka.protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
+from minikafka.protocol.assignors import ASSIGNORS
 from minikafka.protocol.consumer_protocol import CONSUMER_PROTOCOL_TYPE
 from minikafka.protocol.errors import ErrorCode, KafkaError
 

@@ -5,7 +5,6 @@ from typing import Any
 import pytest
 
 from minikafka.broker.group.kind import Identity
-from minikafka.client.group.assignors import ASSIGNORS
 from minikafka.client.group.membership import (
     MemberSettings,
     State,
@@ -23,6 +22,7 @@ from minikafka.protocol.api.join_group import (
 )
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
+from minikafka.protocol.assignors import ASSIGNORS
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.protocol.primitives import ProtocolError
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.handlers.shared.patterns import InvalidPattern, Pattern
+from minikafka.protocol.patterns import InvalidPattern, Pattern
 
 ATOMS = st.sampled_from(["a", "b", ".", "[ab]", "[^a]", r"\w", r"\.", "-"])
 PATTERNS = st.recursive(

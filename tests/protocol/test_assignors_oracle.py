@@ -16,8 +16,8 @@ from aiokafka.coordinator.protocol import ConsumerProtocolMemberMetadata
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.client.group.assignors import ASSIGNORS, MemberSubscription
-from minikafka.client.network.metadata import TopicPartition
+from minikafka.protocol.assignors import ASSIGNORS, MemberSubscription
+from minikafka.protocol.topic_partition import TopicPartition
 
 from .assignments import TOPICS, counts, owners_in, owning
 

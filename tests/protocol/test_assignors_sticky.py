@@ -5,8 +5,8 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.client.group.assignors import assign_sticky
-from minikafka.client.network.metadata import TopicPartition
+from minikafka.protocol.assignors import assign_sticky
+from minikafka.protocol.topic_partition import TopicPartition
 
 from .assignments import TOPICS, counts, owners_in, wanted
 

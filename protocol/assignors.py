@@ -58,10 +58,10 @@ from operator import attrgetter
 from struct import Struct
 from typing import Final, NamedTuple
 
-from ...protocol.codec import decode, encode
-from ...protocol.consumer_protocol import OwnedTopicPartitions, StickyAssignorUserData
-from ...protocol.primitives import ProtocolError
-from ..network.metadata import TopicPartition
+from .codec import decode, encode
+from .consumer_protocol import OwnedTopicPartitions, StickyAssignorUserData
+from .primitives import ProtocolError
+from .topic_partition import TopicPartition
 
 NO_GENERATION: Final = -1
 

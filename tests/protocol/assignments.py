@@ -4,8 +4,8 @@ from dataclasses import replace
 
 from hypothesis import strategies as st
 
-from minikafka.client.group.assignors import ASSIGNORS
-from minikafka.client.network.metadata import TopicPartition
+from minikafka.protocol.assignors import ASSIGNORS
+from minikafka.protocol.topic_partition import TopicPartition
 
 TOPICS = ("t0", "t1", "t2", "t3")
 
