@@ -48,7 +48,6 @@ from .controller.producer_ids import ProducerIds
 from .controller.records import BrokerConfigsChanged, BrokerState, FormatUpgraded
 from .coordinator.coordinators import Coordinators
 from .coordinator.node_parts import NodeParts
-from .data_dir import LOCK_FILE as LOCK_FILE
 from .data_dir import CannotLock, DataDir
 from .events import DECIDED_BY, RecentEvents
 from .handlers.context import Context
@@ -452,9 +451,6 @@ class Node:
         )
         if decision.error_code:
             raise StorageError(decision.message)
-
-    async def _checkpoint(self) -> None:
-        await self._checkpointer.checkpoint()
 
     def _broker_epoch(self) -> int:
         """Return the epoch of this broker's registration."""

@@ -101,7 +101,7 @@ async def test_a_compacted_topic_survives_a_restart(tmp_path: Path, end: str) ->
         await node.node._housekeeping.compact_dirty_logs()
         before = await read_all(node)
         cleaned_offset = node.partition("orders").cleaned_offset
-        await node.node._checkpoint()
+        await node.node._checkpointer.checkpoint()
         if end == "kill":
             data_dir = as_after_kill(data_dir)
     async with serving(data_dir) as node:
@@ -118,7 +118,7 @@ async def test_a_topic_created_again_starts_uncompacted(tmp_path: Path) -> None:
     async with serving(tmp_path / "node") as node:
         await fill(node)
         await node.node._housekeeping.compact_dirty_logs()
-        await node.node._checkpoint()
+        await node.node._checkpointer.checkpoint()
         await node.call(DeleteTopicsRequest(timeout_ms=DEADLINE_MS, topic_names=["orders"]), 1)
         await fill(node)
         assert node.partition("orders").cleaned_offset == 0
