@@ -57,6 +57,7 @@ nav:
       - 11 Queues and thread pools: tutorials/11_two_labs.md
       - 12 Transactions: tutorials/12_transactions.md
       - The small broker: tutorials/small_broker.md
+      - From the small broker to the full one: small-to-full.md
       - Which value to choose: tutorials/choosing_values.md
       - Lab 1, load levelling: labs/load-levelling.md
       - Lab 2, workers: labs/workers.md

@@ -2,18 +2,21 @@
 
     docs/, README.md, notebooks  ──pages──>  build/pages  ──zensical──>  build/site
 
-The documents are written to be read where they lie, on a forge, so the pages differ in two ways. A
-link to a file becomes a link to its page; one to a file that has no page, such as a source, stays
-as words. And each notebook becomes a page with what it printed and drew. The order of the pages
-is in mkdocs.yml. A warning of the builder fails the build.
+The documents are written to be read where they lie, on a forge, so the pages differ in three ways.
+A link to a file becomes a link to its page; one to a file that has no page, such as most sources,
+stays as words. A list item that is only a link to a function becomes the source of this function.
+And each notebook becomes a page with what it printed and drew. The order of the pages is in
+mkdocs.yml. A warning of the builder fails the build.
 """
 
+import ast
 import base64
 import os
 import re
 import shutil
 import subprocess
 import sys
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 from typing import Any, Final
@@ -41,6 +44,7 @@ COPIED: Final = (".md", ".png", ".svg", ".css")
 
 LINK: Final = re.compile(r"(!?)\[((?:[^\[\]]|\[[^\]]*\])*)\]\(([^)\s]+)\)")
 FENCE: Final = re.compile(r"(^```.*?^```$)", re.DOTALL | re.MULTILINE)
+EXCERPT: Final = re.compile(r"^- \[`(\S+\.py)::([\w.]+)`\]\(\S+\)$", re.MULTILINE)
 ANSI: Final = re.compile(r"\x1b\[[0-9;]*m")
 
 
@@ -63,7 +67,7 @@ def write_pages() -> None:
         target = PAGES / place
         target.parent.mkdir(parents=True, exist_ok=True)
         if name.endswith(".md"):
-            target.write_text(moved((ROOT / name).read_text(), name, where))
+            target.write_text(moved(with_excerpts((ROOT / name).read_text()), name, where))
         elif name.endswith(".ipynb"):
             target.write_text(moved(page_of(ROOT / name, target), name, where))
         elif name.endswith(".py"):
@@ -71,6 +75,23 @@ def write_pages() -> None:
             target.write_text(f"# {Path(name).name}\n\n```python\n{program}```\n")
         else:
             shutil.copyfile(ROOT / name, target)
+
+
+def with_excerpts(text: str) -> str:
+    """A document's text with the source of each function that is a list item of its own."""
+    return EXCERPT.sub(
+        lambda item: f'```python title="{item[1]}: {item[2]}"\n{source_of(*item.groups())}\n```\n',
+        text,
+    )
+
+
+def source_of(path: str, symbol: str) -> str:
+    """The source of a `function` or a `Class.method`; KeyError if the file does not define it."""
+    text = (ROOT / path).read_text()
+    node: Any = ast.parse(text)
+    for name in symbol.split("."):
+        node = {getattr(each, "name", None): each for each in node.body}[name]
+    return textwrap.dedent("\n".join(text.splitlines()[node.lineno - 1 : node.end_lineno]))
 
 
 def moved(text: str, name: str, where: dict[str, str]) -> str:

@@ -1,6 +1,7 @@
 """The site: every document has its page, its place in the order, and links that lead to pages."""
 
 import re
+from inspect import getsource
 from pathlib import Path
 
 import pytest
@@ -43,3 +44,11 @@ def test_links_lead_to_pages_or_become_words(
 )
 def test_a_link_is_moved(link: str, moved: str) -> None:
     assert site.moved(link, "docs/architecture.md", site.places()) == moved
+
+
+def test_a_listed_function_becomes_its_source() -> None:
+    link = "[`tests/site.py::main`](../tests/site.py)"
+    assert site.with_excerpts(f"- see {link}") == f"- see {link}"
+    assert site.with_excerpts(f"- {link}").partition("\n")[2] == f"{getsource(site.main)}```\n"
+    with pytest.raises(KeyError, match="gone"):
+        site.with_excerpts(f"- {link}".replace("main", "gone"))
