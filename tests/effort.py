@@ -27,7 +27,7 @@ def reduced(count: int) -> int:
 
 
 def sample(cases: Sequence[T]) -> Sequence[T]:
-    """Return all cases of a loop, or every tenth one in a quick run."""
+    """Return all cases, or the first and each tenth one in a quick run."""
     return cases[::QUICK_DIVISOR] if is_quick else cases
 
 

@@ -110,8 +110,9 @@ WORST = {
 }
 
 
-@pytest.mark.parametrize(("cls", "version", "chosen", "count", "text"), WORST.values(), ids=WORST)
-def test_the_worst_frames_stay_within_the_bound(cls, version, chosen, count, text):
+@pytest.mark.parametrize("name", effort.sample(list(WORST)))
+def test_the_worst_frames_stay_within_the_bound(name):
+    cls, version, chosen, count, text = WORST[name]
     data = Writer(cls, version, Greedy(chosen, count, text=text)).message()
     assert len(data) <= FRAME_BYTES
     assert memory_of((cls, version), data) < MAX_MEMORY_BYTES

@@ -13,8 +13,9 @@ from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connector import Connector
 
+from ..waiting import DEADLINE_MS, DEADLINE_S
+
 SECRET = b"a secret of sixteen bytes and more"
-PATIENCE_S = 60.0
 ATTACK_S = 600
 """Longer than the whole test, which ends the attack: a node that only responds later fails."""
 QUESTIONS = 100
@@ -23,7 +24,7 @@ LIMIT_REACHED = "closing the oldest one"
 
 async def answer(link: Link) -> None:
     """Ask until it is answered: a new connection may be driven out before it has greeted."""
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(DEADLINE_S):
         while True:
             try:
                 assert isinstance(await link.send_request(CreateOffsetsTopic(), 2000), Done)
@@ -40,7 +41,7 @@ async def attack(node: Broker) -> AsyncIterator[None]:
         sys.executable, *command, str(ATTACK_S), "1", "control plane"
     )
     try:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(DEADLINE_S):
             while LIMIT_REACHED not in node.log and attacker.returncode is None:
                 await asyncio.sleep(0.05)
         yield
@@ -67,13 +68,11 @@ async def ask_during_attack(node: Broker) -> None:
         )
 
     old = link()
-    await old.get_voters(int(PATIENCE_S * 1000))
+    await old.get_voters(DEADLINE_MS)
     cluster_id = old._their_cluster_id
     async with attack(node):
         for _ in range(QUESTIONS):
-            assert isinstance(
-                await old.send_request(CreateOffsetsTopic(), int(PATIENCE_S * 1000)), Done
-            )
+            assert isinstance(await old.send_request(CreateOffsetsTopic(), DEADLINE_MS), Done)
             new = link()
             await answer(new)
             new.close()

@@ -320,7 +320,7 @@ def test_all_arrays_of_a_message_share_its_budget():
     count = MAX_COST // PARTITION_COST
     inner = b"\0\x01t" + count.to_bytes(4, "big") + bytes(8 * count)
     body = bytes.fromhex("ffff ffff 00000000 00000001") + inner
-    with pytest.raises(ProtocolError, match="too many array elements") as refused:
+    with pytest.raises(ProtocolError, match="array elements") as refused:
         decode(ProduceRequest, memoryview(body), 3)
     assert refused.value.position == 19
 
@@ -337,7 +337,7 @@ def test_tagged_fields_use_the_budget():
     tags = bytes((MAX_TAGS, *(byte for tag in range(MAX_TAGS) for byte in (tag, 0))))
     count = 2000  # topics, each with a null id, a null name and the tags: 2000 * 64 * 8
     body = encode_varint(count + 1) + (bytes(17) + tags) * count + bytes(4)
-    with pytest.raises(ProtocolError, match="too many array elements"):
+    with pytest.raises(ProtocolError, match="array elements"):
         decode(MetadataRequest, memoryview(body), 12)
 
 

@@ -24,6 +24,8 @@ from minikafka.protocol.compression import (
 )
 from minikafka.protocol.primitives import ProtocolError
 
+from .. import effort
+
 CODECS = list(CompressionType)
 MIB = 1024 * 1024
 NOISE = random.Random(1).randbytes(MIB)
@@ -153,7 +155,7 @@ def _bomb(name: str, size_bytes: int, noise: bytes = b"") -> bytes:
     return compress(CompressionType[name], data)
 
 
-@pytest.mark.parametrize("name", ["gzip", "snappy", "raw snappy", "lz4", "zstd"])
+@pytest.mark.parametrize("name", effort.sample(["lz4", "gzip", "snappy", "raw snappy", "zstd"]))
 def test_data_above_the_limit_is_rejected(name):
     codec = CompressionType[name.removeprefix("raw ")]
     largest = _bomb(name, MAX_DECOMPRESSED_BYTES, NOISE)

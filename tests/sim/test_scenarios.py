@@ -12,6 +12,7 @@ import pytest
 
 from minikafka.broker.controller.image import PartitionImage
 
+from .. import effort
 from .crash import Way, crash
 from .machine import Machine
 from .nemesis import Nemesis
@@ -85,7 +86,7 @@ def test_a_power_cut_and_a_partition_lose_nothing(flush):
     assert result.acknowledged > 50
 
 
-@pytest.mark.parametrize("fault", RARE_FAULTS)
+@pytest.mark.parametrize("fault", effort.sample(list(RARE_FAULTS)))
 def test_a_rare_fault_loses_nothing(fault):
     setup = Setup(
         2,  # After its blackout, the node with the empty disk is the last one in the ISR.

@@ -22,7 +22,8 @@ from minikafka.transport.connector import Connector
 from minikafka.ui import records
 from minikafka.ui.records import parse_query
 
-from .conftest import DEADLINE_S, values_of
+from ..waiting import DEADLINE_S
+from .conftest import values_of
 
 START_MS = int(time.time() * 1000)
 TOPIC = "/api/topics/{}/messages"

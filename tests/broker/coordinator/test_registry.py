@@ -18,7 +18,8 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import ServedNode, batch_of, serving, until
+from ...waiting import until
+from ..in_process import ServedNode, batch_of, serving
 
 TOPIC = "__counters"
 KEY_TYPE = 100

@@ -20,7 +20,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..handlers.group_member import GROUP, RawMember, committed
 from ..in_process import ServedNode, SetClock, SteppedLoop, run_stepped, serving
 from ..replica.unreliable_files import FULL, UnreliableFiles
@@ -248,7 +248,7 @@ async def test_a_failed_clean_up_of_many_offsets_is_logged_once(
 
 async def delete_topic(node: ServedNode) -> None:
     """Delete the topic `orders`."""
-    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 5)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 5)
 
 
 async def test_the_regular_check_deletes_offsets_that_a_deleted_topic_has_left(

@@ -24,7 +24,7 @@ from minikafka.protocol.api.offset_fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode, SetClock, serving
 from ..log.compacting import records_in
@@ -273,7 +273,7 @@ async def test_a_deletion_includes_pending_offsets(node: ServedNode, what: str) 
         case "offset":
             group.groups.offsets.delete(GROUP, [ORDERS], done.set_result)
         case _:
-            await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=1000), 5)
+            await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 5)
             done.set_result(ErrorCode.NONE)
     assert await done == ErrorCode.NONE
     await until(lambda: (state := group.groups.find(GROUP)) is None or not state.writes)

@@ -13,7 +13,7 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..in_process import ServedNode, as_after_kill, batch_of, serving
 from .group_member import GROUP, RawMember, committed
 from .other_brokers import OTHER, change, register
@@ -23,7 +23,7 @@ async def deleted(
     node: ServedNode, *topics: str | bytes, version: int = 6
 ) -> list[DeleteTopicsResponseTopic]:
     """Delete topics by name or by id; return the results."""
-    request = DeleteTopicsRequest(timeout_ms=1000)
+    request = DeleteTopicsRequest(timeout_ms=DEADLINE_MS)
     for each in topics:
         if version < 6:
             assert isinstance(each, str)
@@ -72,7 +72,7 @@ async def test_an_unknown_topic_cannot_be_deleted(node: ServedNode) -> None:
 async def test_a_topic_cannot_be_given_by_both_name_and_id(node: ServedNode) -> None:
     topic_id = await node.create("orders")
     request = DeleteTopicsRequest(
-        timeout_ms=1000, topics=[DeleteTopicsRequestTopic(name="orders", topic_id=topic_id)]
+        timeout_ms=DEADLINE_MS, topics=[DeleteTopicsRequestTopic(name="orders", topic_id=topic_id)]
     )
     (answer,) = (await node.call(request, 6)).responses
     assert answer.error_code == ErrorCode.INVALID_REQUEST
@@ -93,7 +93,7 @@ async def test_a_topic_that_is_named_twice_is_not_deleted(node: ServedNode) -> N
 
 
 async def test_a_topic_needs_a_name_or_an_id(node: ServedNode) -> None:
-    request = DeleteTopicsRequest(timeout_ms=1000, topics=[DeleteTopicsRequestTopic()])
+    request = DeleteTopicsRequest(timeout_ms=DEADLINE_MS, topics=[DeleteTopicsRequestTopic()])
     (answer,) = (await node.call(request, 6)).responses
     assert answer.error_code == ErrorCode.INVALID_REQUEST
 

@@ -34,9 +34,9 @@ from minikafka.protocol.control import (
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode
 from minikafka.transport.connector import Connector
 
+from ...waiting import DEADLINE_MS
 from ..in_process import SteppedLoop, run_stepped
 
-TIMEOUT_MS = 60_000
 VOTERS = Voters(2, (VoterAddress(1, "h", 1), VoterAddress(2, "h", 2)))
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 Answer = Callable[[Any, asyncio.StreamWriter], Awaitable[None]]
@@ -94,7 +94,7 @@ async def done(question: Any, writer: asyncio.StreamWriter) -> None:
 
 async def test_questions_share_a_connection_and_wait_for_their_turn() -> None:
     async with linked(done) as (link, far):
-        asked = [link.send_request(CreateOffsetsTopic(), TIMEOUT_MS) for _ in range(20)]
+        asked = [link.send_request(CreateOffsetsTopic(), DEADLINE_MS) for _ in range(20)]
         assert await asyncio.gather(*asked) == [Done(5)] * 20
         assert far.connected == 1
 
@@ -119,9 +119,9 @@ async def test_an_invalid_response_closes_the_connection(sent: bytes, sentence: 
 
     async with linked(break_off) as (link, far):
         with pytest.raises(ControllerUnavailable, match=sentence):
-            await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS)
+            await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
         far.answer = done
-        assert await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS) == Done(5)
+        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
         assert far.connected == 2
 
 
@@ -130,12 +130,12 @@ async def test_a_late_response_is_not_taken_for_the_next_one() -> None:
         del question, writer  # It never comes.
 
     async with linked(done) as (link, far):
-        assert await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS) == Done(5)
+        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
         far.answer = late
         with pytest.raises(ControllerUnavailable, match="did not answer CreateOffsetsTopic within"):
             await link.send_request(CreateOffsetsTopic(), 20)
         far.answer = done
-        assert await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS) == Done(5)
+        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
         assert far.connected == 2
 
 
@@ -144,10 +144,10 @@ async def test_a_node_of_another_cluster_gets_no_requests(caplog: pytest.LogCapt
         far.cluster_id = "d"
         for _ in range(3):
             with pytest.raises(ForeignCluster, match="belongs to another cluster, 'd'"):
-                await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS)
+                await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
         assert len([each for each in caplog.records if "another cluster" in each.message]) == 1
         far.cluster_id = "c"
-        assert await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS) == Done(5)
+        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
 
 
 def test_an_idle_connection_is_replaced() -> None:
@@ -155,7 +155,7 @@ def test_an_idle_connection_is_replaced() -> None:
         async with linked(done) as (link, far):
             for elapsed_s, connected in ((0, 1), (MAX_IDLE_S / 2, 1), (MAX_IDLE_S + 1, 2)):
                 loop.advance(elapsed_s)
-                assert await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS) == Done(5)
+                assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
                 assert far.connected == connected
 
     run_stepped(test)
@@ -169,11 +169,11 @@ def test_attempts_to_connect_back_off_until_one_succeeds() -> None:
                 backoff_s = min(FIRST_BACKOFF_S * 2**failures, LONGEST_BACKOFF_S)
                 began_s = loop.time()
                 with pytest.raises(ForeignCluster):
-                    await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS)
+                    await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
                 assert began_s <= link._next_attempt_s - backoff_s <= loop.time()
                 loop.advance(2)
             far.cluster_id = "c"
-            await link.send_request(CreateOffsetsTopic(), TIMEOUT_MS)
+            await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
             assert link._failures == 0
 
     run_stepped(test)
@@ -185,17 +185,17 @@ async def test_peers_keep_the_error_of_a_node_until_it_responds() -> None:
         peers = Peers(QuorumConfig(1, voters=voters), lambda: "c", Random(1))
         far.cluster_id = "d"
         with pytest.raises(ForeignCluster):
-            await peers.send_request(2, CreateOffsetsTopic(), TIMEOUT_MS)
+            await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS)
         assert "no majority of voters 1, 2 is reachable: " in peers.blocked_by(-1)
         assert not peers.blocked_by(2)
         assert peers.foreign_cluster is None  # One of two is no majority.
         far.cluster_id = "c"
-        assert await peers.send_request(2, CreateOffsetsTopic(), TIMEOUT_MS) == Done(5)
+        assert await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
         assert not peers.errors
         far.voters = Voters(3, VOTERS.voters)
         peers.close()
         with pytest.raises(ControllerUnavailable, match="belongs to node 3, not to node 2"):
-            await peers.send_request(2, CreateOffsetsTopic(), TIMEOUT_MS)
+            await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS)
         peers.close()
 
 
@@ -203,15 +203,15 @@ async def test_a_joining_node_asks_one_node_after_the_other_for_the_voters() -> 
     async with linked(done) as (link, far):
         nowhere = ("127.0.0.1", 1)
         peers = Peers(QuorumConfig(4, join=(nowhere, link._address)), lambda: "", Random(1))
-        await peers.find_voters(TIMEOUT_MS)
+        await peers.find_voters(DEADLINE_MS)
         assert peers.voters == {1: ("h", 1), 2: ("h", 2)}
         peers = Peers(QuorumConfig(2, join=(link._address,)), lambda: "", Random(1))
         with pytest.raises(CannotJoinCluster, match="node 2 is a voter of the cluster at"):
-            await peers.find_voters(TIMEOUT_MS)
+            await peers.find_voters(DEADLINE_MS)
         far.cluster_id = "d"
         peers = Peers(QuorumConfig(4, join=(link._address,)), lambda: "c", Random(1))
         with pytest.raises(ControllerUnavailable):
-            await peers.find_voters(TIMEOUT_MS)
+            await peers.find_voters(DEADLINE_MS)
         foreign = peers.foreign_cluster
         assert foreign is not None
         assert (

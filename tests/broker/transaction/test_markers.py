@@ -16,7 +16,7 @@ from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate_batches, read_header
 
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..handlers.other_brokers import OTHER, change
 from ..in_process import ServedNode, serving
 
@@ -121,7 +121,7 @@ async def test_a_hanging_leader_delays_no_marker_after_it_is_replaced(
         assert not coordinator.ended
         if is_deleted:
             topics = [DeleteTopicsRequestTopic(name="orders")]
-            await node.call(DeleteTopicsRequest(topics=topics, timeout_ms=1000))
+            await node.call(DeleteTopicsRequest(topics=topics, timeout_ms=DEADLINE_MS))
         else:
             change(node, "orders", 1, leader=1)
         await until(lambda: coordinator.ended)

@@ -24,6 +24,7 @@ from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.record import ConsumerRecord
 from minikafka.client.work.ledger import MAX_UNCOMMITTED, Output, PartitionWork, WorkLedger
 
+from ... import effort
 from ...golden import scenes
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
@@ -443,18 +444,17 @@ def quick_to_free_lanes(ledger, names):
 hand_back, forget = WorkLedger.hand_back, WorkLedger.forget
 
 
-@pytest.mark.parametrize(
-    ("owner", "name", "mistake"),
-    [
-        (WorkLedger, "_enqueue", forgetful_of_keys),
-        (PartitionWork, "committable", property(forgetful_of_what_runs)),
-        (WorkLedger, "hand_back", forgetful_of_what_waits),
-        (WorkLedger, "forget", quick_to_free_lanes),
-    ],
-    ids=["keys", "running", "waiting", "lanes"],
-)
-def test_the_state_machine_finds_mistakes(monkeypatch, owner, name, mistake):
-    monkeypatch.setattr(owner, name, mistake)
+MISTAKES = {
+    "keys": (WorkLedger, "_enqueue", forgetful_of_keys),
+    "running": (PartitionWork, "committable", property(forgetful_of_what_runs)),
+    "waiting": (WorkLedger, "hand_back", forgetful_of_what_waits),
+    "lanes": (WorkLedger, "forget", quick_to_free_lanes),
+}
+
+
+@pytest.mark.parametrize("mistake", effort.sample(list(MISTAKES)))
+def test_the_state_machine_finds_mistakes(monkeypatch, mistake):
+    monkeypatch.setattr(*MISTAKES[mistake])
     with pytest.raises((AssertionError, KeyError, FlakyFailure)):
         run_state_machine_as_test(
             LedgerMachine,
