@@ -39,12 +39,15 @@ if TYPE_CHECKING:
     from .client.work.handler import Pause, Reject, Retry, current_attempt
     from .client.work.runners import Inline, Pool, Processes, Tasks, ThreadPerRecord, Threads
     from .client.worker import Worker
+    from .protocol.acls import Acl, AclFilter
     from .protocol.api.elect_leaders import ElectionType
     from .protocol.errors import ErrorCode, KafkaError
 
 __version__ = "0.3.0"
 
 __all__ = [
+    "Acl",
+    "AclFilter",
     "AdminClient",
     "AuthenticationFailed",
     "CannotConnect",
@@ -95,6 +98,8 @@ __all__ = [
 ]
 
 _MODULES = {
+    "Acl": "protocol.acls",
+    "AclFilter": "protocol.acls",
     "AdminClient": "client.admin",
     "AuthenticationFailed": "client.errors",
     "CannotConnect": "client.errors",

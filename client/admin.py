@@ -4,6 +4,7 @@
     administration/configs        configuration of topics and brokers
     administration/groups         consumer groups and their committed offsets
     administration/transactions   transactional ids and their transactions
+    administration/users, acls    users with their SCRAM credentials, and what they may do
     administration/brokers        controllers, data directories, active producers
     network/requests              retries: a request that only reads is sent until it succeeds
 
@@ -16,6 +17,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Unpack
 
+from ..protocol.acls import Acl, AclFilter
 from ..protocol.api.alter_configs import AlterConfigsResponse
 from ..protocol.api.describe_configs import DescribeConfigsResponse
 from ..protocol.api.elect_leaders import ElectionType
@@ -26,9 +28,11 @@ from ..protocol.api.list_config_resources import (
 )
 from ..protocol.api.list_transactions import ANY_DURATION, ListTransactionsRequest
 from ..protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
+from ..protocol.scram import MIN_ITERATIONS
 from ..transport.connection import Connection
+from .administration import acls as acl_requests
 from .administration import brokers as broker_requests
-from .administration import configs, groups, transactions
+from .administration import configs, groups, transactions, users
 from .administration import topics as topic_requests
 from .administration.brokers import LogDirInfo, ProducerState, QuorumInfo, QuorumReplica
 from .administration.configs import ConfigChange, ConfigEntry, ConfigResource
@@ -56,6 +60,8 @@ from .network.requests import OffsetAndTimestamp, list_offsets
 from .security_options import SecurityOptions
 
 __all__ = [
+    "Acl",
+    "AclFilter",
     "AdminClient",
     "BrokerAddress",
     "ClusterDescription",
@@ -502,6 +508,54 @@ class AdminClient(Client[Network]):
         network = self._require_running()
         partition = TopicPartition(*partition)
         await transactions.abort_transaction(network, partition, start_offset, self._timeout_ms)
+
+    async def describe_users(self, names: Sequence[str] | None = None) -> dict[str, dict[str, int]]:
+        """Return these users, or all, with the iterations of each SCRAM mechanism (KIP-554).
+
+        Raises RESOURCE_NOT_FOUND for a name that does not exist.
+        """
+        names = None if names is None else _listed(names)
+        return await users.describe_users(self._require_running(), names, self._timeout_ms)
+
+    async def set_user(
+        self,
+        name: str,
+        password: str,
+        *,
+        mechanisms: Sequence[str] | None = None,
+        iterations: int = MIN_ITERATIONS,
+    ) -> None:
+        """Add a user, or replace its password (KIP-554). The password itself is not sent.
+
+        `mechanisms` are "SCRAM-SHA-256" and "SCRAM-SHA-512", by default both; the user loses the
+        others. They change one after the other, so repeat a call that has failed. Raises ValueError
+        for an empty password, another mechanism, or iterations outside 4096 to 16384.
+        """
+        network = self._require_running()
+        await users.set_user(network, name, password, mechanisms, iterations, self._timeout_ms)
+
+    async def delete_user(self, name: str) -> None:
+        """Delete a user's credentials, but not its ACLs; raises RESOURCE_NOT_FOUND."""
+        await users.delete_user(self._require_running(), name, self._timeout_ms)
+
+    async def create_acls(self, acls: Sequence[Acl]) -> None:
+        """Create ACLs, unless they exist (KIP-140).
+
+        Raises SECURITY_DISABLED if the cluster has no authorizer, as all calls about ACLs do, and
+        INVALID_REQUEST for an invalid ACL; the valid ones are created nevertheless.
+        """
+        await acl_requests.create_acls(self._require_running(), acls, self._timeout_ms)
+
+    async def describe_acls(self, acl_filter: AclFilter | None = None) -> list[Acl]:
+        """Return the ACLs that a filter selects, or all, sorted."""
+        network = self._require_running()
+        return await acl_requests.describe_acls(
+            network, acl_filter or AclFilter(), self._timeout_ms
+        )
+
+    async def delete_acls(self, filters: Sequence[AclFilter]) -> list[Acl]:
+        """Delete the ACLs that any of the filters selects, and return them sorted."""
+        return await acl_requests.delete_acls(self._require_running(), filters, self._timeout_ms)
 
     async def _request_metadata(self, names: Sequence[str] | None) -> MetadataResponse:
         """Request the metadata of these topics, or of all."""

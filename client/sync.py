@@ -571,6 +571,12 @@ class AdminClient:
     list_transactions = blocking(admin.AdminClient.list_transactions)
     describe_transactions = blocking(admin.AdminClient.describe_transactions)
     abort_transaction = blocking(admin.AdminClient.abort_transaction)
+    describe_users = blocking(admin.AdminClient.describe_users)
+    set_user = blocking(admin.AdminClient.set_user)
+    delete_user = blocking(admin.AdminClient.delete_user)
+    create_acls = blocking(admin.AdminClient.create_acls)
+    describe_acls = blocking(admin.AdminClient.describe_acls)
+    delete_acls = blocking(admin.AdminClient.delete_acls)
 
 
 class DeadLetterTopic:

@@ -13,6 +13,7 @@ command            what a command returns; the commands are in
   reassignments    move replicas to other brokers
   configs          change options; also the options that are in force
   producer_ids     reserve producer ids
+  users            change the SCRAM credentials of users
   acls             create and delete ACLs
   voters           give the vote of a node to its disk
 partitions         chooses leader, ISR and ELR after each change, also when a broker fails

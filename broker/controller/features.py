@@ -56,19 +56,26 @@ def upgrade_format(image: Image, voter_ids: Collection[int]) -> CommandResult:
 def with_security_format(
     result: CommandResult, image: Image, own_id: int, voter_ids: Collection[int]
 ) -> CommandResult:
-    """Let the first records about users or ACLs enter their storage format, or refuse them.
-
-    `own_id` is the id of the controller, which announces no format if it is standalone.
-    """
+    """Let the first records about users or ACLs enter their storage format, or refuse them."""
     if not result.records or image.format >= FORMAT_WITH_SECURITY:
         return result
-    if old := _nodes_without(FORMAT_WITH_SECURITY, image, voter_ids) - {own_id}:
-        message = (
-            f"users and ACLs need a newer release on node {', '.join(map(str, sorted(old)))}: "
-            "upgrade and start it, or unregister it if it is no voter"
-        )
-        return CommandResult([], ErrorCode.UNSUPPORTED_VERSION, message)
-    return replace(result, records=[FormatUpgraded(format=FORMAT_WITH_SECURITY), *result.records])
+    records = [FormatUpgraded(format=FORMAT_WITH_SECURITY), *result.records]
+    return refuse_security(image, own_id, voter_ids) or replace(result, records=records)
+
+
+def refuse_security(image: Image, own_id: int, voter_ids: Collection[int]) -> CommandResult | None:
+    """Return the error if a node of the cluster prevents users and ACLs.
+
+    `own_id` is the id of this node, which announces no format if it is standalone.
+    """
+    old = _nodes_without(FORMAT_WITH_SECURITY, image, voter_ids) - {own_id}
+    if not old or image.format >= FORMAT_WITH_SECURITY:
+        return None
+    message = (
+        f"users and ACLs need a newer release on node {', '.join(map(str, sorted(old)))}: "
+        "upgrade and start it, or unregister it if it is no voter"
+    )
+    return CommandResult([], ErrorCode.UNSUPPORTED_VERSION, message)
 
 
 def _nodes_without(storage_format: int, image: Image, voter_ids: Collection[int]) -> set[int]:

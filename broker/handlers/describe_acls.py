@@ -1,18 +1,40 @@
-"""DescribeAcls: SECURITY_DISABLED, since there is no authorizer and so there are no ACLs."""
+"""DescribeAcls: list the ACLs that a filter selects, as far as this broker has applied them."""
 
-from ...protocol.api.describe_acls import DescribeAclsRequest, DescribeAclsResponse
+from ...protocol.acls import AclFilter, PatternType, ResourceType
+from ...protocol.api.describe_acls import (
+    DescribeAclsRequest,
+    DescribeAclsResponse,
+    DescribeAclsResponseAcl,
+    DescribeAclsResponseResource,
+)
 from ...protocol.errors import ErrorCode
+from ..controller.command import CommandResult
 from .context import Context
 from .exchange import Exchange
-
-NO_AUTHORIZER = "ACLs are not supported: the broker has no authorizer"
+from .shared import security
 
 
 def handle(
     exchange: Exchange, request: DescribeAclsRequest, context: Context
 ) -> DescribeAclsResponse:
-    """Return SECURITY_DISABLED, whatever the filter is."""
-    del exchange, request, context
+    """Return the selected ACLs, grouped by the resources to which they apply."""
+    del exchange
+    if not context.config.authorizer_class_name:
+        return _refuse(security.NO_AUTHORIZER)
+    try:
+        wanted = AclFilter.from_message(request)
+    except ValueError as error:
+        return _refuse(security.invalid(error))
+    resources: dict[tuple[ResourceType, PatternType, str], DescribeAclsResponseResource] = {}
+    for acl in context.controller.image.acls.select(wanted):
+        key = acl.resource_type, acl.pattern_type, acl.resource_name
+        if key not in resources:
+            resources[key] = DescribeAclsResponseResource(**acl.resource_fields(), acls=[])
+        resources[key].acls.append(DescribeAclsResponseAcl(**acl.entry_fields()))
+    return DescribeAclsResponse(error_code=ErrorCode.NONE, resources=list(resources.values()))
+
+
+def _refuse(result: CommandResult) -> DescribeAclsResponse:
     return DescribeAclsResponse(
-        error_code=ErrorCode.SECURITY_DISABLED, error_message=NO_AUTHORIZER, resources=[]
+        error_code=result.error_code, error_message=result.message, resources=[]
     )

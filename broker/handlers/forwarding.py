@@ -63,6 +63,8 @@ async def _forward(handle_here: Handle, exchange: Exchange, request: Any, contex
                 await asyncio.wait_for(applied, FORWARD_TIMEOUT_S)
             response = cast(type[Any], response_class(api_key))
             return decode(response, memoryview(answer.response), version)[0]
+        if isinstance(answer, Refused) and answer.error == ErrorCode.INVALID_REQUEST.name:
+            break  # The controller runs an earlier release, which lacks this API.
         await asyncio.sleep(RETRY_S)
     result = handle_here(exchange, request, context)
     return await cast(Coroutine[Any, Any, Any], result) if isinstance(result, Coroutine) else result

@@ -32,7 +32,7 @@ from minikafka import (
     TopicPartition,
     sync,
 )
-from minikafka.client.admin import ConfigChange, ConfigResource, ElectionType
+from minikafka.client.admin import Acl, AclFilter, ConfigChange, ConfigResource, ElectionType
 from minikafka.client.cluster import Broker as BrokerView
 from minikafka.client.cluster import Partition
 from minikafka.client.delay_steps import delay_topic_of
@@ -358,6 +358,12 @@ ADMIN_ARGUMENTS: dict[str, tuple[Any, ...]] = {
     "list_transactions": (),
     "describe_transactions": (["none"],),
     "abort_transaction": (NAME, 0),
+    "describe_users": (),
+    "set_user": ("", "password"),
+    "delete_user": ("none",),
+    "create_acls": ([Acl("User:a", "read", "topic", TOPIC)],),
+    "describe_acls": (),
+    "delete_acls": ([AclFilter()],),
 }
 
 

@@ -8,13 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import ConfigResource
+from minikafka import ConfigResource, ErrorCode
 from minikafka.protocol.errors import TransactionalIdAuthorizationFailed
 from minikafka.sync import AdminClient, Consumer, Producer
-from minikafka.testing.broker import Broker
+from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.transport.connection import UnsupportedByCluster
 
 from ..broker.clusters import Cluster
+from ..broker.handlers.test_users_and_acls import READ, WITH_ACLS, altering, creating, upsertion
+from ..broker.in_process import listing
 from ..broker.test_listeners import NO_LISTEN, advertised
 from ..chaos.cluster_trial import ClusterTrial
 from ..chaos.transaction_trial import TransactionTrial
@@ -105,6 +107,34 @@ def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
         options = {"bootstrap_servers": old.bootstrap_servers, "auto_offset_reset": "earliest"}
         with Consumer("orders", **options) as consumer:
             assert consumer.getone().value == b"value"
+
+
+def test_a_release_refuses_a_standalone_node_with_a_user_and_changes_nothing(release, tmp_path):
+    with Broker(data_dir=tmp_path / "node") as node:
+        with AdminClient(bootstrap_servers=node.bootstrap_servers) as admin:
+            admin.set_user("alice", "secret")
+        node.kill()
+        before = listing(Path(node.data_dir))
+        node.environment = release
+        with pytest.raises(BrokerFailed, match="FormatUpgraded"):
+            node.start()
+        assert listing(Path(node.data_dir)) == before
+
+
+async def test_users_and_acls_are_refused_while_the_controller_runs_a_release(release, tmp_path):
+    new = Cluster(tmp_path, **WITH_ACLS)
+    port = int(new.control(1).rpartition(":")[2])
+    old = Broker("--voters", new.voters(1), controller_port=port, environment=release)
+    try:
+        await asyncio.to_thread(old.start)
+        await new.start(2, join=new.control(1))
+        for request in (altering(upsertion("alice")), creating(READ)):
+            (result,) = (await new.call(2, request)).results
+            assert result.error_code == ErrorCode.UNSUPPORTED_VERSION
+            assert "node 1" in result.error_message
+    finally:
+        await new.stop()
+        await asyncio.to_thread(old.close)
 
 
 def unpack(commit: str, directory: Path) -> Path:

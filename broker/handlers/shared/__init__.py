@@ -4,5 +4,6 @@ topics         finds topics, partition leaders and the addresses of brokers
 commits        reads the offsets to commit
 configs        describes and changes options
 patterns       regular expressions of clients
+security       changes users and ACLs
 transactions   errors for transactional producers
 """

@@ -1,4 +1,4 @@
-"""ACLs, quotas and SCRAM credentials are not supported; the responses are Kafka's."""
+"""Without an authorizer, quotas and users, the responses are Kafka's."""
 
 import pytest
 

@@ -1,0 +1,57 @@
+"""The command that changes the SCRAM credentials of users, with Kafka's checks (KIP-554). PURE.
+
+Pass its result through `features.with_security_format`.
+"""
+
+from dataclasses import asdict
+
+from ...protocol.api.alter_user_scram_credentials import (
+    MECHANISMS,
+    AlterUserScramCredentialsRequest,
+    ScramCredentialDeletion,
+    ScramCredentialUpsertion,
+)
+from ...protocol.errors import ErrorCode
+from ...protocol.scram import MAX_ITERATIONS, MIN_ITERATIONS, credential_of
+from ..options import shown
+from .command import CommandResult
+from .image import Image
+from .records import UserCredentialChanged, UserCredentialDeleted
+
+
+def alter_users(image: Image, request: AlterUserScramCredentialsRequest) -> CommandResult:
+    """Change one credential of each user; `value` of the result has the result for each name."""
+    results: dict[str, CommandResult] = {}
+    for change in (*request.deletions, *request.upsertions):
+        if change.name not in results:
+            results[change.name] = _alter_user(image, change)
+        elif not results[change.name].error_code:
+            message = f"user {shown(change.name)} appears twice in the request"
+            results[change.name] = CommandResult([], ErrorCode.DUPLICATE_RESOURCE, message)
+    records = [record for each in results.values() for record in each.records]
+    return CommandResult(records, value=results)
+
+
+def _alter_user(
+    image: Image, change: ScramCredentialDeletion | ScramCredentialUpsertion
+) -> CommandResult:
+    name, mechanism = change.name, MECHANISMS.get(change.mechanism)
+    if not name:
+        return CommandResult([], ErrorCode.UNACCEPTABLE_CREDENTIAL, "the user name is empty")
+    if mechanism is None:
+        message = f"unknown SCRAM mechanism {change.mechanism}"
+        return CommandResult([], ErrorCode.UNSUPPORTED_SASL_MECHANISM, message)
+    if isinstance(change, ScramCredentialDeletion):
+        if mechanism not in image.users.get(name, ()):
+            message = f"user {shown(name)} has no credential for {mechanism}"
+            return CommandResult([], ErrorCode.RESOURCE_NOT_FOUND, message)
+        return CommandResult([UserCredentialDeleted(user=name, mechanism=mechanism)])
+    if not MIN_ITERATIONS <= change.iterations <= MAX_ITERATIONS:
+        message = (
+            f"the iterations must be between {MIN_ITERATIONS} and {MAX_ITERATIONS}, "
+            f"not {change.iterations}"
+        )
+        return CommandResult([], ErrorCode.UNACCEPTABLE_CREDENTIAL, message)
+    credential = credential_of(mechanism, change.salted_password, change.salt, change.iterations)
+    record = UserCredentialChanged(user=name, mechanism=mechanism, **asdict(credential))
+    return CommandResult([record])

@@ -1,0 +1,29 @@
+"""What the handlers for users and ACLs share."""
+
+from ....protocol.errors import ErrorCode
+from ...controller.command import Command, CommandResult
+from ...controller.features import refuse_security, with_security_format
+from ..context import Context
+
+NO_AUTHORIZER = CommandResult(
+    [],
+    ErrorCode.SECURITY_DISABLED,
+    "ACLs are off, because the broker has no authorizer: start every node with "
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+)
+
+
+def invalid(error: ValueError) -> CommandResult:
+    """Return the result for an invalid ACL or filter."""
+    return CommandResult([], ErrorCode.INVALID_REQUEST, str(error))
+
+
+async def submit(command: Command, context: Context) -> CommandResult:
+    """Execute a command that changes users or ACLs, in the storage format that has them."""
+    controller, own_id = context.controller, context.config.node_id
+    refused = refuse_security(controller.image, own_id, controller.voters)
+    if refused and not controller.is_active:  # A controller of an earlier release lacks the API.
+        return refused
+    return await controller.submit(
+        lambda image: with_security_format(command(image), image, own_id, controller.voters)
+    )
