@@ -15,6 +15,8 @@ topic              manages topics, with topic_reassign and topic_copy
 group              manages consumer groups
 dead_letters       lists, shows and resends the dead letters of a worker
 transaction        lists transactions, and aborts those that hang
+user               manages users and their passwords
+acl                manages ACLs; acl_options turns its options into ACLs
 cluster_info       describes a cluster; cluster_warnings finds its problems, also for doctor
 events             shows what the nodes have decided recently
 ui                 shows a cluster in the browser; ui_option is --ui of serve and cluster

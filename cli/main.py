@@ -32,6 +32,8 @@ COMMANDS: Final = {
     "group": "group",
     "dead-letters": "dead_letters",
     "transaction": "transaction",
+    "user": "user",
+    "acl": "acl",
     "cluster-info": "cluster_info",
     "events": "events",
     "ui": "ui",
