@@ -32,7 +32,6 @@ if TYPE_CHECKING:
         WrongSecurityProtocol,
     )
     from .client.group.offsets import OffsetAndMetadata
-    from .client.network.metadata import TopicPartition
     from .client.produce.delivery import Delivery
     from .client.producer import Producer
     from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata
@@ -42,6 +41,7 @@ if TYPE_CHECKING:
     from .protocol.acls import Acl, AclFilter
     from .protocol.api.elect_leaders import ElectionType
     from .protocol.errors import ErrorCode, KafkaError
+    from .protocol.topic_partition import TopicPartition
 
 __version__ = "0.3.0"
 
@@ -139,7 +139,7 @@ _MODULES = {
     "Tasks": "client.work.runners",
     "ThreadPerRecord": "client.work.runners",
     "Threads": "client.work.runners",
-    "TopicPartition": "client.network.metadata",
+    "TopicPartition": "protocol.topic_partition",
     "UnknownAuthority": "client.errors",
     "UnsupportedByCluster": "client.errors",
     "Worker": "client.worker",

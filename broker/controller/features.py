@@ -21,11 +21,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ...protocol.errors import ErrorCode
+from ..coordinator.registry import TRANSACTION_VERSION
 from .command import CommandResult
 from .image import LATEST_FORMAT, Image
 from .records import FormatUpgraded
 
-TRANSACTION_VERSION = "transaction.version"
 SUPPORTED_FEATURES: Mapping[str, int] = {TRANSACTION_VERSION: 2}
 """The highest version of each feature that this release supports."""
 STORAGE_FORMAT = "storage.format"
@@ -85,12 +85,3 @@ def _nodes_without(storage_format: int, image: Image, voter_ids: Collection[int]
         for broker_id, broker in image.brokers.items()
         if broker.features.get(STORAGE_FORMAT, 1) >= storage_format
     }
-
-
-def refuse_transactions(image: Image) -> str | None:
-    """Return the reason why this cluster has no transactions; None if it has."""
-    brokers = sorted(image.brokers.items())
-    old = [str(number) for number, each in brokers if TRANSACTION_VERSION not in each.features]
-    if not old:
-        return None
-    return f"transactions need a newer release on broker {', '.join(old)}: upgrade or unregister it"
