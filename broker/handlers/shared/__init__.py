@@ -3,10 +3,6 @@
 topics         finds topics, partition leaders and the addresses of brokers
 commits        reads the offsets to commit
 configs        describes and changes options
-<<<<<<< ours
-patterns       regular expressions of clients
 security       changes users and ACLs
-=======
->>>>>>> theirs
 transactions   errors for transactional producers
 """
