@@ -59,7 +59,7 @@ from minikafka.protocol.primitives import Buffer
 from minikafka.protocol.records import BatchBuilder, Record, iterate, iterate_batches
 from minikafka.protocol.schema import schema_of
 
-from ..waiting import DEADLINE_S, until  # noqa: F401
+from ..waiting import DEADLINE_S
 
 LONG_WAIT_MS = 600_000
 """The wait of a fetch that an event has to end: longer than DEADLINE_S, so that none expires."""
