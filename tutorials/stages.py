@@ -47,6 +47,7 @@ NAIVE: Final = {
 SECTION: Final = re.compile(r" *# --- chapter (\d+): (.+) ---")
 ADDED_LINE: Final = re.compile(r"  # chapter (\d+)$")
 IMPORT: Final = re.compile(r"(from \S+ )?import (.+)")
+DEFINITION: Final = re.compile(r"^(?:def |class )?(\w+)(?: =|[(:])", re.MULTILINE)
 LINE: Final = re.compile(r"\s*\S.*\n?")
 """A line with the blank lines before it."""
 
@@ -87,6 +88,9 @@ def add_chapter(text: str, chapter: int) -> str:
     """
     if chapter == CHAPTERS[0] or not has_chapter(text, chapter - 1):
         raise CannotEdit(f"it lacks the functions of chapter {max(chapter - 1, CHAPTERS[0])}")
+    for name in DEFINITION.findall(stage(chapter - 1)):
+        if not re.search(rf"\b{name}\b", text):
+            raise CannotEdit(f"it does not define {name}, which the given code needs")
     own: list[str] = LINE.findall(text.rstrip() + "\n")
     known = _up_to(chapter - 1)
     places = _places([line.text for line in known], own)

@@ -83,6 +83,12 @@ def test_a_chapter_names_the_given_line_that_it_needs():
         add_chapter(text, 5)
 
 
+def test_a_chapter_names_the_given_definition_that_it_needs():
+    """The broker of an earlier release lacks some."""
+    with pytest.raises(CannotEdit, match="header_of"):
+        add_chapter(stage(3).replace("header_of", "my_header"), 4)
+
+
 def lines_of_code(source: str) -> int:
     """Blank lines, comments and docstrings do not count."""
     docstrings = {
