@@ -220,7 +220,7 @@ async def test_creation_stops_when_the_client_disconnects(node: ServedNode) -> N
     image = node.node._controller.image
     await until(lambda: image.topics)
     client.abort()
-    await until(lambda: not node.node._server._tasks)
+    await until(lambda: not node.node._server.scheduler._tasks)
     assert len(image.topics) < MAX_CREATED
 
 

@@ -75,7 +75,8 @@ async def test_jobs_arrive_as_sent_once_for_all_groups_and_not_behind_later_ones
     ):
         await producer.send_later("t", 1, b"k", {"a": b"1", "b": None}, delay_s=21 * DAY_S)
         await producer.send_later("t", 2, b"k", partition=3, delay_s=0.3)
-        await asyncio.to_thread(block_until, lambda: first)
+        # A jump of the clock may end a membership, so the move must be committed before it.
+        await asyncio.to_thread(block_until, lambda: first and len(broker.records(DELAYS)) == 1)
         await asyncio.to_thread(broker.clock.advance, days=20)
         await producer.send_later("t", 3, b"kk", delay_s=0.1)
         await asyncio.to_thread(block_until, lambda: len(first) > 1)
