@@ -51,8 +51,22 @@ def with_deadline(test: Callable[..., Awaitable[T]]) -> Callable[..., Awaitable[
 
     @functools.wraps(test)
     async def limited(*arguments: object, **fixtures: object) -> T:
-        async with asyncio.timeout(TEST_DEADLINE_S):
-            return await test(*arguments, **fixtures)
+        loop, end_s = asyncio.get_running_loop(), time.monotonic() + TEST_DEADLINE_S
+
+        def check() -> None:
+            """Ask the real clock: some tests let hours pass in their loop."""
+            nonlocal timer
+            if (left_s := end_s - time.monotonic()) > 0:
+                timer = loop.call_later(left_s, check)
+            else:
+                timeout.reschedule(loop.time())
+
+        async with asyncio.timeout(None) as timeout:
+            timer = loop.call_later(TEST_DEADLINE_S, check)
+            try:
+                return await test(*arguments, **fixtures)
+            finally:
+                timer.cancel()
 
     return limited
 
