@@ -99,6 +99,8 @@ class SigtermHandler:
         if threading.current_thread() is threading.main_thread():
             self._in_loop[user] = asyncio.get_running_loop(), deliver
             self._set()
+            if self._deliveries:  # The signal has already come.
+                self._deliver(user)
 
     def discard(self, user: object) -> None:
         """Remove the handler after its last user, if this is the main thread."""
@@ -114,15 +116,19 @@ class SigtermHandler:
         if not self._is_set:
             return  # The program's later handler has called the previous one.
         _set_handler(signal.SIG_DFL)  # The next signal ends the process at once.
-        for user, (loop, deliver) in self._in_loop.items():
-            if loop.is_running():
-                self._deliveries[user] = asyncio.run_coroutine_threadsafe(deliver(), loop)
+        for user in self._in_loop:
+            self._deliver(user)
         if self._deliveries:  # The loop needs this thread, but the program may keep it.
             start_thread(self._terminate_without_loop, "minikafka end")
         elif are_threads_green():  # This may be gevent's scheduler, which cannot wait.
             start_thread(self._terminate, "minikafka end")
         else:
             self._terminate()
+
+    def _deliver(self, user: object) -> None:
+        loop, deliver = self._in_loop[user]
+        if loop.is_running():
+            self._deliveries[user] = asyncio.run_coroutine_threadsafe(deliver(), loop)
 
     def _terminate_without_loop(self) -> None:
         threading.Event().wait(LOOP_WAIT_S)

@@ -279,6 +279,29 @@ def asyncio_sends_after_sigterm() -> None:
     asyncio.run(main())
 
 
+def asyncio_starts_after_sigterm() -> None:
+    """A second producer starts while the first one still delivers."""
+
+    async def main() -> None:
+        has_sent = asyncio.Event()
+
+        async def deliver_slowly() -> None:
+            await has_sent.wait()
+            process_end.sigterm.discard(has_sent)
+
+        process_end.sigterm.add_in_loop(has_sent, deliver_slowly)
+        signal.raise_signal(signal.SIGTERM)
+        producer = await minikafka.Producer(**PRODUCER).start()
+        try:
+            await send_async(producer)
+        except ClientNotRunning:  # The program learns it, and has another way.
+            send()
+        has_sent.set()
+        await asyncio.Event().wait()
+
+    asyncio.run(main())
+
+
 def asyncio_blocks_its_loop() -> None:
     async def main() -> None:
         await minikafka.Producer(**PRODUCER).start()
