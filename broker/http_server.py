@@ -89,6 +89,7 @@ class HttpServer(ABC):
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
         self._listener: asyncio.Server | None = None
+        self._is_closed = False
         self._connections: dict[asyncio.StreamReader, _Connection] = {}
         """The open connections, oldest first."""
 
@@ -108,6 +109,7 @@ class HttpServer(ABC):
 
     def close(self) -> None:
         """Accept no further connections."""
+        self._is_closed = True
         if self._listener is not None:
             self._listener.close()
 
@@ -118,6 +120,9 @@ class HttpServer(ABC):
             await asyncio.wait(tasks)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if self._is_closed:  # The event loop has accepted the connection just before.
+            writer.transport.abort()
+            return
         connections, limit = self._connections, self._limits.connections
         if limit is not None:
             is_short = writer.get_extra_info("socket").fileno() >= first_refused_descriptor()

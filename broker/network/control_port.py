@@ -134,6 +134,7 @@ class ControlServer:
         self._loop = loop
         self._context: ControlContext
         self._listener: asyncio.Server | None = None
+        self._is_closed = False
         self._connections: dict[asyncio.Task[None], NodeAccess] = {}
 
     async def bind(self, host: str, port: int) -> tuple[str, int]:
@@ -151,6 +152,7 @@ class ControlServer:
 
     def close(self) -> None:
         """Accept no further connections, and close the open ones."""
+        self._is_closed = True
         if self._listener is not None:
             self._listener.close()
         for connection in self._connections:
@@ -163,6 +165,9 @@ class ControlServer:
             await asyncio.wait(self._connections)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if self._is_closed:  # The event loop has accepted the connection just before.
+            writer.transport.abort()
+            return
         is_short = writer.get_extra_info("socket").fileno() >= first_refused_descriptor()
         if is_short or not self._make_room():
             reason = (
