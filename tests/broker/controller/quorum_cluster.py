@@ -92,6 +92,11 @@ class ControllerNode:
 
     async def cut_off(self) -> None:
         """Close all connections of this node."""
+        # asyncio leaks a socket that it has accepted if the listener closes before the socket has
+        # its transport. A timer wakes this task after that, and before the next accept.
+        loop, is_due = asyncio.get_running_loop(), asyncio.Event()
+        loop.call_later(0, is_due.set)
+        await is_due.wait()
         await self._server.stop()
         if self.controller._peers is not None:
             self.controller._peers.close()
