@@ -17,7 +17,6 @@ import asyncio
 import logging
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from functools import partial
 from random import Random
 
 from ..protocol.control import (
@@ -75,10 +74,6 @@ def _raise(taken: BrokerIdTaken) -> None:
     raise taken
 
 
-def _ignore() -> None:
-    """Do nothing: the default of `BrokerSession.on_lease`."""
-
-
 class BrokerSession:
     """This broker's session with the active controller: registration, heartbeats and lease."""
 
@@ -89,6 +84,7 @@ class BrokerSession:
         registration: RegisterBroker,
         *,
         on_replaced: Callable[[BrokerIdTaken], None] = _raise,
+        on_lease: Callable[["BrokerSession"], None] = lambda _: None,
     ) -> None:
         self.epoch = -1
         """The epoch of this broker's registration; -1 before it is registered."""
@@ -101,7 +97,7 @@ class BrokerSession:
         self._is_free_to_stop = False
         self.lease_end_ms = 0
         """Monotonic time until which the controller does not fence this broker for its silence."""
-        self.on_lease: Callable[[], None] = _ignore
+        self._on_lease = on_lease
         """Called when the controller has extended this broker's lease."""
         self._is_answered = False
         """Whether the controller has responded to the last request."""
@@ -217,7 +213,7 @@ class BrokerSession:
                 if not is_fenced:
                     timeout_ms = self._config.broker_session_timeout_ms
                     self.lease_end_ms = int(sent_s * 1000) + timeout_ms
-                    self.on_lease()
+                    self._on_lease(self)
                 if may_leave:
                     self._is_free_to_stop = True
             case Refused(error, _) if error == ErrorCode.BROKER_ID_NOT_REGISTERED.name:
@@ -377,7 +373,11 @@ class ClusterMember:
             directory_id=directory_id,
         )
         self._session = session = BrokerSession(
-            self._controller, config, registration, on_replaced=self._on_replaced
+            self._controller,
+            config,
+            registration,
+            on_replaced=self._on_replaced,
+            on_lease=self._update_lease,
         )
         self._changes = IsrChanges(
             config.node_id, lambda: session.epoch, self._ask, replicas, self._loop
@@ -385,7 +385,6 @@ class ClusterMember:
         replicas.on_isr_proposal = self._changes.propose
         await session.register()
         self._start_fetching(session)
-        session.on_lease = partial(self._update_lease, session)
         self._controller.listeners.append(lambda _record, _index: self._update_lease(session))
         self._update_lease(session)
         self._shrink_isrs_regularly()
