@@ -160,9 +160,9 @@ class ClassicGroups:
                     self._save(found, effect)
                 case Joined() | Synced():
                     effect.handle(effect)
-        if news := found.group.take_news():
+        if line := found.group.take_log_line():
             log.info(
-                "group %s: %s", loggable(found.group.group_id), news, extra={DECIDED_BY: Group.tick}
+                "group %s: %s", loggable(found.group.group_id), line, extra={DECIDED_BY: Group.tick}
             )
         self._schedule_tick(found)
 

@@ -216,12 +216,12 @@ class Group:
         self._initial_wait: _InitialWait | None = None
         self._reasons: dict[str, None] = {}
         """The first reasons for the present rebalance, as sentences."""
-        self._news = ""
+        self._log_line = ""
 
-    def take_news(self) -> str:
+    def take_log_line(self) -> str:
         """Return a sentence about a new generation for the log, once; "" if there is none."""
-        news, self._news = self._news, ""
-        return news
+        line, self._log_line = self._log_line, ""
+        return line
 
     def join(self, join: Join, now_ms: int) -> list[Effect]:
         """Add a member, or let an existing member rejoin (JoinGroup)."""
@@ -609,7 +609,7 @@ class Group:
             self._join_deadline_ms = now_ms + max(self.roster.rebalance_timeout_ms(), 1)
             return effects
         self.generation += 1
-        self._news = self._describe_generation()
+        self._log_line = self._describe_generation()
         if not joined:
             self.state = State.EMPTY
             self.roster.protocol_name = self.roster.leader = None
