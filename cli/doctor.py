@@ -270,7 +270,7 @@ async def _broker(connector: Connector, host: str, port: int, is_expected: bool)
         connection = await connector.connect(host, port, timeout_ms=TIMEOUT_MS)
         apis, advertised = _apis(connection), await _advertised(connector, connection)
     except KafkaError as failure:
-        error = await connector.diagnose(host, port, failure)
+        error = await connector.diagnose(host, port, failure, TIMEOUT_MS)
         if isinstance(error, WrongSecurityProtocol):
             return [bad("security", f"{error}{command.SECURITY_HINT}")]
         if isinstance(error, AuthenticationFailed):

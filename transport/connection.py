@@ -340,9 +340,11 @@ class Connection(asyncio.BufferedProtocol):
     def _send_held(self, renewal: "asyncio.Task[None]") -> None:
         """Go on after a renewal. If it has failed, the next connection reports the reason."""
         self._renewal = None
-        if error := "cancelled" if renewal.cancelled() else renewal.exception():
-            self.abort(f"cannot authenticate again: {str(error) or 'it timed out'}")
+        error = "it was cancelled" if renewal.cancelled() else renewal.exception()
         if self._transport is None or self.is_closed:
+            return
+        if error is not None:
+            self.abort(f"cannot authenticate again: {str(error) or 'it timed out'}")
             return
         held, self._held = self._held, []
         for frame, pending in held:

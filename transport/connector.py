@@ -38,7 +38,7 @@ CONNECT_TIMEOUT_MS: Final = 4000
 """Timeout for each address of a host, because a network that drops packets returns no error."""
 TLS_TIMEOUT_MS: Final = 6000
 """The additional time for the handshake of TLS."""
-DIAGNOSIS_TIMEOUT_MS: Final = 3000
+DIAGNOSIS_TIMEOUT_MS: Final = 10_000
 
 P = TypeVar("P", bound=asyncio.BaseProtocol)
 
@@ -96,7 +96,9 @@ class Connector:
         async with asyncio.timeout(timeout_ms / 1000):
             return await self._open(ControlConnection, host, port, timeout_ms)
 
-    async def diagnose(self, host: str, port: int, error: KafkaError) -> KafkaError:
+    async def diagnose(
+        self, host: str, port: int, error: KafkaError, timeout_ms: int
+    ) -> KafkaError:
         """Return the reason for the error of a new connection or its first request, or that error.
 
         A broker closes the connection of a client with the wrong security protocol without a word,
@@ -104,7 +106,7 @@ class Connector:
         """
         if isinstance(error, (HungUp, NetworkException)):
             with contextlib.suppress(KafkaError, TimeoutError):
-                async with asyncio.timeout(DIAGNOSIS_TIMEOUT_MS / 1000):
+                async with asyncio.timeout(min(timeout_ms, DIAGNOSIS_TIMEOUT_MS) / 1000):
                     return await self._mismatch(host, port) or error
         return error
 

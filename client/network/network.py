@@ -332,6 +332,7 @@ class Network:
             channel = self._channel(node_id)
             host, port = self.settings.bootstrap_servers[_bootstrap_id(node_id)]
             timeout_ms = max(deadline_ms - self.now_ms(), 0) // (len(nodes) - number)
+            end_ms = self.now_ms() + timeout_ms
             try:
                 async with asyncio.timeout(timeout_ms / 1000):
                     await channel.open(host, port, timeout_ms)
@@ -344,7 +345,9 @@ class Network:
                 channel.close()  # Later requests must not use this connection.
                 channel.error = KafkaTimeout(f"no answer from {host}:{port} within {timeout_ms} ms")
             if channel.error is not None:
-                errors.append(await self.settings.connector.diagnose(host, port, channel.error))
+                left_ms = max(end_ms - self.now_ms(), 0)
+                connector = self.settings.connector
+                errors.append(await connector.diagnose(host, port, channel.error, left_ms))
             if isinstance(channel.error, WrongCredentials | NoToken):
                 break  # The other servers would say the same.
         for error in errors:

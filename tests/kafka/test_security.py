@@ -17,14 +17,17 @@ from confluent_kafka import admin as confluent
 
 import minikafka as mk
 from minikafka import AdminClient, Consumer, ErrorCode, KafkaError, NewTopic, Producer, Worker, sync
+from minikafka.cli.client_config import read_client_config
 from minikafka.transport.login import Login
+from minikafka.ui.listener import Listener
+from minikafka.ui.process import UiProcess
 
 from ..certificates import identity
 from ..cli import conftest as commands
 from ..transport.test_connector import FOR_EVER_MS, error_of
 from ..tutorials.test_shop import SHOP
 from ..waiting import DEADLINE_S, block_until, with_deadline
-from .secure_listeners import PASSWORDS, STRANGER, SecureListeners, add_scram_users, token
+from .secure_listeners import PASSWORDS, STRANGER, USER, SecureListeners, add_scram_users, token
 
 minikafka = commands.minikafka
 OPEN, CLOSED = "secure-open", "secure-closed"
@@ -177,6 +180,16 @@ def test_commands_that_only_look_work_with_few_permissions(secure, minikafka, tm
     for command in ("doctor", "cluster-info", "topic list", "group list", f"topic describe {OPEN}"):
         outcome = minikafka(*command.split(), "--client-config", file)
         assert outcome.status == 0, outcome
+
+
+@pytest.mark.parametrize("user", [USER, STRANGER])
+def test_the_ui_shows_what_its_user_may_see(secure, tmp_path, user):
+    config = read_client_config(secure.properties(tmp_path / "client.properties", "PLAIN", user))
+    with UiProcess(Listener("127.0.0.1:0", "--ui")) as page:
+        url = httpx.URL(page.start(config.servers, client_properties=config.properties))
+        for path in ("cluster", "groups", "topics", f"topics/{OPEN}", f"topics/{OPEN}/messages"):
+            response = httpx.get(url.join(f"/api/{path}"), timeout=DEADLINE_S)
+            assert response.is_success, (path, response.text)
 
 
 def test_a_topic_is_copied_to_a_secured_cluster(secure, shared_broker, minikafka, tmp_path):
