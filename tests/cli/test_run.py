@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from minikafka.cli.run import report_exits, run
+from minikafka.testing.cluster import Cluster
 
-from ..agreement import Cluster
 from ..waiting import DEADLINE_S, block_until
 from .conftest import Command, run_process
 
