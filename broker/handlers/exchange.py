@@ -15,6 +15,8 @@ from ...protocol.header import encode_response
 from ...transport.outbox import Chunk
 from .api import Api
 
+ANONYMOUS = "User:ANONYMOUS"
+
 
 @dataclass(slots=True)
 class Session:
@@ -30,6 +32,10 @@ class Session:
     """The client id in the latest request."""
     is_forwarded: bool = False
     """Whether the client has connected to another broker."""
+    principal: str = ANONYMOUS
+    """Who the client is, such as "User:alice". Only authentication sets it."""
+    is_node: bool = False
+    """Whether the client has proved that it is a node of this cluster, which may do everything."""
 
 
 class Origin(Protocol):
