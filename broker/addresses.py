@@ -22,10 +22,18 @@ with a control port open to other machines but without a cluster secret. Kafka's
 import logging
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from .config import Address, BrokerConfig, format_address, parse_address, split_list
+from .config import (
+    SECURITY_PROTOCOLS,
+    Address,
+    BrokerConfig,
+    format_address,
+    parse_address,
+    split_list,
+)
 from .options import ConfigError, shown
 
 if TYPE_CHECKING:
@@ -36,11 +44,10 @@ if TYPE_CHECKING:
 CONTROL_PORT_DISTANCE = 10_000
 LAST_PORT = 65_535
 PLAINTEXT: Final = "PLAINTEXT"
-"""The only supported security protocol; also the name of the listener that --listen opens."""
+"""The default security protocol. The listener that --listen opens has the name of its protocol."""
 _LOOPBACK = ("127.0.0.1", "localhost", "::1")
 _EVERY_INTERFACE = ("0.0.0.0", "::")
 _LISTENER = re.compile(r"([\w.-]+)://(\[[^\]]+\]|[^:\[\]]*):(\d{1,5})", re.ASCII)
-_ENCRYPTED_OR_AUTHENTICATED = ("SSL", "SASL_PLAINTEXT", "SASL_SSL")
 _REPLACED_OPTIONS = {
     "listen": "listeners",
     "advertise": "advertised.listeners",
@@ -59,10 +66,24 @@ class Listener(NamedTuple):
     port: int
 
 
+class _Gap(NamedTuple):
+    """What a listener lacks, and what others can therefore do."""
+
+    missing: str
+    danger: str
+
+
+_UNPROTECTED = _Gap("encryption or authentication", "read and write without a password")
+_UNAUTHENTICATED = _Gap("authentication", "read and write without a password or a certificate")
+_UNENCRYPTED = _Gap("encryption", "read and change the traffic, unless you use SASL_SSL")
+_OPEN_PASSWORDS = _Gap("encryption", "read the passwords of PLAIN, unless you use SASL_SSL")
+
+
 def client_listeners(config: BrokerConfig) -> list[Listener]:
     """Return the listeners for clients; raises ConfigError."""
     if not config.listeners:
-        return [Listener(PLAINTEXT, *parse_address(config.listen, "listen"))]
+        name = config.security_inter_broker_protocol or PLAINTEXT
+        return [Listener(name, *parse_address(config.listen, "listen"))]
     controllers = _controller_names(config)
     listeners = [each for each in _bound_listeners(config) if each.name not in controllers]
     if not listeners:
@@ -82,13 +103,62 @@ def inter_broker_listener(config: BrokerConfig) -> str:
     """Return the name of the listener through which brokers replicate; raises ConfigError."""
     names = [each.name for each in client_listeners(config)]
     name = config.inter_broker_listener_name.upper()
-    if not name:
-        return PLAINTEXT if PLAINTEXT in names else names[0]
-    if name not in names:
+    if name and name not in names:
         raise ConfigError(
             f"option 'inter.broker.listener.name' must be one of {', '.join(names)}, not {name}"
         )
-    return name
+    names, protocol = [name] if name else names, config.security_inter_broker_protocol
+    fitting = [each for each in names if protocol in ("", security_protocol(config, each))]
+    if not fitting:
+        raise ConfigError(
+            f"option 'security.inter.broker.protocol' is {protocol}, but that is not the protocol "
+            f"of listener {' or '.join(names)}"
+        )
+    usual = protocol or PLAINTEXT
+    return usual if usual in fitting else fitting[0]
+
+
+def control_listener(config: BrokerConfig) -> str:
+    """Return the name of the listener whose security the control port has; raises ConfigError."""
+    names = _controller_names(config)
+    bound = [name for name, _, _ in _bound_listeners(config) if name in names]
+    return (bound or names or [inter_broker_listener(config)])[0]
+
+
+def security_protocol(config: BrokerConfig, listener: str) -> str:
+    """Return the protocol of a listener, one of SECURITY_PROTOCOLS; raises ConfigError."""
+    default = listener if listener in SECURITY_PROTOCOLS else PLAINTEXT
+    protocol = _protocols(config).get(listener, default)
+    if protocol not in SECURITY_PROTOCOLS:
+        raise ConfigError(
+            f"listener {listener} has the protocol {shown(protocol)}: use one of "
+            + ", ".join(SECURITY_PROTOCOLS)
+        )
+    return protocol
+
+
+def secure_listeners(config: BrokerConfig) -> list[str]:
+    """Return the names of the listeners for clients that have TLS or SASL."""
+    names = (each.name for each in client_listeners(config))
+    return [name for name in names if security_protocol(config, name) != PLAINTEXT]
+
+
+def is_authenticating(config: BrokerConfig, listener: str) -> bool:
+    """Return whether every client of a listener has to prove who it is."""
+    protocol = security_protocol(config, listener)
+    if protocol == "SSL":
+        return listener_config(config, listener).ssl_client_auth == "required"
+    return protocol != PLAINTEXT
+
+
+def listener_config(config: BrokerConfig, listener: str) -> BrokerConfig:
+    """Return the options that apply to a listener.
+
+    As in Kafka, the general `ssl.client.auth` does not apply to SASL_SSL (KIP-684).
+    """
+    if security_protocol(config, listener) == "SASL_SSL":
+        config = replace(config, ssl_client_auth="none")
+    return config.of_listener(listener)
 
 
 def control_address(config: BrokerConfig) -> Address:
@@ -263,29 +333,31 @@ def check_listeners(config: BrokerConfig) -> None:
             "'advertised.listeners' is set, but 'listeners' is not: set both, with the same "
             "listener names"
         )
-    protocols = _protocols(config)
-    for name, _, _ in _bound_listeners(config):
-        protocol = protocols.get(name, name if name in _ENCRYPTED_OR_AUTHENTICATED else PLAINTEXT)
-        if protocol != PLAINTEXT:
-            raise ConfigError(
-                f"listener {name} has the protocol {shown(protocol)}: only PLAINTEXT is supported"
-            )
+    names = [each.name for each in (*client_listeners(config), *_bound_listeners(config))]
+    names += _controller_names(config)
+    for name in names:
+        security_protocol(config, name)
+    for each in config.listener_options:
+        if not any(each.is_for(name, each.mechanism) for name in names):
+            log.warning("option %s has no effect: there is no such listener", each.full_name)
     inter_broker_listener(config)
     advertised_addresses(config)
 
 
 def check_exposure(config: BrokerConfig) -> None:
     """Raise ConfigError for an address that other machines can reach, without --insecure-listen."""
-    hosts = {control_address(config)[0], *(each.host for each in client_listeners(config))}
-    for host in sorted(hosts):
-        if is_loopback(host):
+    control_host, listeners = control_address(config)[0], client_listeners(config)
+    hosts = {control_host, *(each.host for each in listeners)}
+    gaps = [(each.host, _gap(config, each.name)) for each in listeners]
+    for host, gap in dict.fromkeys([*gaps, (control_host, _UNPROTECTED)]):
+        if gap is None or is_loopback(host):
             continue
         if not config.insecure_listen:
             raise ConfigError(
-                f"listening on {host} lets other machines read and write without a password; "
+                f"listening on {host} lets other machines {gap.danger}; "
                 "add --insecure-listen to allow it"
             )
-        log.warning("INSECURE: listening on %s without encryption or authentication", host)
+        log.warning("INSECURE: listening on %s without %s", host, gap.missing)
     if config.metrics:
         _check_metrics_exposure(config)
     if config.is_clustered and not config.cluster_secret_file and not all(map(is_loopback, hosts)):
@@ -293,6 +365,17 @@ def check_exposure(config: BrokerConfig) -> None:
             "INSECURE: any machine can join as a node: set cluster.secret.file, with the same "
             "secret on every node"
         )
+
+
+def _gap(config: BrokerConfig, listener: str) -> _Gap | None:
+    """Return what a listener lacks; None if it has TLS and authentication."""
+    protocol = security_protocol(config, listener)
+    if protocol.endswith("SSL"):
+        return None if is_authenticating(config, listener) else _UNAUTHENTICATED
+    if protocol == PLAINTEXT:
+        return _UNPROTECTED
+    mechanisms = split_list(listener_config(config, listener).sasl_enabled_mechanisms)
+    return _OPEN_PASSWORDS if "PLAIN" in mechanisms else _UNENCRYPTED
 
 
 def _check_metrics_exposure(config: BrokerConfig) -> None:

@@ -8,13 +8,16 @@ since DescribeConfigs reports the type to clients.
 Dynamic broker options can be changed while the node runs. These are the ones that topics inherit,
 and those that the broker reads on each use. Requests to change other options are refused, because
 they are read-only.
+
+An option for TLS or SASL can be set for one listener, with the prefix `listener.name.NAME.`, and
+for one of its mechanisms, with `listener.name.NAME.MECHANISM.` (KIP-103, KIP-226).
 """
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..protocol.compression import (
     GZIP_DEFAULT_LEVEL,
@@ -25,6 +28,7 @@ from ..protocol.compression import (
 from .options import (
     ConfigError,
     Form,
+    Secret,
     field_name,
     inherited,
     option,
@@ -48,6 +52,14 @@ STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 Address = tuple[str, int]
 
+SECURITY_PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+_LISTENER_OPTION = (
+    r"listener\.name\.(.+?)(?:\.(plain|scram[-.]sha[-.](?:256|512)))?\.("
+    r"ssl\.(?!ssl\.|sasl\.|plain\.|scram|connections\.).+|connections\.max\.reauth\.ms"
+    r"|sasl\.(?:enabled\.mechanisms|jaas\.config|server\.max\.receive\.size))"
+)
+"""Groups: listener, mechanism, option. In a variable, SASL_SSL has become "sasl.ssl"."""
+_PEM_ONLY = "the format is recognized by the content, and only PEM can be loaded"
 _TIMESTAMP_TYPES = ("CreateTime", "LogAppendTime")
 _CLEANUP_POLICIES = ("delete", "compact")
 _COMPRESSION_TYPES = ("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd")
@@ -59,6 +71,32 @@ _REASSIGNED = "throttling applies only to replicas that a reassignment adds"
 _THROTTLED_REPLICAS = Form(
     r"(\*|\d{1,10}:\d{1,10}(,\d{1,10}:\d{1,10})*)?", "* or a list of PARTITION:BROKER"
 )
+
+
+class ListenerOption(NamedTuple):
+    """An option for one listener, or for one of its mechanisms if `mechanism` is not empty."""
+
+    full_name: str
+    listener: str
+    mechanism: str
+    name: str
+    value: Any
+
+    def is_for(self, listener: str, mechanism: str = "") -> bool:
+        """Whether it applies there. Variables cannot tell ".", "-" and "_" apart; nor does this."""
+        own, other = (
+            re.sub("[-_]", ".", "/".join(names).lower())
+            for names in ((self.listener, self.mechanism), (listener, self.mechanism and mechanism))
+        )
+        return own == other
+
+
+def split_listener_option(name: str) -> tuple[str, str, str] | None:
+    """Return listener, mechanism (or "") and option, if this is an option for one listener."""
+    found = re.fullmatch(_LISTENER_OPTION, name) if name.startswith("listener.name.") else None
+    if found is None or found[3] not in option_rules(BrokerConfig):
+        return None
+    return found[1], found[2] or "", found[3]
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +111,7 @@ class BrokerConfig:
         "", "HOST:PORT that clients connect to; empty: the address that the client already uses"
     )
     insecure_listen: bool = option(
-        False, "allow connections from other machines, without encryption or authentication"
+        False, "allow connections from other machines without encryption or without authentication"
     )
     listeners: str = option(
         "",
@@ -85,7 +123,15 @@ class BrokerConfig:
         "NAME://HOST:PORT,… that the clients of each listener connect to, instead of `advertise`",
     )
     listener_security_protocol_map: str = option(
-        "", "NAME:PROTOCOL,… of the listeners; only PLAINTEXT is supported"
+        "",
+        f"NAME:PROTOCOL,… of the listeners: {', '.join(SECURITY_PROTOCOLS)}; default: the "
+        "protocol with the listener's name, or PLAINTEXT",
+    )
+    security_inter_broker_protocol: str = option(
+        "",
+        "protocol of the listener through which brokers replicate; without `listeners`, of the "
+        "only listener",
+        form=Form(f"({'|'.join(SECURITY_PROTOCOLS)})?", ", ".join(SECURITY_PROTOCOLS)),
     )
     inter_broker_listener_name: str = option(
         "",
@@ -110,6 +156,57 @@ class BrokerConfig:
         "",
         "file with the secret that the cluster's nodes share; required when nodes run "
         "on several machines",
+    )
+    ssl_keystore_location: str = option(
+        "", "PEM file with the node's key and its chain of certificates; renewals are picked up"
+    )
+    ssl_keystore_key: Secret = option(Secret(), "the node's key in PEM, instead of a file")
+    ssl_keystore_certificate_chain: str = option(
+        "", "the node's chain of certificates in PEM, instead of a file"
+    )
+    ssl_key_password: Secret = option(Secret(), "password of the node's key, if it is encrypted")
+    ssl_truststore_location: str = option(
+        "", "PEM file with the authorities that sign the certificates of clients and other nodes"
+    )
+    ssl_truststore_certificates: str = option("", "these authorities in PEM, instead of a file")
+    ssl_client_auth: str = option(
+        "none",
+        "whether clients present a certificate; for SASL_SSL, only with the listener's prefix",
+        choices=("none", "requested", "required"),
+    )
+    ssl_enabled_protocols: str = option(
+        "TLSv1.2,TLSv1.3", "versions of TLS; earlier ones are never used", is_list=True
+    )
+    ssl_endpoint_identification_algorithm: str = option(
+        "https", "https: check the host name in the certificate of another node; empty: do not"
+    )
+    ssl_principal_mapping_rules: str = option(
+        "DEFAULT",
+        "RULE:PATTERN/REPLACEMENT/[LU],… that make a user's name of a certificate's subject; "
+        "DEFAULT: the subject as in RFC 2253",
+    )
+    sasl_enabled_mechanisms: str = option(
+        "SCRAM-SHA-256,SCRAM-SHA-512",
+        "mechanisms of a SASL listener: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (Kafka: GSSAPI)",
+        is_list=True,
+    )
+    sasl_jaas_config: Secret = option(
+        Secret(), 'further users for PLAIN: PlainLoginModule required user_NAME="PASSWORD" …;'
+    )
+    sasl_first_user_file: str = option(
+        "", "file with NAME:PASSWORD of the user that is created if the cluster has never had one"
+    )
+    sasl_server_max_receive_size: int = option(
+        64 * 1024,
+        "maximum size of a request before authentication (Kafka: 512 KiB)",
+        minimum=1024,
+        maximum=MAX_INT32,
+    )
+    connections_max_reauth_ms: int = option(
+        0, "time after which a SASL client must authenticate again; 0: never", minimum=0
+    )
+    connection_failed_authentication_delay_ms: int = option(
+        100, "delay of the response to a failed authentication", minimum=0, maximum=MAX_INT32
     )
     authorizer_class_name: str = option(
         "",
@@ -636,6 +733,16 @@ class BrokerConfig:
         is_dynamic=True,
         no_effect="a node has one data directory",
     )
+    ssl_keystore_password: Secret = option(
+        Secret(), "password of the keystore", no_effect="PEM has none, see ssl.key.password"
+    )
+    ssl_keystore_type: str = option("PEM", "format of the keystore", no_effect=_PEM_ONLY)
+    ssl_truststore_password: Secret = option(
+        Secret(), "password of the truststore", no_effect="PEM has none"
+    )
+    ssl_truststore_type: str = option("PEM", "format of the truststore", no_effect=_PEM_ONLY)
+    listener_options: tuple[ListenerOption, ...] = ()
+    """The options with the prefix `listener.name.`."""
     given: frozenset[str] = field(default=frozenset(), repr=False, compare=False)
     """The names of the options that `parse` has read."""
     ignores_case: bool = field(default=False, repr=False, compare=False)
@@ -644,11 +751,24 @@ class BrokerConfig:
     @staticmethod
     def parse(values: Mapping[str, str | None]) -> "BrokerConfig":
         """Read the options from texts by name; raises ConfigError."""
-        arguments = read_options(BrokerConfig, in_milliseconds(values))
-        return BrokerConfig(**arguments, given=frozenset(map(option_name, arguments)))
+        general = in_milliseconds(values)
+        own: list[ListenerOption] = []
+        for name in values:
+            if parts := split_listener_option(name):
+                (value,) = read_options(BrokerConfig, {parts[2]: general.pop(name)}).values()
+                own.append(ListenerOption(name, *parts, value))
+        arguments = read_options(BrokerConfig, general)
+        given = frozenset(map(option_name, arguments))
+        return BrokerConfig(**arguments, listener_options=tuple(own), given=given)
+
+    def of_listener(self, listener: str, mechanism: str = "") -> "BrokerConfig":
+        """Return the options that apply to a listener, or to one of its SASL mechanisms."""
+        own = [each for each in self.listener_options if each.is_for(listener, mechanism)]
+        own.sort(key=lambda each: each.mechanism)  # The more specific one comes last, and counts.
+        return replace(self, **{field_name(each.name): each.value for each in own})
 
     def texts_set(self) -> dict[str, str]:
-        """Return the options that were given or differ from their default, as texts by name."""
+        """Return the options that were given or differ from their default; secrets are hidden."""
         defaults = default_texts()
         return {
             name: text
@@ -870,7 +990,7 @@ class BrokerFacts:
 
     advertised_listeners: str = option("", "the address that clients connect to", is_list=True)
     broker_id: int = option(-1, "the same as node.id", maximum=MAX_INT32)
-    listener_security_protocol_map: str = option("PLAINTEXT:PLAINTEXT", "TLS is not supported")
+    listener_security_protocol_map: str = option("PLAINTEXT:PLAINTEXT", "NAME:PROTOCOL,…")
     listeners: str = option(
         "", "the address on which this node accepts client connections", is_list=True
     )

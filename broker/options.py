@@ -23,6 +23,22 @@ class ConfigError(ValueError):
     """An option's name or value is invalid; the message is one sentence for the user."""
 
 
+@dataclass(frozen=True, slots=True, repr=False)
+class Secret:
+    """The value of an option that must not be shown: only `text` gives it away."""
+
+    text: str = ""
+
+    def __bool__(self) -> bool:
+        return bool(self.text)
+
+    def __repr__(self) -> str:
+        return "Secret(...)"
+
+    def __str__(self) -> str:
+        return "[hidden]" if self.text else ""
+
+
 class Form(NamedTuple):
     """The required format of an option's text: a regular expression, and its description."""
 
@@ -196,6 +212,8 @@ def _read(name: str, text: str | None, rule: OptionRule) -> Any:
         value = _read_number(name, text.strip(), rule)
     elif kind is float:
         value = _read_ratio(name, text)
+    elif kind is Secret:
+        value = Secret(text)
     elif rule.is_list:
         value = _read_list(name, text, rule)
     elif rule.choices:

@@ -13,8 +13,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
-from ..broker.config import BrokerConfig, CoarseTimes, split_list
-from ..broker.options import ConfigError, option_rules, shown, unknown_option
+from ..broker.config import BrokerConfig, CoarseTimes, split_list, split_listener_option
+from ..broker.options import ConfigError, option_rules, unknown_option
 from .text_encoding import unify_line_ends
 
 _LINE = re.compile(r"[ \t\f]*(?:[#!].*|((?:\\\n|\\.|[^\\\n])+))")
@@ -24,6 +24,10 @@ _ENTRY = re.compile(r"((?:[^\s=:\\]|\\.)+)\s*[=:]?\s*(.*)")
 _ESCAPE = re.compile(r"\\(u[0-9a-fA-F]{4}|.)")
 _ESCAPED: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 _LOCAL = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?(/.*)?")
+_DECIDES_ACCESS = re.compile(r".*(principal\.builder|server\.callback\.handler)\.class")
+_LISTENER_PROPERTIES: Final = ("listeners", "listener.security.protocol.map")
+_SAME_NAME = re.compile(r"\b(\w+):\1\b")
+"""Kafka's example files map each protocol to itself, also those that no listener uses."""
 
 
 class KafkaOptions(NamedTuple):
@@ -54,9 +58,13 @@ def to_options(properties: Mapping[str, str]) -> KafkaOptions:
     left = {name: value.strip() for name, value in properties.items()}
     options = dict(_convert(left))
     known = option_rules(BrokerConfig).keys() | option_rules(CoarseTimes).keys()
-    options |= {name: value for name, value in left.items() if name in known}
-    ignored = [unknown_option(name, known) for name in sorted(left.keys() - known)]
-    return KafkaOptions(options, ignored)
+    unknown = sorted(name for name in left.keys() - known if not split_listener_option(name))
+    options |= {name: value for name, value in left.items() if name not in unknown}
+    listeners = " ".join(left.get(name, "") for name in _LISTENER_PROPERTIES).upper()
+    for name in filter(_DECIDES_ACCESS.fullmatch, unknown):
+        if left[name] and re.search("SSL|SASL", _SAME_NAME.sub("", listeners)):
+            raise ConfigError(unknown_option(name, known))
+    return KafkaOptions(options, [unknown_option(name, known) for name in unknown])
 
 
 def _convert(left: dict[str, str]) -> Iterator[tuple[str, str]]:
@@ -69,11 +77,6 @@ def _convert(left: dict[str, str]) -> Iterator[tuple[str, str]]:
         raise ConfigError("a node has one data directory: set one path in 'log.dirs'")
     if data_dirs:
         yield "data.dir", data_dirs[0]
-    protocol = left.pop("security.inter.broker.protocol", "PLAINTEXT")
-    if protocol != "PLAINTEXT":
-        raise ConfigError(
-            f"'security.inter.broker.protocol' is {shown(protocol)}: only PLAINTEXT is supported"
-        )
     yield from _convert_quorum(left, node_id)
 
 

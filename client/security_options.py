@@ -3,9 +3,10 @@
 No error quotes the value of an option that may be a secret.
 """
 
-import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypedDict
+
+from ..protocol.sasl import read_jaas
 
 if TYPE_CHECKING:
     from os import PathLike
@@ -81,8 +82,6 @@ _SWITCHES: Final = {
     "ssl_check_hostname": {"https": True, "none": False, "": False},
     "ssl_check_certificate": {"true": True, "false": False},
 }
-_JAAS_OPTION: Final = r"""([\w.-]+)\s*=\s*("(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^\s;"']+)"""
-_JAAS: Final = rf"\s*[\w.$]+\s+[A-Za-z]+((?:\s*{_JAAS_OPTION})*+)\s*;?\s*"
 _JAAS_NAMES: Final = {"username": "sasl_plain_username", "password": "sasl_plain_password"}
 
 
@@ -123,10 +122,9 @@ def _converted(java_name: str, value: Any) -> Iterator[tuple[str, Any]]:
 
 def _read_jaas(text: str) -> Iterator[tuple[str, str]]:
     """Yield user and password of Java's configuration of a login module."""
-    entry = re.fullmatch(_JAAS, text, re.DOTALL)
-    if entry is None:
+    options = read_jaas(text)
+    if options is None:
         raise ValueError(f'{JAAS} must look like: MODULE required username="…" password="…";')
-    for name, value in re.findall(_JAAS_OPTION, entry[1], re.DOTALL):
+    for name, value in options.items():
         if name in _JAAS_NAMES:
-            is_quoted = value[0] in "\"'"
-            yield _JAAS_NAMES[name], re.sub(r"\\(.)", r"\1", value[1:-1]) if is_quoted else value
+            yield _JAAS_NAMES[name], value

@@ -11,15 +11,27 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
+from .errors import ErrorCode
+
 PLAIN: Final = "PLAIN"
 OAUTHBEARER: Final = "OAUTHBEARER"
 
 _TOKEN: Final = re.compile(r"[\x21-\x7e]+")
 _EXTENSION: Final = re.compile(r"(?!auth=)[A-Za-z]+=[\x20-\x7e\t\r\n]+")
+_JAAS_OPTION: Final = r"""([^\s=;"']+)\s*=\s*("(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^\s;"']+)"""
+_JAAS: Final = rf"\s*[\w.$]+\s+[A-Za-z]+((?:\s*{_JAAS_OPTION})*+)\s*+;?\s*"
 
 
 class SaslError(Exception):
     """A SASL message is malformed, or does not prove what it has to."""
+
+
+class Refused(Exception):
+    """A server does not authenticate a client; the message is for that client."""
+
+    def __init__(self, error_code: ErrorCode, message: str) -> None:
+        super().__init__(message)
+        self.error_code = error_code
 
 
 def plain_message(user: str, password: str) -> bytes:
@@ -48,6 +60,15 @@ def bearer_message(token: str, extensions: Mapping[str, str]) -> bytes:
     if not all(map(_EXTENSION.fullmatch, pairs)):
         raise SaslError("an extension needs a name of letters, and a value of printable ASCII")
     return "\x01".join(["n,,", f"auth=Bearer {token}", *pairs, "", ""]).encode()
+
+
+def read_jaas(text: str) -> dict[str, str] | None:
+    """Return the options in Java's `MODULE required NAME="VALUE" …;`, None for another form."""
+    entry = re.fullmatch(_JAAS, text, re.DOTALL)
+    return entry and {
+        name: re.sub(r"\\(.)", r"\1", value[1:-1]) if value[0] in "\"'" else value
+        for name, value in re.findall(_JAAS_OPTION, entry[1], re.DOTALL)
+    }
 
 
 def check_identity(identity: str, user: str) -> None:

@@ -39,6 +39,10 @@ _SIGNATURE: Final = rf"v=({_BASE64}){_EXTENSIONS}"
 _HEADER: Final = "n,,"
 
 
+class WrongProof(SaslError):
+    """The client does not know the password."""
+
+
 @dataclass(frozen=True, slots=True)
 class Credential:
     """What a server stores of a password; it is not enough to log in."""
@@ -143,7 +147,7 @@ class ScramServer:
         if len(proof) != len(signature) or not hmac.compare_digest(
             hashlib.new(self._hash, _xor(proof, signature)).digest(), credential.stored_key
         ):
-            raise SaslError("the user name or the password is wrong")
+            raise WrongProof("the user name or the password is wrong")
         return f"v={_base64(hmac.digest(credential.server_key, signed, self._hash))}".encode()
 
 

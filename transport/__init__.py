@@ -4,6 +4,7 @@ framing              splits received bytes into frames, and refuses a frame that
 connector            opens every outgoing connection
 login                authenticates it with SASL
 tls, pem             explain a failed TLS handshake; read certificates and keys
+tls_server           the server's side of TLS, between a socket and its protocol
 errors               the errors of connections
 connection           the client's side: sends requests, and matches the responses to them
 control_connection   the same for the control port

@@ -90,8 +90,7 @@ class FrameReceiver:
     ) -> None:
         """Refuse frames above both `max_frame_bytes` and the current result of `raised_limit`."""
         self._buffers = buffers
-        self._max_frame_bytes = max_frame_bytes
-        self._raised_limit = raised_limit
+        self.limit(max_frame_bytes, raised_limit)
         self._partial_frame = b""  # the start of a frame, without its own buffer
         self._frame: bytearray | None = None
         self._frame_view: memoryview | None = None
@@ -104,6 +103,17 @@ class FrameReceiver:
         """Store complete frames instead of yielding them; set by the user of the frames."""
         self.is_stalled = False
         """There is no buffer for the next frame: stop reading, and call `resume` later."""
+
+    def limit(
+        self,
+        max_frame_bytes: int,
+        raised_limit: Callable[[], int] | None = None,
+        *,
+        is_pooled: bool = True,
+    ) -> None:
+        """Change the limits. Without `is_pooled`, only very large frames take from the pool."""
+        self._max_frame_bytes, self._raised_limit = max_frame_bytes, raised_limit
+        self._moved_from_bytes = MOVED_FROM_BYTES if is_pooled else SHARED_BUFFER_BYTES
 
     @property
     def has_started_frame(self) -> bool:
@@ -222,7 +232,7 @@ class FrameReceiver:
         """Store a partial frame, in a buffer for the whole frame if its size is known."""
         if len(head) >= 4:
             (self._size,) = _SIZE.unpack_from(head)
-            if self._size + 4 > SHARED_BUFFER_BYTES or len(head) > MOVED_FROM_BYTES:
+            if self._size + 4 > SHARED_BUFFER_BYTES or len(head) > self._moved_from_bytes:
                 self._frame = self._buffers.take(self._size)
                 if self._frame is not None:
                     self._frame_view = memoryview(self._frame)

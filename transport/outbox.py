@@ -5,7 +5,7 @@ bytes and `sendfile` for ranges of files, so that fetched records are not copied
 The write buffer of the transport remains empty. If the socket is full, the event loop watches a
 duplicate of its file descriptor, because the transport uses the original. `TransportOutbox` is for
 transports without a real socket, such as TLS and simulations; it reads the files and calls
-`transport.write`.
+`transport.write`, one piece at a time.
 
 Neither has a limit: a connection must stop reading requests while `size_bytes` is too large.
 """
@@ -24,6 +24,9 @@ log = logging.getLogger("minikafka.outbox")
 MAX_JOINED_BYTES = 64 << 10
 """Chunks of up to this total size are joined before writing, which is cheaper than a vector."""
 MAX_VECTOR = 64
+PIECE_BYTES = 64 << 10
+"""What `TransportOutbox` reads and writes at once: four full records of TLS."""
+PIECES_PER_TURN = 32
 NO_LIMIT = 1 << 31
 CHUNK_OVERHEAD_BYTES = 128
 """Approximate memory of a chunk in addition to its bytes."""
@@ -55,8 +58,8 @@ class FileRange(Protocol):
 
     def __len__(self) -> int: ...
 
-    def read(self) -> bytes:
-        """Return the bytes; fewer than the length if the file was truncated."""
+    def read(self, start: int, size: int) -> bytes:
+        """Return `size` bytes from `start` on; fewer if the file was truncated."""
         ...
 
 
@@ -101,13 +104,15 @@ class TransportOutbox:
         self._transport = transport
         self._on_drain = on_drain
         self._queue: deque[Chunk] = deque()
-        self._is_paused = False
+        self._head_sent_bytes = self._piece_bytes = 0
+        self._is_paused = self._is_waiting_for_turn = False
         self.size_bytes = 0
 
     @property
     def memory_bytes(self) -> int:
-        """The memory used by unsent chunks."""
-        return _memory_bytes(self._queue)
+        """The memory used by unsent chunks, and by the piece that a full transport holds."""
+        held_bytes = self._piece_bytes if self._is_paused else 0
+        return held_bytes + _memory_bytes(self._queue) if self._queue else held_bytes
 
     def send(self, chunks: Sequence[Chunk]) -> None:
         """Write the chunks to the transport until it requests a pause."""
@@ -129,19 +134,50 @@ class TransportOutbox:
     def close(self) -> None:
         """Discard unsent data and the callback."""
         self._queue.clear()
-        self.size_bytes = 0
+        self.size_bytes = self._head_sent_bytes = self._piece_bytes = 0
         self._on_drain = _ignore_drain
 
     def _write(self) -> None:
-        while self._queue and not self._is_paused:
-            chunk = self._queue.popleft()
-            self.size_bytes -= len(chunk)
-            data = chunk if isinstance(chunk, BYTES_LIKE) else _read_range(chunk)
-            if len(data) != len(chunk):
+        """Write pieces until the transport is full, or until it is the turn of others."""
+        for _ in range(PIECES_PER_TURN):
+            if not self._queue or self._is_paused or self._transport.is_closing():
+                return
+            piece = self._take_piece()
+            if piece is None:
                 self.close()
                 self._transport.abort()
                 return
-            self._transport.write(data)
+            self._piece_bytes = len(piece)
+            self.size_bytes -= len(piece)
+            self._transport.write(piece)
+        if not self._is_waiting_for_turn:
+            self._is_waiting_for_turn = True
+            asyncio.get_running_loop().call_soon(self._take_turn)
+
+    def _take_turn(self) -> None:
+        self._is_waiting_for_turn = False
+        if not self._is_paused:
+            self.resume()
+
+    def _take_piece(self) -> Buffer | None:
+        """Remove up to PIECE_BYTES from the queue; None if a file no longer has them."""
+        parts: list[Buffer] = []
+        room = PIECE_BYTES
+        while self._queue and room:
+            head, start = self._queue[0], self._head_sent_bytes
+            size = min(len(head) - start, room)
+            if not isinstance(head, BYTES_LIKE):
+                parts.append(_read_range(head, start, size))
+            else:
+                parts.append(head if size == len(head) else memoryview(head)[start : start + size])
+            if len(parts[-1]) != size:
+                return None
+            room -= size
+            self._head_sent_bytes += size
+            if self._head_sent_bytes == len(head):
+                self._queue.popleft()
+                self._head_sent_bytes = 0
+        return parts[0] if len(parts) == 1 else b"".join(parts)
 
 
 class SocketOutbox:
@@ -312,14 +348,17 @@ def _memory_bytes(chunks: Iterable[Chunk]) -> int:
 def _join(chunks: Sequence[Chunk]) -> bytes:
     """Join chunks; for a small range of a file, reading it is cheaper than a second system call."""
     return b"".join(
-        [each if isinstance(each, BYTES_LIKE) else _read_range(each) for each in chunks]
+        [
+            each if isinstance(each, BYTES_LIKE) else _read_range(each, 0, len(each))
+            for each in chunks
+        ]
     )
 
 
-def _read_range(file_range: FileRange) -> bytes:
+def _read_range(file_range: FileRange, start: int, size: int) -> bytes:
     """Return the bytes; empty after an error, which then closes only this connection."""
     try:
-        return file_range.read()
+        return file_range.read(start, size)
     except Exception as error:  # noqa: BLE001 - the range's owner has errors of its own
         log.warning("cannot read the records for a response: %s; closing the connection", error)
         return b""

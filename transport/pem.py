@@ -23,11 +23,7 @@ def read_pem(path: str | os.PathLike[str]) -> str:
     """Return the text of a file; for another format, the error says how to convert it."""
     if "-----BEGIN" in str(path) or "\n" in str(path):
         raise ValueError("an option for the path of a PEM file contains the text of that file")
-    try:
-        with open(os.path.expanduser(path), "rb") as file:
-            data = file.read(MAX_FILE_BYTES)
-    except OSError as error:
-        raise ValueError(f"cannot read {path}: {error.strerror}") from error
+    data = read_file(path)
     if data.startswith(_JKS):
         raise ValueError(
             f"{path} is a JKS store, but only PEM is supported: convert it with `keytool "
@@ -44,8 +40,22 @@ def read_pem(path: str | os.PathLike[str]) -> str:
             f"{path} is in DER, but only PEM is supported: convert it with "
             f"`openssl x509 -inform DER -in {path} -out file.pem` (for a key: `openssl pkey`)"
         )
+    return decode(data)
+
+
+def read_file(path: str | os.PathLike[str]) -> bytes:
+    """Return the content of a file with credentials."""
+    try:
+        with open(os.path.expanduser(path), "rb") as file:
+            return file.read(MAX_FILE_BYTES)
+    except OSError as error:
+        raise ValueError(f"cannot read {path}: {error.strerror}") from error
+
+
+def decode(data: bytes) -> str:
+    """Return the text of a file as editors save it; U+FFFD replaces what is malformed."""
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_utf16 else "utf-8", errors="replace")
+    return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
 
 
 def blocks(text: str, kind: str, source: str) -> str:

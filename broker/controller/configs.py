@@ -273,6 +273,7 @@ def _find_broker(image: Image, alteration: Alteration) -> _Resource | CommandRes
     for change in alteration.changes:
         rule = rules.get(change.name)
         is_fixed = change.name in fixed if rule is None else not rule.is_dynamic
+        is_fixed |= change.name.startswith("listener.name.")
         if is_fixed and change.operation != AlterConfigOperation.DELETE:
             message = f"option {change.name!r} cannot be changed while the broker runs"
     if message is not None:

@@ -139,6 +139,8 @@ class Image:
     next_producer_id: int = 0
     users: dict[str, Credentials] = field(default_factory=dict[str, Credentials])
     """The credentials of each user, by name; every user has at least one."""
+    has_had_users: bool = False
+    """Whether there has ever been a user; `sasl.first.user.file` counts only before that."""
     acls: AclTable = field(default_factory=AclTable)
 
     def topic_by_id(self, topic_id: bytes) -> TopicImage | None:
@@ -195,6 +197,7 @@ class Image:
                 self.next_producer_id = record.next_producer_id
             case UserCredentialChanged():
                 self.users.setdefault(record.user, {})[record.mechanism] = record
+                self.has_had_users = True
             case UserCredentialDeleted():
                 del self.users[record.user][record.mechanism]
                 if not self.users[record.user]:

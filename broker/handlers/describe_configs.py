@@ -23,7 +23,7 @@ from ...protocol.api.describe_configs import (
     DescribeConfigsResult,
 )
 from ...protocol.errors import ErrorCode
-from ..addresses import client_listeners
+from ..addresses import client_listeners, security_protocol
 from ..config import BrokerFacts, format_address
 from ..controller.configs import ALL_BROKERS
 from ..controller.topics import refuse_topic_name
@@ -67,7 +67,9 @@ def _facts(exchange: Exchange, context: Context) -> BrokerFacts:
     return BrokerFacts(
         advertised_listeners=",".join(advertised),
         broker_id=node.node_id,
-        listener_security_protocol_map=",".join(f"{name}:PLAINTEXT" for name in context.listeners),
+        listener_security_protocol_map=",".join(
+            f"{name}:{security_protocol(node, name)}" for name in context.listeners
+        ),
         listeners=",".join(listeners),
         log_dir=data_dir,
         log_dirs=data_dir,
@@ -136,7 +138,7 @@ def _answer(entry: ConfigEntry, request: DescribeConfigsRequest) -> DescribeConf
         value=entry.value,
         read_only=entry.is_read_only,
         config_source=entry.source,
-        is_sensitive=False,
+        is_sensitive=entry.is_sensitive,
         synonyms=entry.synonyms if request.include_synonyms else [],
         config_type=entry.type,
         documentation=entry.rule.meaning if request.include_documentation else None,

@@ -8,12 +8,15 @@ Route      the decoder, the handler and the encoder of the request's API and ver
 
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from ...protocol.codec import Decoder, Encoder
 from ...protocol.header import encode_response
 from ...transport.outbox import Chunk
 from .api import Api
+
+if TYPE_CHECKING:
+    from ..security.authentication import Authentication
 
 ANONYMOUS = "User:ANONYMOUS"
 
@@ -36,6 +39,8 @@ class Session:
     """Who the client is, such as "User:alice". Only authentication sets it."""
     is_node: bool = False
     """Whether the client has proved that it is a node of this cluster, which may do everything."""
+    authentication: "Authentication | None" = None
+    """The state of SASL; None if the listener has none."""
 
 
 class Origin(Protocol):

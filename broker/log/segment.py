@@ -70,9 +70,9 @@ class FileSlice:
     def __len__(self) -> int:
         return self.length
 
-    def read(self) -> bytes:
-        """Return the bytes of the batches in this slice."""
-        return self.file.pread(self.length, self.position)
+    def read(self, start: int = 0, size: int | None = None) -> bytes:
+        """Return the bytes of the batches in this slice, or `size` of them from `start` on."""
+        return self.file.pread(self.length - start if size is None else size, self.position + start)
 
 
 class Segment:

@@ -3,13 +3,14 @@
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
+from typing import TYPE_CHECKING, TypeVar
 
 from ...transport.closed_peers import closed_peers
 from ...transport.framing import FrameBuffers
 from .. import process
-from ..addresses import PLAINTEXT
+from ..addresses import PLAINTEXT, secure_listeners
 from ..config import BrokerConfig
 from ..handlers.context import Context
 from ..handlers.dispatcher import Dispatcher
@@ -17,6 +18,9 @@ from ..handlers.routes import find_route_until
 from ..process import first_refused_descriptor
 from .connection import Connection
 from .scheduler import Scheduler
+
+if TYPE_CHECKING:
+    from .admission import Admission
 
 SWEEP_INTERVAL_S = 1.0
 """Time between two checks for connections that are idle or too slow."""
@@ -32,6 +36,8 @@ TRIM_EVERY_SWEEPS = 10
 CROWD = 1000
 """Number of closed connections after which a full garbage collection is worthwhile."""
 
+C = TypeVar("C", bound=Connection)
+
 log = logging.getLogger("minikafka.server")
 
 
@@ -39,11 +45,18 @@ class Server:
     """The server for clients: listens on one or more addresses, and owns the connections."""
 
     def __init__(self, config: BrokerConfig, loop: asyncio.AbstractEventLoop) -> None:
+        """Raises ConfigError if the certificates or the users of a listener cannot be loaded."""
         self.buffers = FrameBuffers(config.queued_max_request_bytes)
         self.dispatcher = Dispatcher(find_route_until(config.chapter))
         self.scheduler = Scheduler(loop)
         self.refused_from = first_refused_descriptor()
         """The lowest file descriptor that is reserved for files: sockets must be below it."""
+        self.admission: Admission | None = None
+        """None if no listener has TLS or SASL."""
+        if names := secure_listeners(config):
+            from . import admission  # Imported on use: most nodes need none of it.
+
+            self.admission = admission.Admission(config, names, self.refused_from)
         self._loop = loop
         self._connections: dict[Connection, None] = {}
         self._memory_bytes = 0
@@ -78,13 +91,22 @@ class Server:
     async def serve(self, context: Context) -> None:
         """Start to accept connections."""
         self.context = context
+        if self.admission is not None:
+            await self.admission.open(context.controller)
         for listener in self._listeners:
             await listener.start_serving()
         self._sweep = self._loop.call_later(SWEEP_INTERVAL_S, self._sweep_connections)
 
-    def connect(self, listener: str = PLAINTEXT) -> Connection:
+    def connect(self, listener: str = PLAINTEXT) -> asyncio.BufferedProtocol:
         """Return the protocol for a new socket of this listener."""
-        return Connection(
+        if self.admission is None or listener not in self.admission.listeners:
+            return self._create(Connection, listener)
+        from .secure_connection import SecureConnection
+
+        return self._create(partial(SecureConnection, self.admission), listener).protocol()
+
+    def _create(self, create: Callable[..., C], listener: str) -> C:
+        return create(
             listener,
             self.scheduler,
             self.dispatcher,
@@ -98,7 +120,11 @@ class Server:
     def _add(self, connection: Connection) -> bool:
         """Register a new connection; False if there are too many, or too few file descriptors."""
         count, limit = len(self._connections), self.context.config.max_connections
-        if count >= limit or connection.descriptor >= self.refused_from:
+        has_descriptor = connection.descriptor < self.refused_from
+        is_full = count >= limit or not has_descriptor
+        if is_full and not (
+            self.admission is not None and self.admission.make_room() and has_descriptor
+        ):
             reason = "max.connections" if count >= limit else "ulimit -n"
             log.warning(
                 "rejected connection %s: %d connections are open, and %s allows no more",

@@ -75,6 +75,10 @@ class ClusterSecret:
         """Return whether the other side's proof is correct, in constant time."""
         return hmac.compare_digest(proof, self.prove(role, handshake))
 
+    def derive(self, purpose: str) -> bytes:
+        """Return a key for this purpose, which does not give the secret away."""
+        return hmac.digest(self._secret, f"key for {purpose}".encode(), "sha256")
+
     def __repr__(self) -> str:
         """Return a text that does not contain the secret, for logs."""
         return "ClusterSecret(...)"

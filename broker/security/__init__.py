@@ -1,8 +1,12 @@
-"""Security: which principal may do what.
+"""Security: who a client is, and what it may do.
 
-acl_table    the ACLs of the cluster, by resource; part of the image
-authorizer   decides whether a principal may perform an operation
-acl_command  the `minikafka acl add` command that would allow a denied request
-
-The users are in the image too.
+listeners         the security of a listener, from the node's options
+keystore          a listener's certificates, and their renewal
+x509              the subject and the dates of a certificate
+principal_rules   from the subject of a certificate to the name of a user
+authentication    SASL on one connection
+users             the users that SASL accepts, and the check of a password
+acl_table         the ACLs of the cluster, by resource; part of the image
+authorizer        decides whether a principal may perform an operation
+acl_command       the `minikafka acl add` command that would allow a denied request
 """

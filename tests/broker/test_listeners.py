@@ -165,10 +165,10 @@ def test_brokers_replicate_through_one_listener(listeners: str, chosen: str, exp
         ({"listeners": "A://:70000"}, "not 'A://:70000'"),
         ({"listeners": "A://:1,a://:2"}, "two listeners with the name A"),
         ({"listeners": "C://:1", "controller.listener.names": "C"}, "add a listener for clients"),
-        ({"listeners": "SASL_SSL://:1"}, "listener SASL_SSL has the protocol 'SASL_SSL': only"),
+        ({"listeners": "A://:1", "security.inter.broker.protocol": "SSL"}, "SSL, but .* A"),
         (
-            {"listeners": "A://:1", "listener.security.protocol.map": "A:SSL"},
-            "listener A has the protocol 'SSL': only PLAINTEXT is supported",
+            {"listeners": "A://:1", "listener.security.protocol.map": "A:TLS"},
+            "listener A has the protocol 'TLS'",
         ),
         ({"listener.security.protocol.map": "A"}, "must be a list of NAME:PROTOCOL, not 'A'"),
         ({"listeners": "A://:1", "inter.broker.listener.name": "B"}, "must be one of A, not B"),

@@ -37,7 +37,7 @@ def test_a_name_is_the_field_with_dots():
         ("auto.create.topics.enable", "yes", "must be true or false, not 'yes'"),
         ("flush", "never", "option 'flush' must be one of fsync, os, not 'never'"),
         ("log.cleanup.policy", "delete,shred", "not 'shred'"),
-        ("ssl.keystore.type", "JKS", "not supported: TLS and SASL"),
+        ("sasl.kerberos.service.name", "kafka", "not supported: .* PLAIN and SCRAM"),
         ("log.dirs", "/data", "use data.dir"),
         ("flush", None, "option 'flush' has no value"),
     ],

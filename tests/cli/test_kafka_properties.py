@@ -63,7 +63,7 @@ def test_a_backslash_continues_an_entry_but_not_a_comment(end: str) -> None:
             },
             {"node.id": "4", "voters": "4@localhost:9093"},
         ),
-        ({"security.inter.broker.protocol": "PLAINTEXT"}, {}),
+        ({"listener.name.a.ssl.client.auth": "none"}, {"listener.name.a.ssl.client.auth": "none"}),
         ({"zookeeper.connect": "localhost:2181"}, {}),
     ],
 )
@@ -90,7 +90,7 @@ def test_a_property_without_support_is_ignored_with_a_warning(tmp_path: Path) ->
         ({"process.roles": "broker"}, "only a broker needs 'controller.quorum.voters'"),
         ({"zookeeper.connect": "zookeeper:2181"}, "ZooKeeper is not supported"),
         ({"log.dirs": "/a,/b"}, "a node has one data directory"),
-        ({"security.inter.broker.protocol": "SSL"}, "'SSL': only PLAINTEXT is supported"),
+        ({"listeners": "SSL://:1", "principal.builder.class": "a.B"}, "principal.builder.class"),
         (
             {
                 "process.roles": "broker,controller",

@@ -35,7 +35,8 @@ def options(data: bytes) -> None:
     default = BrokerConfig()
     topic = _parse(choices, _TOPIC_NAMES, lambda values: TopicConfig.of(default, values))
     if broker is not None:
-        assert BrokerConfig.parse(option_texts(broker)) == broker
+        texts = option_texts(broker)  # They hide secrets.
+        assert option_texts(BrokerConfig.parse(texts)) == texts
     if topic is not None:
         assert TopicConfig.of(default, option_texts(topic)) == topic
 

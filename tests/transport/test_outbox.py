@@ -15,6 +15,7 @@ import uvloop
 from minikafka.transport.outbox import (
     MAX_JOINED_BYTES,
     MAX_VECTOR,
+    PIECE_BYTES,
     Chunk,
     Outbox,
     SocketOutbox,
@@ -44,8 +45,8 @@ class Range:
     def __len__(self) -> int:
         return self.length
 
-    def read(self) -> bytes:
-        return os.pread(self.file.fileno(), self.length, self.position)
+    def read(self, start: int, size: int) -> bytes:
+        return os.pread(self.file.fileno(), size, self.position + start)
 
 
 class Sender(asyncio.Protocol):
@@ -177,7 +178,9 @@ def file(tmp_path: Path, content: bytes) -> Iterator[BinaryIO]:
 
 def bytes_of(chunks: list[Chunk]) -> bytes:
     """Return the bytes that the peer must receive."""
-    return b"".join(bytes(c) if isinstance(c, bytes | memoryview) else c.read() for c in chunks)
+    return b"".join(
+        bytes(c) if isinstance(c, bytes | memoryview) else c.read(0, len(c)) for c in chunks
+    )
 
 
 def mixed_chunks(file: BinaryIO, content: bytes, seed: int) -> list[list[Chunk]]:
@@ -328,7 +331,7 @@ def test_memory_includes_unsent_bytes_but_not_ranges_of_files(run, file, content
         assert pair.outbox.memory_bytes == 0
         pair.outbox.send([content, Range(file, 0, len(content)), Range(file, 0, len(content))])
         assert pair.outbox.size_bytes >= 2 * len(content)
-        assert pair.outbox.memory_bytes < len(content) + 1000
+        assert pair.outbox.memory_bytes < len(content) + PIECE_BYTES + 1000
         await pair.read(3 * len(content))
         await pair.until(lambda: not pair.outbox.memory_bytes)
 

@@ -12,7 +12,7 @@ option, the one in force first:
 
 A topic option without a broker option has at most its own value as a synonym. Some entries of a
 broker are not options of this program: BrokerFacts, and times in hours and minutes (CoarseTimes).
-No option is sensitive: there are no passwords.
+The value of a Secret is sensitive: responses contain none, not even in synonyms.
 """
 
 import logging
@@ -33,7 +33,14 @@ from ...controller.command import CommandResult
 from ...controller.configs import Alteration, ConfigLayers, LiveConfig, alter_configs
 from ...controller.image import Image, TopicImage
 from ...controller.records import BrokerConfigsChanged, TopicConfigsChanged
-from ...options import OptionRule, option_rules, option_text, option_texts, warn_of_no_effect
+from ...options import (
+    OptionRule,
+    Secret,
+    option_rules,
+    option_text,
+    option_texts,
+    warn_of_no_effect,
+)
 from ..context import Context
 
 log = logging.getLogger("minikafka.configs")
@@ -54,6 +61,11 @@ class ConfigEntry(NamedTuple):
         return self.synonyms[0].source if self.synonyms else ConfigSource.DEFAULT_CONFIG
 
     @property
+    def is_sensitive(self) -> bool:
+        """Whether the value is a secret."""
+        return isinstance(self.rule.default, Secret)
+
+    @property
     def type(self) -> ConfigType:
         """The data type of the value."""
         if self.rule.is_list:
@@ -65,6 +77,8 @@ class ConfigEntry(NamedTuple):
                 return self._integer_type()
             case float():
                 return ConfigType.DOUBLE
+            case Secret():
+                return ConfigType.PASSWORD
             case _:
                 return ConfigType.STRING
 
@@ -96,8 +110,21 @@ def broker_entries(live: LiveConfig, facts: config.BrokerFacts) -> list[ConfigEn
         for name, rule in option_rules(config.BrokerConfig).items()
         if name not in facts_by_name
     ]
+    options += [
+        _read_only(each.full_name, option_text(each.value), option_rules(BrokerConfig)[each.name])
+        for each in live.config.listener_options
+    ]
     rules = {**option_rules(config.BrokerFacts), **option_rules(config.CoarseTimes)}
-    return options + [_read_only(name, text, rules[name]) for name, text in facts_by_name.items()]
+    options += [_read_only(name, text, rules[name]) for name, text in facts_by_name.items()]
+    return [_without_values(each) if each.is_sensitive else each for each in options]
+
+
+def _without_values(entry: ConfigEntry) -> ConfigEntry:
+    synonyms = [
+        DescribeConfigsSynonym(name=each.name, value=None, source=each.source)
+        for each in entry.synonyms
+    ]
+    return entry._replace(value=None, synonyms=synonyms)
 
 
 def _read_only(name: str, text: str | None, rule: OptionRule) -> ConfigEntry:

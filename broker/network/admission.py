@@ -1,0 +1,90 @@
+"""What the connections of all listeners with TLS or SASL share. Imported only if there is one.
+
+The number of unauthenticated connections is limited. At the limit, a new connection is not refused,
+since strangers could then keep everybody out. Instead, the host with the most of them loses its
+oldest.
+"""
+
+import secrets
+from collections import Counter
+from collections.abc import Iterable
+from typing import Final
+
+from ...protocol.sasl import PLAIN
+from ...protocol.scram import HASHES
+from ..config import BrokerConfig
+from ..controller.controller import Controller
+from ..options import ConfigError
+from ..raft.cluster_secret import read_secret
+from ..security.listeners import ListenerSecurity, listener_security
+from ..security.users import Users, read_first_user
+from .connection import Connection
+
+MAX_UNAUTHENTICATED: Final = 1000
+READ_BYTES: Final = 64 << 10
+"""The most encrypted bytes that one read from a socket takes."""
+
+
+class Admission:
+    """The security of the listeners, the users, and the connections that are not authenticated."""
+
+    users: Users
+    """Set by `open`."""
+
+    def __init__(self, config: BrokerConfig, listeners: Iterable[str], max_sockets: int) -> None:
+        """Load the files of these listeners; raises ConfigError."""
+        self.listeners = {name: listener_security(config, name) for name in listeners}
+        self.buffer = memoryview(bytearray(READ_BYTES))
+        self.successes = Counter[str]()
+        self.failures = Counter[str]()
+        self._node_id, self._secret_file = config.node_id, config.cluster_secret_file
+        self._first_user = read_first_user(config.sasl_first_user_file)
+        self._limit = min(MAX_UNAUTHENTICATED, max_sockets // 2)
+        self._waiting: dict[str, dict[Connection, None]] = {}
+        """The unauthenticated connections of each host, the oldest first."""
+        self._waiting_count = 0
+
+    async def open(self, controller: Controller) -> None:
+        """Take the users from the metadata; raises ConfigError if a SASL listener has none."""
+        secret = read_secret(self._secret_file) if self._secret_file else None
+        decoy_key = secret.derive("decoy salts") if secret else secrets.token_bytes(32)
+        self.users = Users(controller.image, self._first_user, decoy_key)
+        for listener in self.listeners.values():
+            if listener.mechanisms and not self._has_users(listener):
+                remedy = "set sasl.first.user.file to a file with NAME:PASSWORD"
+                if controller.image.has_had_users:
+                    remedy = "enable PLAIN, and name one in sasl.jaas.config"
+                raise ConfigError(
+                    f"listener {listener.name} has no user for "
+                    f"{' or '.join(listener.mechanisms)}: {remedy}"
+                )
+        await self.users.store_first(controller, self._node_id)
+
+    def _has_users(self, listener: ListenerSecurity) -> bool:
+        usable = HASHES if PLAIN in listener.mechanisms else listener.mechanisms
+        return bool(listener.plain_users) or any(map(self.users.has_any, usable))
+
+    def enter(self, connection: Connection) -> None:
+        """Count a new connection as unauthenticated."""
+        if self._waiting_count >= self._limit:
+            self.make_room()
+        self._waiting.setdefault(connection.session.peer_host, {})[connection] = None
+        self._waiting_count += 1
+
+    def leave(self, connection: Connection) -> None:
+        """Stop counting a connection, because it is authenticated or closed."""
+        host = connection.session.peer_host
+        if connection in self._waiting.get(host, ()):
+            del self._waiting[host][connection]
+            self._waiting_count -= 1
+            if not self._waiting[host]:
+                del self._waiting[host]
+
+    def make_room(self) -> bool:
+        """Close an unauthenticated connection; return whether there was one."""
+        if not self._waiting:
+            return False
+        oldest = next(iter(max(self._waiting.values(), key=len)))
+        self.leave(oldest)
+        oldest.fail("it is not authenticated yet, and a new connection needs its place")
+        return True

@@ -1,0 +1,158 @@
+"""The users that SASL accepts, and the check of a password.
+
+    the image              SCRAM credentials, for SCRAM and for PLAIN
+    sasl.first.user.file   until the cluster has had a user; the active controller then stores it
+    sasl.jaas.config       for PLAIN on one listener, see `listeners.py`
+
+A name without a credential gets a made-up one, so that the exchange and the work are the same as
+for a wrong password.
+
+PLAIN needs PBKDF2, which takes milliseconds. It runs in one thread at a time, and the clients'
+hosts take turns. A keyed hash of a correct password is kept with its credential, so that the next
+connection needs no PBKDF2, and a new credential makes it useless.
+"""
+
+import asyncio
+import hashlib
+import hmac
+import logging
+import re
+import secrets
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import asdict
+from typing import Final
+from weakref import WeakValueDictionary
+
+from ...protocol.scram import HASHES, MIN_ITERATIONS, Credential, credential_of, salt_password
+from ...transport import pem
+from ..controller.command import CommandResult
+from ..controller.controller import Controller
+from ..controller.features import with_security_format
+from ..controller.image import Image
+from ..controller.records import UserCredentialChanged
+from ..log.files import StorageError
+from ..options import ConfigError, shown
+
+SALT_BYTES: Final = 32
+MAX_REMEMBERED: Final = 10_000
+"""Number of credentials whose password is remembered."""
+
+log = logging.getLogger("minikafka.security")
+
+Credentials = dict[str, dict[str, Credential]]
+"""By user and mechanism."""
+
+
+def read_first_user(path: str) -> Credentials:
+    """Return the credentials of the user in a file, none without a path; raises ConfigError."""
+    if not path:
+        return {}
+    try:
+        text = pem.decode(pem.read_file(path))
+    except ValueError as error:
+        raise ConfigError(f"option 'sasl.first.user.file': {error}") from None
+    lines = [line for line in re.split(r"[\r\n]", text) if line.strip()]
+    name, _, password = lines[0].partition(":") if len(lines) == 1 else ("", "", "")
+    if not name or not password or "\0" in lines[0] or "\ufffd" in lines[0]:
+        raise ConfigError(
+            f"option 'sasl.first.user.file': {path} must have one line NAME:PASSWORD, in UTF-8"
+        )
+    salts = {mechanism: secrets.token_bytes(SALT_BYTES) for mechanism in HASHES}
+    return {name: {each: _derive(each, password, salts[each], MIN_ITERATIONS) for each in HASHES}}
+
+
+class Users:
+    """The users of the cluster, as one node knows them."""
+
+    def __init__(self, image: Image, first: Credentials, decoy_key: bytes) -> None:
+        """Made-up salts come from `decoy_key`, so that nodes with the same key agree on them."""
+        self._image, self._first, self._decoy_key = image, first, decoy_key
+        self._key = secrets.token_bytes(SALT_BYTES)
+        self._remembered: dict[Credential, bytes] = {}
+        self._hashing = asyncio.Lock()
+        self._turns = WeakValueDictionary[str, asyncio.Lock]()
+        self._storing: asyncio.Task[None] | None = None
+
+    def credential(self, user: str, mechanism: str) -> Credential | None:
+        """Return the user's current credential for a SCRAM mechanism."""
+        if not self._image.has_had_users:
+            return self._first.get(user, {}).get(mechanism)
+        found = self._image.users.get(user, {}).get(mechanism)
+        return found and Credential(
+            found.salt, found.iterations, found.stored_key, found.server_key
+        )
+
+    def has_any(self, mechanism: str) -> bool:
+        """Return whether some user has a credential for a SCRAM mechanism."""
+        users = self._image.users if self._image.has_had_users else self._first
+        return any(mechanism in each for each in users.values())
+
+    def decoy(self, user: str, mechanism: str) -> Credential:
+        """Return a credential that no password fits, with the same salt for the same name."""
+        model = next(iter(self._image.users.values()), {}).get(mechanism)
+        size = len(model.salt) if model else SALT_BYTES
+        salt = hashlib.shake_256(self._decoy_key + f"{mechanism} {user}".encode()).digest(size)
+        key = hmac.digest(self._key, b"decoy", HASHES[mechanism])
+        return Credential(salt, model.iterations if model else MIN_ITERATIONS, key, key)
+
+    async def has_password(
+        self, user: str, password: str, host: str, is_lost: Callable[[], bool]
+    ) -> bool:
+        """Return whether the password fits a credential of the user; False if the client left."""
+        digest = hmac.digest(self._key, password.encode(), "sha256")
+        if self._is_remembered(user, digest):
+            return True
+        async with self._turns.setdefault(host, asyncio.Lock()), self._hashing:
+            if self._is_remembered(user, digest):
+                return True
+            for mechanism in () if is_lost() else HASHES:
+                known = self.credential(user, mechanism) or self.decoy(user, mechanism)
+                salting = (mechanism, password, known.salt, known.iterations)
+                given = await asyncio.to_thread(_derive, *salting)
+                if hmac.compare_digest(given.stored_key, known.stored_key):
+                    self._remember(known, digest)
+                    return True
+        return False
+
+    def _is_remembered(self, user: str, digest: bytes) -> bool:
+        credentials = filter(None, (self.credential(user, mechanism) for mechanism in HASHES))
+        return any(hmac.compare_digest(self._remembered.get(c, b""), digest) for c in credentials)
+
+    def _remember(self, credential: Credential, digest: bytes) -> None:
+        if len(self._remembered) >= MAX_REMEMBERED:
+            del self._remembered[next(iter(self._remembered))]
+        self._remembered[credential] = digest
+
+    async def store_first(self, controller: Controller, node_id: int) -> None:
+        """Store the first user now, or after a later record, such as this node's election."""
+
+        def try_again(*_: object) -> None:
+            if not self._image.has_had_users and (self._storing is None or self._storing.done()):
+                self._storing = asyncio.create_task(self._store_first(controller, node_id))
+
+        if self._first:
+            await self._store_first(controller, node_id)
+            controller.listeners.append(try_again)
+
+    async def _store_first(self, controller: Controller, node_id: int) -> None:
+        ((user, credentials),) = self._first.items()
+
+        def command(image: Image) -> CommandResult:
+            result = CommandResult(
+                [
+                    UserCredentialChanged(user=user, mechanism=mechanism, **asdict(credential))
+                    for mechanism, credential in credentials.items()
+                    if not image.has_had_users
+                ]
+            )
+            return with_security_format(result, image, node_id, controller.voters)
+
+        with suppress(StorageError):  # The controller reports them.
+            if controller.is_active and (await controller.submit(command)).records:
+                log.info("created the first user, %s", shown(user))
+
+
+def _derive(mechanism: str, password: str, salt: bytes, iterations: int) -> Credential:
+    salted = salt_password(mechanism, password, salt, iterations)
+    return credential_of(mechanism, salted, salt, iterations)
