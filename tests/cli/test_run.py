@@ -13,8 +13,9 @@ from typing import Any
 import pytest
 
 from minikafka.cli.run import report_exits, run
-from minikafka.testing.cluster import Cluster
+from minikafka.testing import cluster as kit
 
+from ..agreement import Cluster
 from ..waiting import DEADLINE_S, block_until
 from .conftest import Command, run_process
 
@@ -114,7 +115,7 @@ def test_a_signal_before_the_command_runs_is_not_lost(
         return interrupted
 
     if moment == "broker":
-        monkeypatch.setattr(Cluster, "start", interrupt(Cluster.start))
+        monkeypatch.setattr(kit.Cluster, "start", interrupt(kit.Cluster.start))
     else:
         starting = SimpleNamespace(Popen=interrupt(subprocess.Popen))
         monkeypatch.setattr("minikafka.cli.run.subprocess", starting)
