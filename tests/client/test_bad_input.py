@@ -134,7 +134,8 @@ async def closes(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         closes,
     ],
 )
-async def test_every_client_reports_a_server_that_does_not_speak_kafka(talk):
+async def test_every_client_reports_a_server_that_does_not_speak_kafka(talk, monkeypatch):
+    monkeypatch.setattr("minikafka.transport.connector.DIAGNOSIS_TIMEOUT_MS", TIMEOUT_MS)
     async with asyncio.timeout(HANG_S), raw_server(talk) as address:
         for client in clients_of(address, "t"):
             with pytest.raises((CannotConnect, KafkaTimeout), match=address):

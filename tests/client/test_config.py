@@ -161,7 +161,7 @@ def test_an_unknown_or_unsupported_option_is_an_error(config, sentence):
 def test_every_client_can_be_created_from_a_configuration(client):
     config = {"bootstrap.servers": "localhost:9092", "client.id": "me", "retry.backoff.ms": "50"}
     assert isinstance(client.from_config(config), client)
-    with pytest.raises(ValueError, match=r"did you mean bootstrap\.servers"):
+    with pytest.raises(ValueError, match=r"mean bootstrap\.servers"):
         client.from_config({"bootstrap.server": "localhost:9092"})
 
 

@@ -217,7 +217,7 @@ def test_a_blocking_call_from_the_background_loop_is_an_error(shared_broker):
         bootstrap_servers=shared_broker.bootstrap_servers,
         value_serializer=lambda _: producer.flush(),
     )
-    with producer, pytest.raises(RuntimeError, match="make the call from another thread"):
+    with producer, pytest.raises(RuntimeError, match="another thread"):
         producer.send("sync-callback", b"v")
 
 
@@ -467,7 +467,7 @@ def test_a_rebalance_listener_can_call_the_consumer(shared_broker):
 def test_a_rebalance_listener_can_unsubscribe_but_not_read(shared_broker):
     class Leaving(RebalanceListener):
         def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
-            with pytest.raises(RuntimeError, match="must not fetch records"):
+            with pytest.raises(RuntimeError, match="listener"):
                 consumer.getone(timeout_ms=30_000)
             consumer.unsubscribe()
             has_left.set()

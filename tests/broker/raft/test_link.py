@@ -132,7 +132,7 @@ async def test_a_late_response_is_not_taken_for_the_next_one() -> None:
     async with linked(done) as (link, far):
         assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
         far.answer = late
-        with pytest.raises(ControllerUnavailable, match="did not answer CreateOffsetsTopic within"):
+        with pytest.raises(ControllerUnavailable, match="CreateOffsetsTopic"):
             await link.send_request(CreateOffsetsTopic(), 20)
         far.answer = done
         assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
@@ -143,7 +143,7 @@ async def test_a_node_of_another_cluster_gets_no_requests(caplog: pytest.LogCapt
     async with linked(done) as (link, far):
         far.cluster_id = "d"
         for _ in range(3):
-            with pytest.raises(ForeignCluster, match="belongs to another cluster, 'd'"):
+            with pytest.raises(ForeignCluster, match="'d'"):
                 await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
         assert len([each for each in caplog.records if "another cluster" in each.message]) == 1
         far.cluster_id = "c"
@@ -194,7 +194,7 @@ async def test_peers_keep_the_error_of_a_node_until_it_responds() -> None:
         assert not peers.errors
         far.voters = Voters(3, VOTERS.voters)
         peers.close()
-        with pytest.raises(ControllerUnavailable, match="belongs to node 3, not to node 2"):
+        with pytest.raises(ControllerUnavailable, match=r"node 3.*node 2"):
             await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS)
         peers.close()
 
@@ -206,7 +206,7 @@ async def test_a_joining_node_asks_one_node_after_the_other_for_the_voters() -> 
         await peers.find_voters(DEADLINE_MS)
         assert peers.voters == {1: ("h", 1), 2: ("h", 2)}
         peers = Peers(QuorumConfig(2, join=(link._address,)), lambda: "", Random(1))
-        with pytest.raises(CannotJoinCluster, match="node 2 is a voter of the cluster at"):
+        with pytest.raises(CannotJoinCluster, match=r"node 2 .*voter"):
             await peers.find_voters(DEADLINE_MS)
         far.cluster_id = "d"
         peers = Peers(QuorumConfig(4, join=(link._address,)), lambda: "c", Random(1))

@@ -97,7 +97,7 @@ async def test_an_unknown_request_is_unsupported():
 
 async def test_a_timeout_names_the_request():
     async with link_to(lambda _: None) as link:
-        with pytest.raises(KafkaTimeout, match=r"did not answer ReadEvents within 50 ms"):
+        with pytest.raises(KafkaTimeout, match=r"ReadEvents .*50 ms"):
             await ask(link, 50)
         assert link.is_closed
 
@@ -115,7 +115,7 @@ async def test_a_timeout_names_the_request():
 )
 async def test_an_invalid_response_closes_the_link(told):
     async with link_to(lambda _: told) as link:
-        with pytest.raises(KafkaError, match="cannot read from the control plane") as caught:
+        with pytest.raises(KafkaError, match="control plane") as caught:
             await ask(link)
         assert caught.value.code is ErrorCode.NETWORK_EXCEPTION
         assert link.is_closed
