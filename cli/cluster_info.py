@@ -9,8 +9,8 @@ import click
 
 from ..client.admin import ClusterDescription, PartitionReassignment, QuorumInfo, TopicInfo
 from ..client.errors import KafkaTimeout, UnsupportedByCluster
-from ..client.network.metadata import TopicPartition
 from ..protocol.errors import ErrorCode, KafkaError
+from ..protocol.topic_partition import TopicPartition
 from . import command
 from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known
 from .command import Bootstrap

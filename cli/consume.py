@@ -21,9 +21,9 @@ import click
 
 from ..client.consume.session import RebalanceListener
 from ..client.consumer import ISOLATION, Consumer, IsolationLevel
-from ..client.network.metadata import TopicPartition
 from ..client.record import ConsumerRecord
 from ..protocol.errors import ErrorCode, error_class
+from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
 from .failure import INTERRUPTED, Failure

@@ -13,9 +13,10 @@ import click
 
 from ..client.admin import AdminClient, GroupDescription
 from ..client.group.offsets import OffsetAndMetadata
-from ..client.network.metadata import TopicInfo, TopicPartition
+from ..client.network.metadata import TopicInfo
 from ..client.network.requests import EARLIEST, LATEST, NO_OFFSET
 from ..protocol.errors import ErrorCode, KafkaError
+from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
 from .failure import Failure

@@ -22,8 +22,9 @@ from ..client.admin import (
 )
 from ..client.administration.configs import AlterConfigOperation
 from ..client.cluster import Cluster, Segment
-from ..client.network.metadata import NO_LEADER, TopicInfo, TopicPartition
+from ..client.network.metadata import NO_LEADER, TopicInfo
 from ..client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp
+from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
 from .failure import Failure

@@ -22,12 +22,12 @@ from ..client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
 from ..client.consumer import Consumer
 from ..client.errors import KafkaError
 from ..client.group.offsets import OffsetAndMetadata
-from ..client.network.metadata import TopicPartition
 from ..client.network.requests import LATEST
 from ..client.produce.delivery import Delivery
 from ..client.producer import Producer
 from ..client.record import ConsumerRecord
 from ..protocol.api.describe_configs import ConfigSource
+from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .client_config import ClientConfig, client_config_option, config_of
 from .command import Bootstrap

@@ -18,7 +18,7 @@ import click
 from ..client.admin import AdminClient, ElectionType, PartitionReassignment, TopicInfo
 from ..client.administration.configs import AlterConfigOperation, ConfigChange, ConfigResource
 from ..client.errors import KafkaError
-from ..client.network.metadata import TopicPartition
+from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
 from .failure import Failure

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 import click
 
 from ..client.admin import AdminClient, TransactionDescription
-from ..client.network.metadata import TopicPartition
+from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
 from .failure import Failure

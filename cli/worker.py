@@ -29,11 +29,11 @@ from ..broker.options import ConfigError
 from ..client.consume.session import RebalanceListener
 from ..client.consumer import Consumer
 from ..client.errors import KafkaError
-from ..client.network.metadata import TopicPartition
 from ..client.record import ConsumerRecord
 from ..client.work.handler import Handler, describe, is_async
 from ..client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
 from ..client.worker import Worker
+from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
 from .failure import Failure

@@ -29,6 +29,7 @@ from ..protocol.api.list_config_resources import (
 from ..protocol.api.list_transactions import ANY_DURATION, ListTransactionsRequest
 from ..protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ..protocol.scram import MIN_ITERATIONS
+from ..protocol.topic_partition import TopicPartition
 from ..transport.connection import Connection
 from .administration import acls as acl_requests
 from .administration import brokers as broker_requests
@@ -45,14 +46,7 @@ from .errors import ClientNotRunning as ClientNotRunning  # Programs may import 
 from .group.coordinator import Coordinator
 from .group.offsets import OffsetAndMetadata, fetch_committed, fetch_committed_of_groups
 from .network import requests
-from .network.metadata import (
-    BrokerAddress,
-    PartitionInfo,
-    TopicInfo,
-    TopicPartition,
-    brokers_of,
-    topic_of,
-)
+from .network.metadata import BrokerAddress, PartitionInfo, TopicInfo, brokers_of, topic_of
 from .network.network import ANY_NODE, CONTROLLER, Network
 from .network.outcome import Outcome, raise_first, topic_outcome
 from .network.reactions import ADMIN

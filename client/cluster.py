@@ -33,13 +33,14 @@ from ..protocol.control import (
 )
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.primitives import ProtocolError
+from ..protocol.topic_partition import TopicPartition
 from .client import Client
 from .config import suggest_keywords
 from .errors import CannotConnect, UnsupportedByCluster
 from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
 from .network import requests
 from .network.control_plane import ControlPlane
-from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo, TopicPartition
+from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo
 from .network.network import ANY_NODE, CONTROLLER, Network
 from .network.requests import EARLIEST, LATEST, list_offsets
 from .security_options import SecurityOptions

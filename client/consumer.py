@@ -32,6 +32,7 @@ from types import TracebackType
 from typing import Final, Literal, Self, TypeVar, Unpack
 
 from ..protocol.assignors import ASSIGNORS, Assignor
+from ..protocol.topic_partition import TopicPartition
 from .client import Client
 from .config import options_of, suggest_keywords
 from .consume.fetcher import FetcherSettings
@@ -49,7 +50,6 @@ from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
 from .group.coordinator import Coordinator
 from .group.membership import MemberSettings
 from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed
-from .network.metadata import TopicPartition
 from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from .record import ConsumerRecord
 from .security_options import SecurityOptions

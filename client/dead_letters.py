@@ -22,12 +22,13 @@ from typing import Final, NamedTuple, Unpack
 
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.records import RecordHeader
+from ..protocol.topic_partition import TopicPartition
 from ..transport.connector import Connector
 from .admin import AdminClient, ConfigResource, NewTopic
 from .config import parse_servers, suggest_keywords
 from .consumer import Consumer, IsolationLevel
 from .errors import KafkaTimeout
-from .network.metadata import TopicInfo, TopicPartition
+from .network.metadata import TopicInfo
 from .network.requests import LATEST, log_end_offset
 from .produce.accumulator import record_bytes
 from .produce.partitioner import murmur2

@@ -41,13 +41,13 @@ from concurrent.futures import Future
 from datetime import datetime
 from typing import Any, Concatenate, Final, ParamSpec, Protocol, Self, TypeVar
 
+from ..protocol.topic_partition import TopicPartition
 from . import admin, cluster, consumer, dead_letters, producer
 from .background_loop import BackgroundLoop, background_loop, end_process, log_outside_loop
 from .cluster import Broker, Topics
 from .config import options_of
 from .consume.session import RebalanceListener, threaded_change
 from .errors import ClientNotRunning, KafkaError
-from .network.metadata import TopicPartition
 from .process_end import MainProgram, sigterm
 from .produce.delivery import Delivery
 from .record import ConsumerRecord, RecordMetadata

@@ -37,12 +37,12 @@ from random import Random
 from types import TracebackType
 from typing import Final
 
+from ..protocol.topic_partition import TopicPartition
 from .config import suggest_keywords
 from .consume.session import RebalanceListener
 from .consumer import Consumer
 from .errors import ClientNotRunning
 from .errors import KafkaError as KafkaError  # Programs may import it from here.
-from .network.metadata import TopicPartition
 from .network.network import Signal
 from .producer import Producer
 from .shared_start import SharedStart

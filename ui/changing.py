@@ -11,11 +11,11 @@ from typing import Any, Final, NamedTuple, cast
 
 from ..client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
 from ..client.dead_letters import DeadLetterTopic
-from ..client.network.metadata import TopicPartition
 from ..client.network.requests import EARLIEST, LATEST
 from ..client.producer import Acks, Producer
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
+from ..protocol.topic_partition import TopicPartition
 from .reading import CLIENT_ID, ClusterReader, Fields
 
 REQUEST_TIMEOUT_MS: Final = 10_000

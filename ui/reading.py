@@ -30,10 +30,10 @@ from ..client.admin import (
 from ..client.cluster import Broker, Cluster, Partition, PartitionOffsets, Topic
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
 from ..client.group.offsets import CommittedOffsets
-from ..client.network.metadata import TopicPartition
 from ..protocol.api.describe_configs import ConfigSource
 from ..protocol.control_frame import CONTROL_LISTENER
 from ..protocol.errors import ErrorCode
+from ..protocol.topic_partition import TopicPartition
 from ..transport.connector import PLAINTEXT, Connector
 
 T = TypeVar("T")

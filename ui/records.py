@@ -19,8 +19,8 @@ from typing import Any, Final, NamedTuple
 from ..client.consumer import Consumer
 from ..client.dead_letters import DeadLetterTopic, parse_letter
 from ..client.errors import KafkaError, KafkaTimeout
-from ..client.network.metadata import TopicPartition
 from ..client.record import ConsumerRecord
+from ..protocol.topic_partition import TopicPartition
 from . import content
 from .reading import CLIENT_ID, REQUEST_TIMEOUT_MS, ClusterReader, Fields
 from .span import Offsets, Span, Window, format_offsets, parse_offsets

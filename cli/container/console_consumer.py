@@ -11,8 +11,8 @@ from typing import Final
 import click
 
 from ...client.consumer import Consumer
-from ...client.network.metadata import TopicPartition
 from ...client.record import LOG_APPEND_TIME, ConsumerRecord
+from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..consume import Membership, Task, write_records
 from ..failure import DONE, INTERRUPTED

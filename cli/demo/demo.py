@@ -26,7 +26,7 @@ from typing import Final
 import click
 
 from ...client.consumer import Consumer
-from ...client.network.metadata import TopicPartition
+from ...protocol.topic_partition import TopicPartition
 from ...testing.cluster import Cluster
 from ...testing.ledger import FAULT_KINDS, Ledger
 from ...testing.replica_files import differing_partitions

@@ -17,8 +17,8 @@ import click
 from ...client.admin import AdminClient, NewTopic
 from ...client.cluster import Cluster
 from ...client.consumer import Consumer
-from ...client.network.metadata import TopicPartition
 from ...client.producer import Producer
+from ...protocol.topic_partition import TopicPartition
 from ...testing.cluster import Cluster as BrokerCluster
 from ...testing.ledger import Ledger
 from ...tutorials.labs.cluster_picture import draw_cluster

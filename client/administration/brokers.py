@@ -39,10 +39,11 @@ from ...protocol.api.describe_quorum import (
 )
 from ...protocol.api.unregister_broker import UnregisterBrokerRequest, UnregisterBrokerResponse
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import UnsupportedByCluster
 from ..network import requests
-from ..network.metadata import TopicPartition, by_topic, error_code_of
+from ..network.metadata import by_topic, error_code_of
 from ..network.network import ANY_NODE, Network
 from ..network.outcome import Outcome, raise_error, raise_first
 from ..network.reactions import ADMIN

@@ -59,9 +59,10 @@ from ...protocol.api.list_partition_reassignments import (
     ListPartitionReassignmentsTopics,
 )
 from ...protocol.errors import ErrorCode
+from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..network import requests
-from ..network.metadata import TopicPartition, by_topic
+from ..network.metadata import by_topic
 from ..network.network import CONTROLLER, Network
 from ..network.outcome import Outcome, partition_outcome, raise_error, raise_first, topic_outcome
 from ..network.reactions import ADMIN

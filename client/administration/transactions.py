@@ -32,10 +32,10 @@ from ...protocol.api.write_txn_markers import (
     WriteTxnMarkersResponse,
 )
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ..errors import UnsupportedByCluster
 from ..group.coordinator import Coordinator
 from ..network import requests
-from ..network.metadata import TopicPartition
 from ..network.network import Network
 from ..network.outcome import Outcome
 from ..network.reactions import ADMIN, ADMIN_GROUP

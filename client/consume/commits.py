@@ -25,6 +25,7 @@ from ...protocol.api.offset_commit import (
     OffsetCommitResponse,
 )
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ..group.coordinator import Coordinator
 from ..group.offsets import (
     CommittedOffsets,
@@ -33,7 +34,6 @@ from ..group.offsets import (
     commit_topics,
     partition_codes,
 )
-from ..network.metadata import TopicPartition
 from ..network.network import Network
 from ..network.reactions import OFFSET_COMMIT, Reaction
 from .subscription import Subscription

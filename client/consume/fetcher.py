@@ -44,10 +44,11 @@ from ...protocol.batch import OldFormat, crc_matches, iterate_batches, read_head
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
+from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ...transport.errors import AuthenticationFailed, NetworkException
 from ..group.coordinator import Coordinator
-from ..network.metadata import MAX_BACKOFF_MS, TopicPartition
+from ..network.metadata import MAX_BACKOFF_MS
 from ..network.network import Lane, Network, Signal, Wakeup
 from ..network.reactions import FETCH, OFFSET_FOR_LEADER_EPOCH, Reaction, Reactions
 from ..network.tasks import BackgroundTask, task_error

@@ -19,10 +19,10 @@ from typing import Final
 
 from ...protocol.api.offset_for_leader_epoch import EpochEndOffset
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ..errors import LogTruncation, NoOffset
 from ..group.coordinator import Coordinator
 from ..group.offsets import fetch_committed
-from ..network.metadata import TopicPartition
 from ..network.network import Network
 from ..network.requests import LATEST, OffsetAndTimestamp, list_offsets
 from ..network.tasks import task_error

@@ -27,11 +27,11 @@ from typing import Final
 
 from ...protocol.assignors import Assignor
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ..group.coordinator import Coordinator
 from ..group.driver import MembershipDriver
 from ..group.membership import Change, MemberSettings, Membership
 from ..group.offsets import GroupMetadata, Offsets
-from ..network.metadata import TopicPartition
 from ..network.network import Network
 from ..network.reactions import METADATA
 from ..network.requests import EARLIEST

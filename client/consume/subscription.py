@@ -36,8 +36,9 @@ from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.markers import read_marker
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import iterate_columns
+from ...protocol.topic_partition import TopicPartition
 from ..delay_steps import PREFIX as DELAY_PREFIX
-from ..network.metadata import TopicInfo, TopicPartition
+from ..network.metadata import TopicInfo
 from ..record import CREATE_TIME, LOG_APPEND_TIME, ConsumerRecord, OffsetAndMetadata
 
 NO_EPOCH: Final = -1

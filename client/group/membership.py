@@ -82,7 +82,8 @@ from ...protocol.consumer_protocol import (
 )
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
-from ..network.metadata import TopicPartition, error_code_of
+from ...protocol.topic_partition import TopicPartition
+from ..network.metadata import error_code_of
 from ..network.reactions import HEARTBEAT, JOIN_GROUP, Reaction
 
 

@@ -24,9 +24,10 @@ from ...protocol.api.offset_fetch import (
     OffsetFetchResponsePartitions,
 )
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ..errors import UnsupportedByCluster
 from ..network import requests
-from ..network.metadata import TopicPartition, by_topic
+from ..network.metadata import by_topic
 from ..network.network import Network
 from ..network.reactions import OFFSET_FETCH
 from ..record import ConsumerRecord

@@ -30,9 +30,9 @@ from ...protocol.api.offset_for_leader_epoch import (
     OffsetForLeaderEpochResponse,
 )
 from ...protocol.errors import KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, last_error, reason_of
-from .metadata import TopicPartition
 from .network import ANY_NODE, CONNECT_MS, CONTROLLER, Network
 from .outcome import Outcome
 from .reactions import ADMIN, ADMIN_CHANGE, LIST_OFFSETS, OFFSET_FOR_LEADER_EPOCH, Reactions

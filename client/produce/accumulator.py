@@ -73,7 +73,7 @@ from typing import Any, Final
 from ...protocol.batch import MAX_SEQUENCE, BatchHeader, read_header, write_header
 from ...protocol.errors import KafkaError
 from ...protocol.records import BatchBuilder, RecordHeader, iterate
-from ..network.metadata import TopicPartition
+from ...protocol.topic_partition import TopicPartition
 from ..record import RecordMetadata
 
 log = logging.getLogger(__name__)

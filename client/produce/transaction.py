@@ -28,7 +28,7 @@ from enum import Enum
 from typing import Final
 
 from ...protocol.errors import ErrorCode, KafkaError
-from ..network.metadata import TopicPartition
+from ...protocol.topic_partition import TopicPartition
 
 _ENDS_PRODUCER: Final = frozenset(
     {

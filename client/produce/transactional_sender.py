@@ -32,11 +32,12 @@ from ...protocol.api.txn_offset_commit import (
     TxnOffsetCommitResponse,
 )
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, ProducerFenced, TransactionTimedOut, UnsupportedByCluster
 from ..group.coordinator import Coordinator
 from ..group.offsets import CommittedOffsets, GroupMetadata, commit_topics, partition_codes
-from ..network.metadata import TopicPartition, by_topic, error_code_of
+from ..network.metadata import by_topic, error_code_of
 from ..network.network import ANY_NODE, Network
 from ..network.reactions import (
     ADD_OFFSETS_TO_TXN,

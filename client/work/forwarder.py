@@ -25,6 +25,7 @@ from random import Random
 from typing import Final
 
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ...transport.connector import Connector
 from .. import delay_steps
 from ..administration import delay_topic
@@ -33,7 +34,6 @@ from ..config import parse_servers
 from ..consume.session import RebalanceListener
 from ..consumer import Consumer
 from ..errors import named
-from ..network.metadata import TopicPartition
 from ..network.network import Network, NetworkSettings
 from ..network.outcome import raise_first, topic_outcome
 from ..producer import Producer

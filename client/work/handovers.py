@@ -12,7 +12,7 @@ takes part in further rebalances, which may let it keep the partition after all.
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from ..network.metadata import TopicPartition
+from ...protocol.topic_partition import TopicPartition
 from .ledger import Work, WorkLedger
 
 

@@ -31,7 +31,7 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 from typing import Any, Final, NamedTuple
 
-from ..network.metadata import TopicPartition
+from ...protocol.topic_partition import TopicPartition
 from ..record import ConsumerRecord, ProducerRecord
 from .finished import NO_TOPIC_ID, Finished, ReadRecords
 

@@ -43,10 +43,10 @@ from typing import Final
 
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.records import RecordHeader
+from ...protocol.topic_partition import TopicPartition
 from ..consume.commits import COMMIT_ALL_MS
 from ..consumer import Consumer
 from ..group.offsets import OffsetAndMetadata
-from ..network.metadata import TopicPartition
 from ..producer import Producer
 from ..record import ConsumerRecord, ProducerRecord
 from .dead_letter_topic import MAX_RECORD_BYTES, DeadLetterSetup

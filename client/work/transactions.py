@@ -23,11 +23,11 @@ from typing import Final
 
 from ...protocol.compression import CompressionType, compress
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
 from ..admin import AdminClient
 from ..administration.configs import ConfigResource
 from ..consumer import Consumer
 from ..errors import KafkaTimeout, ProducerFenced
-from ..network.metadata import TopicPartition
 from ..produce.delivery import Delivery
 from ..produce.sender import MAX_SHARED_REQUEST_BYTES
 from ..producer import Producer

@@ -15,7 +15,6 @@ from minikafka.cli.group import lag_rows, measure_lag
 from minikafka.client.admin import AdminClient
 from minikafka.client.administration.groups import GroupDescription, GroupMember
 from minikafka.client.group.offsets import OffsetAndMetadata
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.protocol.api.list_offsets import (
     ListOffsetsResponse,
     ListOffsetsResponsePartition,
@@ -28,6 +27,7 @@ from minikafka.protocol.api.offset_fetch import (
     OffsetFetchResponsePartitions,
     OffsetFetchResponseTopics,
 )
+from minikafka.protocol.topic_partition import TopicPartition
 from minikafka.testing.broker import Broker
 
 from ..client.cluster import Cluster

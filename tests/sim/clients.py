@@ -12,9 +12,9 @@ from typing import Any
 from minikafka.client.consume.session import RebalanceListener
 from minikafka.client.consumer import Consumer
 from minikafka.client.errors import KafkaError
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.producer import Producer
 from minikafka.client.record import ConsumerRecord
+from minikafka.protocol.topic_partition import TopicPartition
 
 from .cluster_history import ClusterHistory, Commit, Owned, Poll, Send
 from .loop import SimulatedLoop

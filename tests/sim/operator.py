@@ -16,9 +16,9 @@ from minikafka import ElectionType
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.administration.configs import ConfigChange, ConfigResource, ConfigResourceType
 from minikafka.client.consumer import Consumer
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.producer import Producer
 from minikafka.client.record import RecordMetadata
+from minikafka.protocol.topic_partition import TopicPartition
 
 from .clients import API_TIMEOUT_MS, DELIVERY_TIMEOUT_MS, RETRY_S, TOPIC, Client
 from .machine import EPOCH_MS

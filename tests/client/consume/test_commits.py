@@ -12,9 +12,9 @@ from minikafka.client.consume.subscription import Subscription
 from minikafka.client.errors import KafkaTimeout
 from minikafka.client.group.coordinator import Coordinator
 from minikafka.client.group.offsets import GroupMetadata, OffsetAndMetadata, Offsets
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.protocol.api.offset_commit import OffsetCommitResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError, UnknownMemberId, UnknownServerError
+from minikafka.protocol.topic_partition import TopicPartition
 
 from ...transport.scripted_broker import SILENCE, ScriptedBroker, response_to
 from ...waiting import DEADLINE_MS, until

@@ -14,7 +14,7 @@ from minikafka.client.consume.subscription import (
     TopicSelection,
 )
 from minikafka.client.consumer import Consumer
-from minikafka.client.network.metadata import PartitionInfo, TopicInfo, TopicPartition
+from minikafka.client.network.metadata import PartitionInfo, TopicInfo
 from minikafka.client.record import LOG_APPEND_TIME, ConsumerRecord
 from minikafka.protocol.api.fetch import (
     AbortedTransaction,
@@ -33,6 +33,7 @@ from minikafka.protocol.records import (
     build_batch,
     stamp_log_append_time,
 )
+from minikafka.protocol.topic_partition import TopicPartition
 
 from ...transport.scripted_broker import FETCH, SILENCE
 from ..scripted_group import ScriptedGroup, member_at, take

@@ -15,7 +15,6 @@ from minikafka.client.group.membership import (
     SendRequest,
     Warn,
 )
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.api.join_group import (
     JoinGroupRequest,
@@ -27,6 +26,7 @@ from minikafka.protocol.api.sync_group import SyncGroupRequest, SyncGroupRespons
 from minikafka.protocol.assignors import ASSIGNORS
 from minikafka.protocol.consumer_protocol import CONSUMER_PROTOCOL_TYPE
 from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.topic_partition import TopicPartition
 
 TOPIC = "t"
 SESSION_MS, HEARTBEAT_MS, POLL_MS, BACKOFF_MS = 100, 10, 500, 5

@@ -13,7 +13,6 @@ from minikafka.client.group.membership import (
     encode_assignments,
     encode_subscriptions,
 )
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.api.join_group import (
     JoinGroupRequest,
@@ -25,6 +24,7 @@ from minikafka.protocol.api.sync_group import SyncGroupRequest, SyncGroupRespons
 from minikafka.protocol.assignors import ASSIGNORS
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.protocol.primitives import ProtocolError
+from minikafka.protocol.topic_partition import TopicPartition
 
 from .group_world import HEARTBEAT_MS, POLL_MS, SESSION_MS, TOPIC, World, partitions
 

@@ -6,7 +6,6 @@ import pytest
 
 from minikafka.client.errors import KafkaTimeout, UnsupportedByCluster
 from minikafka.client.group.offsets import OffsetAndMetadata, fetch_committed
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.protocol.api.offset_commit import (
     OffsetCommitRequest,
     OffsetCommitRequestPartition,
@@ -22,6 +21,7 @@ from minikafka.protocol.api.offset_fetch import (
     OffsetFetchResponseTopics,
 )
 from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.topic_partition import TopicPartition
 
 from ...broker.in_process import serving
 from ...transport.scripted_broker import HANG_UP, ScriptedBroker

@@ -8,11 +8,11 @@ import pytest
 from minikafka.client.administration.brokers import describe_cluster
 from minikafka.client.errors import KafkaTimeout
 from minikafka.client.group.offsets import fetch_committed_of_groups
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.network.requests import EARLIEST, LATEST, _query_once, change, list_offsets
 from minikafka.protocol.api.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError, UnknownTopicOrPartition
+from minikafka.protocol.topic_partition import TopicPartition
 
 from ...transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker, response_to
 from ...waiting import until

@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.produce.accumulator import (
     ADDED,
     BATCH_FULL,
@@ -24,6 +23,7 @@ from minikafka.client.produce.accumulator import (
     ProducerBatch,
 )
 from minikafka.protocol.records import crc_matches, iterate, read_header
+from minikafka.protocol.topic_partition import TopicPartition
 
 T0 = TopicPartition("t", 0)
 

@@ -7,9 +7,9 @@ the error that the command raised, and the partitions that wait for the coordina
 
 from pathlib import Path
 
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.produce.transaction import Transaction
 from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.topic_partition import TopicPartition
 
 from ...golden import scenes
 

@@ -16,7 +16,6 @@ from minikafka import (
 )
 from minikafka.client.group import coordinator
 from minikafka.client.group.offsets import GroupMetadata
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.produce.sender import Sender
 from minikafka.protocol.api import api_name
 from minikafka.protocol.api.add_offsets_to_txn import AddOffsetsToTxnResponse
@@ -36,6 +35,7 @@ from minikafka.protocol.errors import (
     InvalidTxnState,
     TransactionAbortable,
 )
+from minikafka.protocol.topic_partition import TopicPartition
 
 from ...transport.scripted_broker import (
     API_VERSIONS,

@@ -20,9 +20,9 @@ from hypothesis.stateful import (
     run_state_machine_as_test,
 )
 
-from minikafka.client.network.metadata import TopicPartition
 from minikafka.client.record import ConsumerRecord
 from minikafka.client.work.ledger import MAX_UNCOMMITTED, Output, PartitionWork, WorkLedger
+from minikafka.protocol.topic_partition import TopicPartition
 
 from ... import effort
 from ...golden import scenes
