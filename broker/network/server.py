@@ -61,6 +61,7 @@ class Server:
         self._connections: dict[Connection, None] = {}
         self._memory_bytes = 0
         self._listeners: list[asyncio.Server] = []
+        self._is_closed = False
         self._sweep: asyncio.TimerHandle | None = None
         self._sweeps = 0
         self._most_connections = 0
@@ -119,6 +120,8 @@ class Server:
 
     def _add(self, connection: Connection) -> bool:
         """Register a new connection; False if there are too many, or too few file descriptors."""
+        if self._is_closed:  # The event loop has accepted the connection just before.
+            return False
         count, limit = len(self._connections), self.context.config.max_connections
         has_descriptor = connection.descriptor < self.refused_from
         is_full = count >= limit or not has_descriptor
@@ -196,6 +199,7 @@ class Server:
             connection.flow.check()
 
     def _close_listeners(self) -> None:
+        self._is_closed = True
         for listener in self._listeners:
             listener.close()
 
