@@ -439,6 +439,7 @@ class Forward:
     client_id: str
     client_host: str
     request: bytes = field(repr=False)  # It may contain a salted password.
+    listener: str = later_field("")
 
 
 @dataclass(frozen=True, slots=True)

@@ -49,7 +49,9 @@ async def _forward(handle_here: Handle, exchange: Exchange, request: Any, contex
     """Send a request to the active controller; return its response once it is applied here."""
     controller, api_key, version = context.controller, exchange.route.api_key, exchange.version
     body = b"".join(map(bytes, encode(request, version)))
-    question = Forward(api_key, version, exchange.client_id, exchange.client_host, body)
+    question = Forward(
+        api_key, version, exchange.client_id, exchange.client_host, body, exchange.listener
+    )
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + FORWARD_TIMEOUT_S
     while not controller.is_active and not exchange.is_lost and loop.time() < deadline_s:
@@ -102,7 +104,7 @@ class ForwardingBroker:
 
     def __init__(self, question: Forward) -> None:
         self.session = Session(
-            "", question.client_host, client_id=question.client_id, is_forwarded=True
+            question.listener, question.client_host, client_id=question.client_id, is_forwarded=True
         )
         self.arrived_s = stopwatch_s()
         self.refusal: str | None = None

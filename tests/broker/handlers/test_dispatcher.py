@@ -4,12 +4,14 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
+import msgpack
 import pytest
 import pytest_asyncio
 
 from minikafka.broker.handlers import forwarding, produce_shortcut
 from minikafka.broker.handlers.exchange import Exchange
 from minikafka.broker.metrics.request_times import RequestTimes
+from minikafka.protocol import control_frame
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
     CreateTopicsRequestTopic,
@@ -25,7 +27,7 @@ from .following import follow
 CREATION = CreateTopicsRequest(
     topics=[CreateTopicsRequestTopic(name="new", num_partitions=1, replication_factor=1)]
 )
-QUESTION = Forward(19, 7, "c", "127.0.0.1", b"".join(encode(CREATION, 7)))
+QUESTION = Forward(19, 7, "c", "127.0.0.1", b"".join(encode(CREATION, 7)), "PLAINTEXT")
 CLIENT = ("PLAINTEXT", "127.0.0.1", CLIENT_ID)
 
 
@@ -115,8 +117,8 @@ async def test_a_forwarded_request_passes_the_hooks_of_both_nodes_and_counts_onc
             each.node._server.dispatcher.after.append(times.add)
         here, there = watch(node), watch(leader)
         assert (await node.call(CREATION, 7)).topics[0].error_code == 0
-    for calls, client, is_forwarded in ((here, CLIENT, False), (there, ("", *CLIENT[1:]), True)):
-        assert calls == [(at, "create_topics", client, is_forwarded) for at in ("before", "after")]
+    for calls, is_forwarded in ((here, False), (there, True)):
+        assert calls == [(at, "create_topics", CLIENT, is_forwarded) for at in ("before", "after")]
     assert times.counts_by_name() == {("CreateTopics", 7): 1}
 
 
@@ -137,3 +139,10 @@ async def test_the_failure_of_a_forwarded_request_is_raised(node: ServedNode) ->
     node.node._server.dispatcher.before.append(lambda exchange, _: not exchange.fail(error))
     with pytest.raises(ZeroDivisionError):
         await answer(node)
+
+
+def test_a_request_that_0_2_0_forwards_has_no_listener() -> None:
+    fields = msgpack.unpackb(control_frame.encode(QUESTION, "cluster")[4:])
+    del fields["listener"]
+    _, question = control_frame.decode(msgpack.packb(fields), {"Forward": Forward})
+    assert question == Forward(19, 7, "c", "127.0.0.1", QUESTION.request, "")
