@@ -36,6 +36,7 @@ from .addresses import (
     check_cluster_options,
     check_exposure,
     check_listeners,
+    is_authenticating,
 )
 from .checkpointer import Checkpointer
 from .config import Address, BrokerConfig
@@ -187,6 +188,7 @@ class Node:
         self._dir.open(self.config.node_id, self.config.cluster_id)
         self._create_parts()
         context = self._context()
+        self._add_gate(context)
         if self.config.is_clustered:
             await self._join_cluster(context)
         await self._open_partitions()
@@ -344,6 +346,20 @@ class Node:
             self.ports.advertised,
             self.ports.advertised_control,
         )
+
+    def _add_gate(self, context: Context) -> None:
+        """Check the permissions of requests, if the node has ACLs or authenticates clients.
+
+        The checks need all committed ACLs, so no request is served until the metadata is loaded.
+        """
+        config = self.config
+        authenticating = {each for each in self.ports.clients if is_authenticating(config, each)}
+        if config.authorizer_class_name or authenticating:
+            from .handlers.gate import Gate  # Imported on use: most nodes need none of it.
+
+            dispatcher = self._server.dispatcher
+            gate = Gate(dispatcher, context, authenticating, self._loop.time)
+            dispatcher.before.insert(0, gate.check)
 
     async def _join_cluster(self, context: Context) -> None:
         """Join the cluster; return when all committed metadata is applied."""

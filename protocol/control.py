@@ -440,6 +440,8 @@ class Forward:
     client_host: str
     request: bytes = field(repr=False)  # It may contain a salted password.
     listener: str = later_field("")
+    principal: str = later_field("")
+    """Empty from nodes of 0.2.0; with ACLs, the request is then denied."""
 
 
 @dataclass(frozen=True, slots=True)

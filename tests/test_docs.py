@@ -43,6 +43,7 @@ import pytest
 
 from minikafka.broker.config import BrokerConfig, CoarseTimes, TopicConfig
 from minikafka.broker.group import group
+from minikafka.broker.handlers.permissions import Permissions
 from minikafka.broker.handlers.routes import APIS
 from minikafka.broker.metrics.families import all_families
 from minikafka.broker.options import OptionRule, option_rules, option_text, option_texts
@@ -83,13 +84,24 @@ OPTION_READ_BY_PROPERTY = re.compile(r"self\.(\w+)")
 
 def api_table() -> str:
     """The APIs that the broker serves."""
-    titles = "| key | API | versions | flexible from | purpose | chapter |"
-    rows = [titles, "|---|---|---|---|---|---|"]
+    titles = "| key | API | versions | flexible from | purpose | chapter | permission |"
+    rows = [titles, "|---|---|---|---|---|---|---|"]
     for key in sorted(APIS):
-        row = (*list_row(key), APIS[key].chapter)
+        row = (*list_row(key), APIS[key].chapter, permissions(APIS[key].requires))
         cells = ("never" if cell is None else str(cell) for cell in row)
         rows.append(f"| {' | '.join(cells)} |")
     return "\n".join(rows)
+
+
+def permissions(requires: Permissions) -> str:
+    """The last column of a row of the table of APIs."""
+    texts = []
+    for each in requires:
+        notes = each.when and each.when.text, each.unless and f"or {each.unless} cluster", each.note
+        note = ", ".join(filter(None, notes))
+        resource = each.resource_type or "topic, group or cluster"
+        texts.append(f"{each.operation} {resource}" + (f" ({note})" if note else ""))
+    return "; ".join(texts) or "none"
 
 
 def request_of(key: int) -> type[Any]:

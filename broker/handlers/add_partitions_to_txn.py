@@ -3,7 +3,7 @@
     up to version 3   sent by producers, for one transaction (KIP-98)
     from version 4    sent by the leaders of partitions, for many transactions (KIP-890)
 
-If one partition of a transaction does not exist, none is added.
+If one partition of a transaction does not exist or is denied, none is added.
 """
 
 from collections.abc import Callable, Mapping
@@ -18,11 +18,11 @@ from ...protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnTransaction,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..transaction.transaction import ProducerEpoch, TopicPartition
 from .context import Context
 from .exchange import Exchange
+from .permissions import TOPIC, WRITE
 from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_MANY = 4
@@ -71,7 +71,7 @@ def _add(
     """Add the partitions of one transaction, or check them; `done` gets the result of each."""
     partitions = [(topic.name, index) for topic in transaction.topics for index in topic.partitions]
     is_from_client = exchange.version < FIRST_VERSION_WITH_MANY
-    errors = {each: _refuse(each, context.controller.image, is_from_client) for each in partitions}
+    errors = {each: _refuse(each, exchange, context) for each in partitions}
     if any(errors.values()):
         done({each: error or ErrorCode.OPERATION_NOT_ATTEMPTED for each, error in errors.items()})
         return
@@ -91,12 +91,14 @@ def _add(
     )
 
 
-def _refuse(partition: TopicPartition, image: Image, is_from_client: bool) -> ErrorCode:
-    """Return an error for a missing partition, or an internal one that a client names."""
+def _refuse(partition: TopicPartition, exchange: Exchange, context: Context) -> ErrorCode:
+    """Return an error for a missing partition, or one to which the producer may not write."""
     name, index = partition
-    if is_from_client and name in INTERNAL_TOPICS:
+    if exchange.version < FIRST_VERSION_WITH_MANY and (
+        name in INTERNAL_TOPICS or exchange.session.access.refuse(WRITE, TOPIC, name)
+    ):
         return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    topic = image.topics.get(name)
+    topic = context.controller.image.topics.get(name)
     is_known = topic is not None and index in topic.partitions
     return ErrorCode.NONE if is_known else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 

@@ -4,6 +4,7 @@ import sys
 from typing import NamedTuple
 
 from ...protocol.api import ApiKey
+from .permissions import Permissions
 
 SMALL_REQUEST_BYTES = 4 << 10
 """A larger request names many partitions: it takes long, and its memory counts while it waits."""
@@ -46,6 +47,8 @@ class Api(NamedTuple):
     """FORWARDED if only the active controller can handle the API, see `forwarding.py`."""
     chapter: int
     """The chapter of the tutorials that adds the API."""
+    requires: Permissions
+    """What a client must be allowed, or ANYONE; see `permissions.py`."""
 
     @property
     def key(self) -> ApiKey:

@@ -1,7 +1,8 @@
 """The parts of a node that request handlers use: `handle(exchange, request, context)`."""
 
+from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ..config import BrokerConfig
@@ -45,6 +46,8 @@ class Context:
     control: tuple[str, int]
     """The address of this node's control port; an empty host stands for that of the clients'
     address."""
+    denials: Counter[tuple[str, str]] = field(default_factory=Counter[tuple[str, str]])
+    """How often clients were denied each operation on each type of resource."""
 
     @property
     def groups(self) -> "GroupCoordinator":

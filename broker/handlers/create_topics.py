@@ -22,6 +22,7 @@ from ..options import shown, warn_of_no_effect
 from ..raft.records import MetadataRecord
 from .context import Context
 from .exchange import Exchange
+from .permissions import DESCRIBE_CONFIGS, TOPIC
 from .shared.configs import ConfigEntry, topic_entries
 
 log = logging.getLogger("minikafka.create_topics")
@@ -40,7 +41,10 @@ async def handle(
             message = f"topic {shown(name)} appears {count[name]} times in the request"
             answers.append(_refused(name, ErrorCode.INVALID_REQUEST, message))
         else:
-            answers.append(await _create(topic, request.validate_only, context))
+            answer = await _create(topic, request.validate_only, context)
+            if not exchange.session.access.allows(DESCRIBE_CONFIGS, TOPIC, name):
+                _hide_configs(answer)
+            answers.append(answer)
     return CreateTopicsResponse(topics=answers)
 
 
@@ -89,6 +93,12 @@ def _created(records: list[MetadataRecord], context: Context) -> CreateTopicsRes
         replication_factor=len(partitions[0].replicas),
         configs=[_answer(entry) for entry in topic_entries(context.live, topic)],
     )
+
+
+def _hide_configs(answer: CreateTopicsResponseTopic) -> None:
+    if not answer.error_code:
+        answer.topic_config_error_code = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+        answer.num_partitions, answer.replication_factor, answer.configs = -1, -1, []
 
 
 def _answer(entry: ConfigEntry) -> CreateTopicsResponseConfig:

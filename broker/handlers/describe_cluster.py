@@ -12,7 +12,6 @@ from ..controller.records import BrokerState
 from ..raft.messages import NO_NODE
 from .context import Context
 from .exchange import Exchange
-from .shared import topics
 from .shared.topics import controller_of, endpoint_of
 
 
@@ -42,7 +41,7 @@ def handle(
             DescribeClusterBroker(broker_id=node_id, host=host, port=port, is_fenced=is_fenced)
         )
     if request.include_cluster_authorized_operations:
-        answer.cluster_authorized_operations = topics.ON_CLUSTER
+        answer.cluster_authorized_operations = exchange.session.access.cluster_operations()
     return answer
 
 

@@ -14,7 +14,7 @@ from ..group.group import State
 from ..group.kind import MemberDescription
 from .context import Context
 from .exchange import Exchange
-from .shared import topics
+from .permissions import GROUP
 
 FIRST_VERSION_WITH_NOT_FOUND = 6
 
@@ -25,9 +25,10 @@ def handle(
     """Return the state and the members of each requested group."""
     answers = [_describe(group_id, exchange.version, context) for group_id in request.groups]
     if request.include_authorized_operations:
+        access = exchange.session.access
         for answer in answers:
             if not answer.error_code:
-                answer.authorized_operations = topics.ON_GROUP
+                answer.authorized_operations = access.operations(GROUP, answer.group_id)
     return DescribeGroupsResponse(groups=answers)
 
 

@@ -17,29 +17,42 @@ from ..coordinator.registry import INTERNAL_TOPICS
 from ..raft.messages import NO_NODE
 from .context import Context
 from .exchange import Exchange
-from .shared import topics
+from .permissions import DESCRIBE, TOPIC
 from .shared.topics import leader_of
 
 MAX_PARTITIONS_PER_PAGE = 2000
 
 
-def handle(
+async def handle(
     exchange: Exchange, request: DescribeTopicPartitionsRequest, context: Context
 ) -> DescribeTopicPartitionsResponse:
     """Return the page of topics and partitions that begins at the request's cursor."""
-    del exchange
-    image = context.controller.image
+    image, access = context.controller.image, exchange.session.access
     if not _is_within(request.cursor, {topic.name for topic in request.topics}):
         refused = [_refused(topic.name, ErrorCode.INVALID_REQUEST) for topic in request.topics]
         return DescribeTopicPartitionsResponse(topics=refused)
+    names = _names(request, image)
+    visible = await access.visible(TOPIC, names)
+    answer = _page(visible, request, context)
+    for topic in answer.topics:
+        topic.topic_authorized_operations = access.operations(TOPIC, topic.name or "")
+    for name in sorted(set(names) - set(visible)) if request.topics else ():
+        if error := access.refuse(DESCRIBE, TOPIC, name):
+            answer.topics.append(_refused(name, error))
+    return answer
+
+
+def _page(
+    names: list[str], request: DescribeTopicPartitionsRequest, context: Context
+) -> DescribeTopicPartitionsResponse:
     left = max(1, min(request.response_partition_limit, MAX_PARTITIONS_PER_PAGE))
     answer = DescribeTopicPartitionsResponse(topics=[])
-    for name in _names(request, image):
+    for name in names:
         first = _first_index(request.cursor, name)
         if left == 0:
             answer.next_cursor = Cursor(topic_name=name, partition_index=first)
             break
-        topic = image.topics.get(name)
+        topic = context.controller.image.topics.get(name)
         if topic is None:
             answer.topics.append(_missing(name))
             continue
@@ -72,9 +85,7 @@ def _first_index(cursor: Cursor | None, name: str) -> int:
 def _missing(name: str) -> DescribeTopicPartitionsResponseTopic:
     is_allowed = refuse_topic_name(name) is None
     unknown, invalid = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION
-    answer = _refused(name, unknown if is_allowed else invalid)
-    answer.topic_authorized_operations = topics.ON_TOPIC
-    return answer
+    return _refused(name, unknown if is_allowed else invalid)
 
 
 def _refused(name: str, error_code: ErrorCode) -> DescribeTopicPartitionsResponseTopic:
@@ -92,7 +103,6 @@ def _describe(
         partitions=[
             _describe_partition(topic.name, topic.partitions[index], context) for index in indexes
         ],
-        topic_authorized_operations=topics.ON_TOPIC,
     )
 
 

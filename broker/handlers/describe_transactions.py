@@ -11,19 +11,20 @@ from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..transaction.transaction import TransactionMetadata, indexes_by_topic
 from .context import Context
 from .exchange import Exchange
+from .permissions import DESCRIBE, TOPIC, Access
 
 
 def handle(
     exchange: Exchange, request: DescribeTransactionsRequest, context: Context
 ) -> DescribeTransactionsResponse:
     """Return the state of each transactional id, or an error."""
-    del exchange
+    access = exchange.session.access
     return DescribeTransactionsResponse(
-        transaction_states=[_describe(each, context) for each in request.transactional_ids]
+        transaction_states=[_describe(each, access, context) for each in request.transactional_ids]
     )
 
 
-def _describe(transactional_id: str, context: Context) -> TransactionState:
+def _describe(transactional_id: str, access: Access, context: Context) -> TransactionState:
     found = None
     # Without the topic, no transactional id exists. The empty one is an invalid request.
     if TRANSACTIONS_TOPIC in context.controller.image.topics or not transactional_id:
@@ -40,6 +41,7 @@ def _describe(transactional_id: str, context: Context) -> TransactionState:
             topics=[
                 TopicData(topic=name, partitions=indexes)
                 for name, indexes in indexes_by_topic(found.partitions).items()
+                if access.allows(DESCRIBE, TOPIC, name)
             ],
         )
     return TransactionState(

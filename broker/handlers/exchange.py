@@ -7,13 +7,14 @@ Route      the decoder, the handler and the encoder of the request's API and ver
 """
 
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
 from ...protocol.codec import Decoder, Encoder
 from ...protocol.header import encode_response
 from ...transport.outbox import Chunk
 from .api import Api
+from .permissions import FULL_ACCESS, Access
 
 if TYPE_CHECKING:
     from ..security.authentication import Authentication
@@ -42,6 +43,10 @@ class Session:
     """Whether the client has proved that it is a node of this cluster, which may do everything."""
     authentication: "Authentication | None" = None
     """The state of SASL; None if the listener has none."""
+    access: Access = FULL_ACCESS
+    """What the client may do. The gate sets it before the first request that needs a permission."""
+    writable: dict[str | bytes, int] = field(default_factory=dict[str | bytes, int])
+    """The version of the ACLs with which the gate last allowed a topic's name or id in Produce."""
 
 
 class Origin(Protocol):

@@ -18,6 +18,9 @@ client could never continue otherwise (KIP-74). After the first batch that does 
 partition is read. A partition with more data than its limit counts as the limit: waiting would not
 add to the response.
 
+**Permissions** are checked whenever a partition is read, so they also hold for requests that wait
+and for partitions that only the session names. A session belongs to the principal that opened it.
+
 **Followers** fetch like consumers, but up to the end of the log. The offset that a follower asks
 for means that it has flushed all earlier records. The leader notes this before it reads anything.
 If the follower is in another leader epoch, or its log diverges, the response only reports that.
@@ -41,6 +44,7 @@ from ...protocol.api.fetch import (
     SnapshotId,
 )
 from ...protocol.errors import ErrorCode
+from ..controller.image import TopicImage
 from ..log.files import StorageError
 from ..log.log import OffsetOutOfRange
 from ..log.scan import CorruptLog
@@ -57,6 +61,7 @@ from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
 from .context import Context
 from .exchange import Exchange
+from .permissions import CLUSTER, CLUSTER_ACTION, FULL_ACCESS, READ, TOPIC, Access
 from .shared.topics import LeaderHints, find_replica, find_topic, unreadable
 
 MAX_WAIT_MS = 3_600_000
@@ -67,13 +72,17 @@ NO_EPOCH = -1
 _OTHER_LEADER = frozenset(
     map(int, (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH))
 )
-_NO_SUCH_TOPIC = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID)
+_NO_SUCH_TOPIC = (
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    ErrorCode.UNKNOWN_TOPIC_ID,
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+)
 log = logging.getLogger("minikafka.fetch")
 
 
 def handle(exchange: Exchange, request: FetchRequest, context: Context) -> FetchResponse | None:
     """Read the wanted partitions; return the response, or None to wait for more records."""
-    session = _open_session(request, exchange.version >= FIRST_VERSION_WITH_TOPIC_IDS, context)
+    session = _open_session(exchange, request, context)
     if isinstance(session, ErrorCode):
         return FetchResponse(error_code=session, responses=[])
     fetch = Fetch(exchange, request, context, session)
@@ -84,16 +93,17 @@ def handle(exchange: Exchange, request: FetchRequest, context: Context) -> Fetch
 
 
 def _open_session(
-    request: FetchRequest, uses_topic_ids: bool, context: Context
+    exchange: Exchange, request: FetchRequest, context: Context
 ) -> FetchSession | ErrorCode:
     """Return a new session for a full request, and the existing one for an incremental request."""
-    sessions = context.fetch_sessions
+    sessions, principal = context.fetch_sessions, exchange.session.principal
+    uses_topic_ids = exchange.version >= FIRST_VERSION_WITH_TOPIC_IDS
     if _is_full(request):
-        sessions.close(request.session_id)
-        session = FetchSession(uses_topic_ids, _follower_of(request) is not None)
+        sessions.close_own(request.session_id, principal)
+        session = FetchSession(uses_topic_ids, _follower_of(request) is not None, principal)
         session.update(request.topics)
         return session
-    found = sessions.find(request.session_id, request.session_epoch, uses_topic_ids)
+    found = sessions.find(request.session_id, request.session_epoch, uses_topic_ids, principal)
     if isinstance(found, FetchSession):
         context.replicas.finish(found)
         now_ms = context.replicas.now_ms()
@@ -131,7 +141,10 @@ class Fetch:
         self._reader = self._read()
 
     def _read(self) -> "PartitionReader":
-        reader = PartitionReader(self._request, self._context)
+        access = self._exchange.session.access
+        reader = PartitionReader(self._request, self._context, access)
+        if access is not FULL_ACCESS:
+            self._session.note_acls(access.version)
         self._session.take_newly_moved()
         for partition in self._session.moved:
             reader.read(partition)
@@ -229,6 +242,7 @@ class PartitionReader:
     """Reads the partitions of one request, within its limits, and counts the available bytes."""
 
     __slots__ = (
+        "_access",
         "_available",
         "_available_bytes",
         "_context",
@@ -241,11 +255,12 @@ class PartitionReader:
         "responses",
     )
 
-    def __init__(self, request: FetchRequest, context: Context) -> None:
+    def __init__(self, request: FetchRequest, context: Context, access: Access) -> None:
         context.replicas.check_lease()
         max_bytes = min(request.max_bytes, context.config.fetch_max_bytes)
         self.responses: list[tuple[SessionPartition, FetchResponsePartition]] = []
         self._context = context
+        self._access = access
         self._follower = _follower_of(request)
         self._reads_committed = request.isolation_level == READ_COMMITTED and self._follower is None
         self._must_respond = False
@@ -348,8 +363,10 @@ class PartitionReader:
             self._must_respond = True
 
     def _find(self, wanted: SessionPartition) -> Partition | ErrorCode:
-        """Return the partition to read, or an error if this node does not lead it."""
+        """Return the partition to read, or an error if it is denied or not led by this node."""
         topic = find_topic(self._context.controller.image, wanted.topic, wanted.topic_id)
+        if self._access is not FULL_ACCESS and self._is_denied(wanted, topic):
+            return ErrorCode.TOPIC_AUTHORIZATION_FAILED
         if isinstance(topic, ErrorCode):
             return topic
         partition = find_replica(topic, wanted.asked.partition, self._context.replicas)
@@ -359,6 +376,14 @@ class PartitionReader:
         if self._follower is not None and known_epoch == NO_EPOCH:
             return ErrorCode.FENCED_LEADER_EPOCH
         return partition.refuse_as_leader(known_epoch) or partition
+
+    def _is_denied(self, wanted: SessionPartition, topic: TopicImage | ErrorCode) -> bool:
+        if self._follower is not None:
+            return bool(self._access.refuse(CLUSTER_ACTION, CLUSTER))
+        if topic is ErrorCode.UNKNOWN_TOPIC_ID:
+            return False
+        name = wanted.topic if isinstance(topic, ErrorCode) else topic.name
+        return bool(self._access.refuse(READ, TOPIC, name))
 
     def _note_progress(
         self, follower: ReplicaState, partition: Partition, offset: int

@@ -4,7 +4,9 @@
     client <- that broker, once it has applied the change <- Forwarded
 
 The controller handles the request as if the client had sent it there: with the client's session,
-and through the same hooks. The response waits until the client's broker has applied the change, for
+and through the same hooks. So both nodes check the client's permissions.
+
+The response waits until the client's broker has applied the change, for
 at most 15 s, so that the client finds a new topic there.
 
 Without an active controller the broker tries again for a while. As in Kafka, a request may
@@ -49,8 +51,15 @@ async def _forward(handle_here: Handle, exchange: Exchange, request: Any, contex
     """Send a request to the active controller; return its response once it is applied here."""
     controller, api_key, version = context.controller, exchange.route.api_key, exchange.version
     body = b"".join(map(bytes, encode(request, version)))
+    client = exchange.session
     question = Forward(
-        api_key, version, exchange.client_id, exchange.client_host, body, exchange.listener
+        api_key,
+        version,
+        exchange.client_id,
+        client.peer_host,
+        body,
+        client.listener,
+        client.principal,
     )
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + FORWARD_TIMEOUT_S
@@ -104,7 +113,11 @@ class ForwardingBroker:
 
     def __init__(self, question: Forward) -> None:
         self.session = Session(
-            question.listener, question.client_host, client_id=question.client_id, is_forwarded=True
+            question.listener,
+            question.client_host,
+            client_id=question.client_id,
+            is_forwarded=True,
+            principal=question.principal,
         )
         self.arrived_s = stopwatch_s()
         self.refusal: str | None = None

@@ -28,6 +28,8 @@ def handle(
     exchange: Exchange, request: InitProducerIdRequest, context: Context
 ) -> InitProducerIdResponse | Coroutine[Any, Any, InitProducerIdResponse] | None:
     """Return a producer id and its epoch, or an error."""
+    if request.transactional_id is None and (error := exchange.session.access.refuse_idempotence()):
+        return _refuse(error)
     if (request.producer_id < 0) != (request.producer_epoch < 0):
         return _refuse(ErrorCode.INVALID_REQUEST)
     if request.transactional_id is None:

@@ -8,14 +8,19 @@ from ...protocol.api.list_groups import (
 from ...protocol.errors import ErrorCode
 from .context import Context
 from .exchange import Exchange
+from .permissions import CLUSTER, DESCRIBE, GROUP
 
 
-def handle(exchange: Exchange, request: ListGroupsRequest, context: Context) -> ListGroupsResponse:
-    """Return the groups that match the filters."""
-    del exchange
+async def handle(
+    exchange: Exchange, request: ListGroupsRequest, context: Context
+) -> ListGroupsResponse:
+    """Return the groups that match the filters, and that the client may describe."""
     groups = context.groups.groups()
     if isinstance(groups, ErrorCode):
         return ListGroupsResponse(error_code=groups, groups=[])
+    described, access = [each.group.describe() for each in groups], exchange.session.access
+    if not access.allows(DESCRIBE, CLUSTER):
+        described = await access.visible(GROUP, described, lambda group: group.group_id)
     states = {text.lower() for text in request.states_filter}
     types = {text.lower() for text in request.types_filter}
     return ListGroupsResponse(
@@ -27,7 +32,7 @@ def handle(exchange: Exchange, request: ListGroupsRequest, context: Context) -> 
                 group_state=group.state,
                 group_type=group.group_type,
             )
-            for group in (each.group.describe() for each in groups)
+            for group in described
             if not states or group.state.lower() in states
             if not types or group.group_type in types
         ],

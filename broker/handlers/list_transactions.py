@@ -16,6 +16,7 @@ from ...protocol.patterns import InvalidPattern, Pattern
 from ..transaction.transaction import State, TransactionMetadata
 from .context import Context
 from .exchange import Exchange
+from .permissions import TRANSACTIONAL_ID
 
 _STATES = frozenset({*(each.value for each in State), "Dead", "PrepareEpochFence"})
 """The states that Kafka knows; transactional ids are never in the last two here."""
@@ -25,7 +26,6 @@ async def handle(
     exchange: Exchange, request: ListTransactionsRequest, context: Context
 ) -> ListTransactionsResponse:
     """Return the transactional ids that match all filters, and the unknown states among these."""
-    del exchange
     found = context.transactions.transactions()
     if isinstance(found, ErrorCode):
         return _response(found)
@@ -38,6 +38,8 @@ async def handle(
         and (not producer_ids or each.producer_id in producer_ids)
         and (request.duration_filter < 0 or now_ms - each.started_ms > request.duration_filter)
     ]
+    access = exchange.session.access
+    selected = await access.visible(TRANSACTIONAL_ID, selected, lambda each: each.transactional_id)
     if request.transactional_id_pattern:
         try:
             selected = await _matching(Pattern(request.transactional_id_pattern), selected)

@@ -7,11 +7,12 @@ created now, without a controller or with too few brokers, is reported as LEADER
 is a topic whose name collides with that of another one; the log has the reason.
 """
 
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from itertools import islice
 from typing import Any
 
 from ...protocol.api.metadata import (
+    OPERATIONS_NOT_REQUESTED,
     MetadataRequest,
     MetadataRequestTopic,
     MetadataResponse,
@@ -21,18 +22,21 @@ from ...protocol.api.metadata import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..controller.image import Image, PartitionImage, TopicImage
+from ..controller.image import PartitionImage, TopicImage
 from ..controller.topics import refuse_topic_name
 from ..coordinator.registry import INTERNAL_TOPICS
 from .context import Context
 from .exchange import Exchange
-from .shared import topics
+from .permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
 from .shared.topics import alive_endpoints, auto_create, controller_of, find_topic, leader_of
 
 ALL_TOPICS_BY_EMPTY_LIST = 0
 FIRST_VERSION_WITH_NULL_NAME = 12
 MAX_NAMED = 10_000
 MAX_CREATED = 100
+
+Found = TopicImage | MetadataResponseTopic
+"""A topic to describe, or the error for it."""
 
 
 def handle(
@@ -48,21 +52,40 @@ def handle(
             f"the Metadata request has {count} topics, which exceeds the limit of {MAX_NAMED}"
         )
         return None
-    missing = _topics_to_create(exchange, request, context)
+    by_empty_list = exchange.version == ALL_TOPICS_BY_EMPTY_LIST and not request.topics
+    if request.topics is None or by_empty_list:
+        topics = [topic for _, topic in sorted(context.controller.image.topics.items())]
+        if exchange.session.access is not FULL_ACCESS:
+            return _describe_visible(exchange, request, context, topics)
+        return _describe(exchange, request, context, topics)
+    found = _find_all(exchange, request, context)
+    missing = _topics_to_create(found, request, context)
     if missing:
         return _create_and_describe(exchange, request, context, missing)
-    return _describe(exchange, request, context)
+    return _describe(exchange, request, context, found)
 
 
-def _topics_to_create(exchange: Exchange, request: MetadataRequest, context: Context) -> list[str]:
-    if not context.config.auto_create_topics_enable or not request.allow_auto_topic_creation:
+async def _describe_visible(
+    exchange: Exchange, request: MetadataRequest, context: Context, topics: list[TopicImage]
+) -> MetadataResponse:
+    visible = await exchange.session.access.visible(TOPIC, topics, lambda topic: topic.name)
+    return _describe(exchange, request, context, visible)
+
+
+def _creates_topics(request: MetadataRequest, context: Context) -> bool:
+    return context.config.auto_create_topics_enable and request.allow_auto_topic_creation
+
+
+def _topics_to_create(found: list[Found], request: MetadataRequest, context: Context) -> list[str]:
+    if not _creates_topics(request, context):
         return []
-    topics = context.controller.image.topics
-    names = [topic.name or "" for topic in request.topics or [] if topic.topic_id == ZERO_UUID]
     missing = (
-        name
-        for name in dict.fromkeys(names)
-        if name not in topics and name not in INTERNAL_TOPICS and not refuse_topic_name(name)
+        each.name
+        for each in found
+        if isinstance(each, MetadataResponseTopic)
+        and each.error_code == int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        and each.name
+        and each.name not in INTERNAL_TOPICS
     )
     return list(islice(missing, MAX_CREATED))
 
@@ -71,15 +94,17 @@ async def _create_and_describe(
     exchange: Exchange, request: MetadataRequest, context: Context, names: list[str]
 ) -> MetadataResponse:
     await auto_create(names, exchange, context)
-    answer = _describe(exchange, request, context)
+    answer = _describe(exchange, request, context, _find_all(exchange, request, context))
     for topic in answer.topics:
         if topic.name in names and topic.name not in context.controller.image.topics:
             topic.error_code = ErrorCode.LEADER_NOT_AVAILABLE
     return answer
 
 
-def _describe(exchange: Exchange, request: MetadataRequest, context: Context) -> MetadataResponse:
-    image = context.controller.image
+def _describe(
+    exchange: Exchange, request: MetadataRequest, context: Context, found: Sequence[Found]
+) -> MetadataResponse:
+    image, access = context.controller.image, exchange.session.access
     return MetadataResponse(
         brokers=[
             MetadataResponseBroker(node_id=each.node_id, host=each.host, port=each.port)
@@ -88,47 +113,58 @@ def _describe(exchange: Exchange, request: MetadataRequest, context: Context) ->
         cluster_id=image.cluster_id,
         controller_id=controller_of(context),
         topics=[
-            _describe_topic(topic, request, context) if isinstance(topic, TopicImage) else topic
-            for topic in _wanted_topics(exchange, request, image)
+            _describe_topic(topic, request, access, context)
+            if isinstance(topic, TopicImage)
+            else topic
+            for topic in found
         ],
         cluster_authorized_operations=(
-            topics.ON_CLUSTER
+            access.cluster_operations()
             if request.include_cluster_authorized_operations
-            else topics.NOT_REQUESTED
+            else OPERATIONS_NOT_REQUESTED
         ),
     )
 
 
-def _wanted_topics(
-    exchange: Exchange, request: MetadataRequest, image: Image
-) -> "list[TopicImage | MetadataResponseTopic]":
-    by_empty_list = exchange.version == ALL_TOPICS_BY_EMPTY_LIST and not request.topics
-    if request.topics is None or by_empty_list:
-        return [image.topics[name] for name in sorted(image.topics)]
+def _find_all(exchange: Exchange, request: MetadataRequest, context: Context) -> list[Found]:
     # Describe a repeated topic only once: it may have thousands of partitions.
-    named = {(wanted.name, wanted.topic_id): wanted for wanted in request.topics}
-    return [_find(exchange, wanted, image) for wanted in named.values()]
+    named = {(wanted.name, wanted.topic_id): wanted for wanted in request.topics or ()}
+    return [_find(exchange, wanted, request, context) for wanted in named.values()]
 
 
 def _find(
-    exchange: Exchange, wanted: MetadataRequestTopic, image: Image
-) -> TopicImage | MetadataResponseTopic:
-    found = find_topic(image, wanted.name or "", wanted.topic_id)
+    exchange: Exchange, wanted: MetadataRequestTopic, request: MetadataRequest, context: Context
+) -> Found:
+    name, access = wanted.name or "", exchange.session.access
+    found = find_topic(context.controller.image, name, wanted.topic_id)
+    if isinstance(found, TopicImage):
+        found = access.refuse(DESCRIBE, TOPIC, found.name) or found
+    elif wanted.topic_id == ZERO_UUID:
+        found = _refuse_missing(name, _creates_topics(request, context), access)
     if isinstance(found, TopicImage):
         return found
-    if wanted.topic_id == ZERO_UUID and refuse_topic_name(wanted.name or "") is not None:
-        found = ErrorCode.INVALID_TOPIC_EXCEPTION
     by_id = wanted.topic_id != ZERO_UUID and exchange.version >= FIRST_VERSION_WITH_NULL_NAME
-    return MetadataResponseTopic(
-        error_code=found,
-        name=None if by_id else wanted.name or "",
-        topic_id=wanted.topic_id,
-        partitions=[],
+    answer = MetadataResponseTopic(
+        error_code=found, name=None if by_id else name, topic_id=wanted.topic_id, partitions=[]
     )
+    is_missing = name and found != ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    if is_missing and request.include_topic_authorized_operations:
+        answer.topic_authorized_operations = access.operations(TOPIC, name)
+    return answer
+
+
+def _refuse_missing(name: str, creates: bool, access: Access) -> ErrorCode:
+    """Return the error for a name without a topic; only an unknown topic may be created."""
+    error = access.refuse(DESCRIBE, TOPIC, name)
+    if not error and creates and not access.allows(CREATE, CLUSTER):
+        error = access.refuse(CREATE, TOPIC, name)
+    if not error and refuse_topic_name(name) is not None:
+        error = ErrorCode.INVALID_TOPIC_EXCEPTION
+    return error or ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
 def _describe_topic(
-    topic: TopicImage, request: MetadataRequest, context: Context
+    topic: TopicImage, request: MetadataRequest, access: Access, context: Context
 ) -> MetadataResponseTopic:
     return MetadataResponseTopic(
         error_code=ErrorCode.NONE,
@@ -140,7 +176,9 @@ def _describe_topic(
             for _, partition in sorted(topic.partitions.items())
         ],
         topic_authorized_operations=(
-            topics.ON_TOPIC if request.include_topic_authorized_operations else topics.NOT_REQUESTED
+            access.operations(TOPIC, topic.name)
+            if request.include_topic_authorized_operations
+            else OPERATIONS_NOT_REQUESTED
         ),
     )
 

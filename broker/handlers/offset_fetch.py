@@ -25,6 +25,7 @@ from ..controller.image import Image, TopicImage
 from ..group.offsets import NO_EPOCH, CommittedOffset, Offsets, TopicPartition
 from .context import Context
 from .exchange import Exchange
+from .permissions import DESCRIBE, TOPIC, Access
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_GROUPS = 8
@@ -46,10 +47,18 @@ class GroupOffsets(NamedTuple):
     """The offsets of a group, and the partitions whose offsets are withheld as unstable."""
 
     offsets: Offsets
+    access: Access
     unstable: Collection[TopicPartition] = ()
 
+    def by_topic(self) -> list[tuple[str, Sequence[int]]]:
+        """Return the partitions with offsets, of the topics that the client may describe."""
+        topics = self.offsets.by_topic().items()
+        return [each for each in topics if self.access.allows(DESCRIBE, TOPIC, each[0])]
+
     def read(self, topic: str, index: int) -> tuple[CommittedOffset, ErrorCode]:
-        """Return the committed offset of a partition, or NOTHING and an error if it is unstable."""
+        """Return the committed offset of a partition, or NOTHING and why it is withheld."""
+        if error := self.access.refuse(DESCRIBE, TOPIC, topic):
+            return NOTHING, error
         if (topic, index) in self.unstable:
             return NOTHING, ErrorCode.UNSTABLE_OFFSET_COMMIT
         return self.offsets.find(topic, index) or NOTHING, ErrorCode.NONE
@@ -59,17 +68,18 @@ def handle(
     exchange: Exchange, request: OffsetFetchRequest, context: Context
 ) -> OffsetFetchResponse:
     """Return the committed offsets of each group, from memory: it has only replicated offsets."""
+    access = exchange.session.access
     if exchange.version >= FIRST_VERSION_WITH_GROUPS:
         return OffsetFetchResponse(
             groups=[
-                _fetch_group(group, request.require_stable, exchange.version, context)
+                _fetch_group(group, request.require_stable, exchange, context)
                 for group in request.groups
             ]
         )
-    error, found = _find(request.group_id, request.require_stable, context)
+    error, found = _find(request.group_id, request.require_stable, access, context)
     topics = request.topics
     if topics is None:
-        asked = list(found.offsets.by_topic().items())
+        asked = found.by_topic()
     else:
         asked = [(topic.name, topic.partition_indexes) for topic in topics]
     per_partition = error if exchange.version < FIRST_VERSION_WITH_TOP_ERROR else ErrorCode.NONE
@@ -90,12 +100,16 @@ def handle(
     )
 
 
-def _find(group_id: str, require_stable: bool, context: Context) -> tuple[ErrorCode, GroupOffsets]:
+def _find(
+    group_id: str, require_stable: bool, access: Access, context: Context
+) -> tuple[ErrorCode, GroupOffsets]:
     found = context.groups.find(group_id)
     if isinstance(found, ErrorCode):
-        return found, GroupOffsets(Offsets())
+        return found, GroupOffsets(Offsets(), access)
     offsets = Offsets() if found is None else found.offsets
-    return ErrorCode.NONE, GroupOffsets(offsets, offsets.pending() if require_stable else ())
+    return ErrorCode.NONE, GroupOffsets(
+        offsets, access, offsets.pending() if require_stable else ()
+    )
 
 
 def _old_partition(
@@ -111,9 +125,9 @@ def _old_partition(
 
 
 def _fetch_group(
-    group: OffsetFetchRequestGroup, require_stable: bool, version: int, context: Context
+    group: OffsetFetchRequestGroup, require_stable: bool, exchange: Exchange, context: Context
 ) -> OffsetFetchResponseGroup:
-    error, found = _find(group.group_id, require_stable, context)
+    error, found = _find(group.group_id, require_stable, exchange.session.access, context)
     if error:
         return OffsetFetchResponseGroup(group_id=group.group_id, topics=[], error_code=error)
     return OffsetFetchResponseGroup(
@@ -124,13 +138,13 @@ def _fetch_group(
                 topic_id=wanted.topic_id,
                 partitions=[_partition(index, wanted, found) for index in wanted.partitions],
             )
-            for wanted in _wanted(group, version, found.offsets, context.controller.image)
+            for wanted in _wanted(group, exchange.version, found, context.controller.image)
         ],
     )
 
 
 def _wanted(
-    group: OffsetFetchRequestGroup, version: int, offsets: Offsets, image: Image
+    group: OffsetFetchRequestGroup, version: int, offsets: GroupOffsets, image: Image
 ) -> Iterator[RequestedTopic]:
     """Yield the topics that a group's request names; if it names none, all with offsets.
 
@@ -138,7 +152,7 @@ def _wanted(
     """
     by_id = version >= FIRST_VERSION_BY_ID
     if group.topics is None:
-        for name, partitions in offsets.by_topic().items():
+        for name, partitions in offsets.by_topic():
             topic = image.topics.get(name)
             if topic is not None or not by_id:
                 topic_id = ZERO_UUID if topic is None else topic.topic_id
@@ -157,11 +171,13 @@ def _wanted(
 def _partition(
     index: int, wanted: RequestedTopic, found: GroupOffsets
 ) -> OffsetFetchResponsePartitions:
-    committed, error = found.read(wanted.name, index)
+    committed, error = NOTHING, wanted.error_code
+    if not error:
+        committed, error = found.read(wanted.name, index)
     return OffsetFetchResponsePartitions(
         partition_index=index,
         committed_offset=committed.offset,
         committed_leader_epoch=committed.leader_epoch,
         metadata=committed.metadata,
-        error_code=wanted.error_code or error,
+        error_code=error,
     )

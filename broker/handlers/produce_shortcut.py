@@ -27,7 +27,7 @@ from ...protocol.api.produce import (
     ProduceResponsePartition,
     ProduceResponseTopic,
 )
-from ...protocol.batch import HEADER_BYTES
+from ...protocol.batch import HEADER_BYTES, TRANSACTIONAL_BIT
 from ...protocol.codec import encode
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import (
@@ -40,7 +40,7 @@ from ..coordinator.registry import INTERNAL_TOPICS
 from ..replica.partition import AppendResult, Partition
 from .context import Context
 from .exchange import Exchange, Route
-from .produce import ALL_REPLICAS, LEADER_ONLY, ProduceWait
+from .produce import ALL_REPLICAS, ATTRIBUTES_LOW_BYTE, LEADER_ONLY, ProduceWait
 from .shared.topics import find_topic
 
 MAX_REMEMBERED = 64
@@ -218,7 +218,10 @@ def _length_position(frame: memoryview, request: ProduceRequest, is_flexible: bo
 
 
 def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | None:
-    """Return the batch whose length is encoded at `position`; None unless the frame ends there."""
+    """Return the batch whose length is encoded at `position`; None unless the frame ends there.
+
+    A transactional batch gets None too: the ordinary path refuses it without a transactional id.
+    """
     end = len(frame)
     if end - position < HEADER_BYTES:
         return None
@@ -232,7 +235,9 @@ def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | 
         return None  # The ordinary path reports the error.
     if is_flexible and bytes(frame[end:]) != _TAGS:
         return None
-    return frame[position:end] if length == end - position else None
+    if length != end - position or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT:
+        return None
+    return frame[position:end]
 
 
 def _only_partition(request: ProduceRequest, context: Context) -> Partition | None:

@@ -202,6 +202,12 @@ IDLE: Final = _gauge(
 REQUESTS: Final = _counter(
     "network_requestmetrics_requests", "requests of clients and followers", "request", "version"
 )
+DENIALS: Final = Family(
+    "minikafka_authorization_denials_total",
+    "counter",
+    "operations that clients were denied",
+    ("operation", "resource_type"),
+)
 REQUEST_TIMES: Final = _summary(
     "network_requestmetrics_totaltimems",
     "ms from the arrival of a request to its response; a fetch may wait for new records",

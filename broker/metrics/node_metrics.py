@@ -84,6 +84,9 @@ class NodeMetrics:
             page.add(families.REQUESTS, count, format_labels(request=name, version=str(version)))
         for name, durations in self._times.by_name().items():
             _add_durations(page, families.REQUEST_TIMES, durations, request=name)
+        for (operation, resource_type), count in self._server.context.denials.items():
+            labels = format_labels(operation=operation, resource_type=resource_type)
+            page.add(families.DENIALS, count, labels)
         _add_durations(page, families.FLUSH_TIMES, replicas.flush_times)
 
 

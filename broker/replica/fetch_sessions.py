@@ -120,6 +120,7 @@ class FetchSession:
     """The partitions that a client fetches; without an id it lasts for one fetch only."""
 
     __slots__ = (
+        "_acls_version",
         "_partitions",
         "created_ms",
         "epoch",
@@ -129,10 +130,16 @@ class FetchSession:
         "last_used_ms",
         "moved",
         "newly_moved",
+        "principal",
         "uses_topic_ids",
     )
 
-    def __init__(self, uses_topic_ids: bool, is_followers: bool = False) -> None:
+    def __init__(
+        self, uses_topic_ids: bool, is_followers: bool = False, principal: str = ""
+    ) -> None:
+        self.principal = principal
+        """Who has opened the session; for others it does not exist."""
+        self._acls_version = -1
         self.is_followers = is_followers
         """Whether a follower fetches: it reads up to the log's end, not the high watermark."""
         self.id = NO_SESSION
@@ -173,6 +180,12 @@ class FetchSession:
                 if partition is not None:
                     partition.unwatch()
                     self.moved.pop(partition, None)
+
+    def note_acls(self, version: int) -> None:
+        """Move all partitions if the ACLs have changed: the client may have lost some of them."""
+        if version != self._acls_version:
+            self._acls_version = version
+            self.moved.update(dict.fromkeys(self._partitions.values()))
 
     def note_response(self, partition: SessionPartition, answer: "FetchResponsePartition") -> bool:
         """Store what the client learns about a partition; return whether that is news."""
@@ -230,10 +243,12 @@ class FetchSessions:
     def __len__(self) -> int:
         return len(self._sessions)
 
-    def find(self, session_id: int, epoch: int, uses_topic_ids: bool) -> FetchSession | ErrorCode:
+    def find(
+        self, session_id: int, epoch: int, uses_topic_ids: bool, principal: str = ""
+    ) -> FetchSession | ErrorCode:
         """Return the session that a request continues, or an error if that is not possible."""
         session = self._sessions.get(session_id)
-        if session is None:
+        if session is None or session.principal != principal:
             return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
         if epoch != session.epoch:
             return ErrorCode.INVALID_FETCH_SESSION_EPOCH
@@ -276,6 +291,11 @@ class FetchSessions:
         session.created_ms = session.last_used_ms = now_ms
         self._sessions[session.id] = session
         self._partitions += len(session)
+
+    def close_own(self, session_id: int, principal: str) -> None:
+        """Remove a session at a client's request, unless it belongs to another principal."""
+        if session_id in self._sessions and self._sessions[session_id].principal == principal:
+            self.close(session_id)
 
     def close(self, session_id: int) -> None:
         """Remove a session if it exists; its waiting request keeps the partitions until it ends."""

@@ -120,8 +120,13 @@ def configured_authorizer(config: BrokerConfig, acls: AclTable) -> Authorizer | 
     """Return the authorizer that a node's options ask for; None if ACLs are off."""
     if not config.authorizer_class_name:
         return None
-    super_users = filter(None, map(str.strip, config.super_users.split(";")))
-    return Authorizer(acls, super_users, allows_without_acls=config.allow_everyone_if_no_acl_found)
+    is_open = config.allow_everyone_if_no_acl_found
+    return Authorizer(acls, super_users_of(config), allows_without_acls=is_open)
+
+
+def super_users_of(config: BrokerConfig) -> Iterable[str]:
+    """Return the principals in the option `super.users`."""
+    return filter(None, map(str.strip, config.super_users.split(";")))
 
 
 @lru_cache(MAX_CACHED_HOSTS)

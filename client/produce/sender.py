@@ -179,7 +179,9 @@ class Sender:
             response = await network.request(request, InitProducerIdResponse, max(timeout_ms, 1))
             if response.error_code:
                 error = KafkaError.of(response.error_code)
-                raise KafkaError.of(response.error_code, f"cannot get a producer id: {error}")
+                is_denied = error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+                reason = "no permission to write to any topic" if is_denied else error  # KIP-679
+                raise KafkaError.of(response.error_code, f"cannot get a producer id: {reason}")
         except KafkaError as error:
             backoff_ms = settings.retry_backoff_ms
             is_denied = error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED

@@ -19,7 +19,6 @@ network_faults   this node does not reach other nodes
 group_faults     a group loses its coordinator, or rebalances
 redelivery       a group receives records a second time
 request_faults   an API returns errors, is slow, or closes the connection
-error_response   builds the response of a failed request
 system_calls     the system calls that disk_faults replaces
 outgoing_connections   the connections that network_faults breaks
 """

@@ -36,6 +36,7 @@ from ...broker.group.kind import AnyGroup, Identity, MemberDescription
 from ...broker.group.offsets import NO_EPOCH, Change, CommittedOffset, TopicPartition
 from ...broker.group.shard import GroupState
 from ...broker.handlers.context import Context
+from ...broker.handlers.error_response import Failure, error_response
 from ...broker.handlers.shared.topics import find_topic
 from ...client.delay_steps import PREFIX as DELAY_PREFIX
 from ...protocol.api.fetch import FetchRequest
@@ -53,7 +54,6 @@ from ...protocol.primitives import ProtocolError
 from ..faults import Stage
 from ..json_client import JsonClient
 from ..json_server import BadInput
-from .error_response import error_response
 from .fault import Fault
 from .group_faults import join_and_leave
 from .node import TestedNode
@@ -324,7 +324,9 @@ def _drop(request: Request, state: GroupState, crash: Crash) -> None:
     if not crash.is_rewound:
         crash.lost |= _progress(request, _committed(state))
     route = request.exchange.route
-    success = error_response(route.api_key, route.version, request.message, ErrorCode.NONE)
+    success = error_response(
+        route.api_key, route.version, request.message, Failure(ErrorCode.NONE, None)
+    )
     request.exchange.answer(success or OffsetCommitResponse(topics=[]))
 
 

@@ -14,6 +14,7 @@ from typing import Any, ClassVar, Final, NamedTuple
 from weakref import WeakSet
 
 from ...broker.handlers.context import Context
+from ...broker.handlers.error_response import ERRORS_OF_ALL, Failure, error_response
 from ...broker.handlers.exchange import Exchange
 from ...broker.handlers.produce import note_rejected
 from ...broker.handlers.routes import APIS
@@ -23,7 +24,6 @@ from ...protocol.api.fetch import FetchRequest, FetchResponse
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.api.produce import ProduceRequest
 from ...protocol.errors import ErrorCode
-from .error_response import ERRORS_OF_ALL, error_response
 from .fault import Fault, check_integer, check_known
 from .node import TestedNode
 
@@ -130,7 +130,8 @@ class ErrorFault(RequestFault):
         error, message, route = ErrorCode[self.error], request.message, request.exchange.route
         if isinstance(message, MetadataRequest) and error not in ERRORS_OF_ALL["MetadataResponse"]:
             return _fail_topics(request, error)
-        return error_response(route.api_key, route.version, message, error)
+        failure = Failure(error, "a test has injected this error")
+        return error_response(route.api_key, route.version, message, failure)
 
 
 @dataclass(kw_only=True, eq=False)

@@ -43,6 +43,8 @@ COORDINATOR = "tests/broker/transaction/test_coordinator.py"
 MARKERS = "tests/broker/transaction/test_markers.py"
 WHOLE_TRANSACTIONS = "tests/broker/transaction/test_whole_transactions.py"
 GROUP_TRANSACTIONS = "tests/broker/group/test_transactions.py"
+GATE = "tests/broker/handlers/test_gate.py"
+PERMISSIONS = "tests/broker/handlers/test_permissions.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
 SHORT_WRITE = f"{LOG_FAULTS}[write-ENOSPC-after 40 bytes-fsync]"
 
@@ -653,6 +655,76 @@ MUTATIONS = (
         "        error = state.group.check_transactional_commit(identity, commits)\n",
         "        error = ErrorCode.NONE\n",
         f"{GROUP_TRANSACTIONS}::test_a_former_member_commits_no_offsets",
+    ),
+    _mutation(
+        "acls: a repeated produce request keeps a revoked permission",
+        "broker/handlers/gate.py",
+        "writable.get(topic.name or topic.topic_id) != self._acls.version",
+        "writable.get(topic.name or topic.topic_id) is None",
+        f"{GATE}::test_a_revocation_stops_repeated_produce_requests",
+    ),
+    _mutation(
+        "acls: a session keeps its decisions",
+        "broker/handlers/limited_access.py",
+        "self._decided_at != self.version or ",
+        "",
+        f"{GATE}::test_a_revocation_reaches_a_waiting_fetch",
+    ),
+    _mutation(
+        "acls: the handler gets the denied topics too",
+        "broker/handlers/gate.py",
+        "replace(request, **remaining)",
+        "request",
+        f"{GATE}::test_the_allowed_part_of_a_request_is_handled",
+    ),
+    _mutation(
+        "acls: a repeated request may have a transactional batch",
+        "broker/handlers/produce_shortcut.py",
+        " or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT",
+        "",
+        f"{GATE}::test_a_repeated_request_does_not_smuggle_a_batch_into_a_transaction",
+    ),
+    _mutation(
+        "acls: a fetch session misses a revocation",
+        "broker/handlers/fetch.py",
+        "self._session.note_acls(access.version)",
+        "pass",
+        f"{GATE}::test_a_revocation_reaches_a_partition_that_only_the_session_names",
+    ),
+    _mutation(
+        "acls: anyone continues a fetch session",
+        "broker/replica/fetch_sessions.py",
+        " or session.principal != principal",
+        "",
+        f"{GATE}::test_only_its_principal_can_use_or_close_a_fetch_session",
+    ),
+    _mutation(
+        "acls: a consumer fetches as a follower",
+        "broker/handlers/fetch.py",
+        "return bool(self._access.refuse(CLUSTER_ACTION, CLUSTER))",
+        "return False",
+        PERMISSIONS,
+    ),
+    _mutation(
+        "acls: a forwarded request without a principal is any user's",
+        "broker/handlers/limited_access.py",
+        "if not self._client[0]:",
+        "if False:",
+        f"{GATE}::test_the_controller_checks_a_forwarded_request",
+    ),
+    _mutation(
+        "acls: a list shows everything",
+        "broker/handlers/limited_access.py",
+        "if self._decide(DESCRIBE, resource_type, name_of(item)):",
+        "if True:",
+        f"{GATE}::test_lists_have_only_what_the_client_may_describe_and_log_nothing",
+    ),
+    _mutation(
+        "acls: a topic is created without the permission",
+        "broker/handlers/metadata.py",
+        "error = access.refuse(CREATE, TOPIC, name)",
+        "pass",
+        f"{GATE}::test_a_topic_is_created_only_with_the_permission_and_shows_no_options",
     ),
 )
 

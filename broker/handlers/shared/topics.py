@@ -5,7 +5,6 @@ leader_of                the leader of a partition, if clients can use it
 auto_create              topics created because a client asked for them
 endpoint_of              the address at which a client reaches a broker
 LeaderHints              the current leader, for clients that asked the wrong broker (KIP-951)
-ON_TOPIC, ...           authorized operations as bit fields (KIP-430): without an authorizer, all
 """
 
 import asyncio
@@ -211,27 +210,3 @@ class LeaderHints:
         """Return the addresses of the leaders that `leader_of` has named, except of fenced ones."""
         found = (alive_endpoint(each, self._exchange, self._context) for each in self._leaders)
         return [endpoint for endpoint in found if endpoint is not None]
-
-
-_READ, _WRITE, _CREATE, _DELETE, _ALTER, _DESCRIBE = 3, 4, 5, 6, 7, 8
-_CLUSTER_ACTION, _DESCRIBE_CONFIGS, _ALTER_CONFIGS, _IDEMPOTENT_WRITE = 9, 10, 11, 12
-
-
-def _bits(*operations: int) -> int:
-    return sum(1 << operation for operation in operations)
-
-
-NOT_REQUESTED = -(2**31)
-ON_TOPIC = _bits(
-    _READ, _WRITE, _CREATE, _DELETE, _ALTER, _DESCRIBE, _DESCRIBE_CONFIGS, _ALTER_CONFIGS
-)
-ON_CLUSTER = _bits(
-    _CREATE,
-    _ALTER,
-    _DESCRIBE,
-    _CLUSTER_ACTION,
-    _DESCRIBE_CONFIGS,
-    _ALTER_CONFIGS,
-    _IDEMPOTENT_WRITE,
-)
-ON_GROUP = _bits(_READ, _DELETE, _DESCRIBE, _DESCRIBE_CONFIGS, _ALTER_CONFIGS)

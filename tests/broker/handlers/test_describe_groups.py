@@ -2,8 +2,7 @@
 
 import pytest
 
-from minikafka.broker.handlers.shared.topics import NOT_REQUESTED
-from minikafka.protocol.api.describe_groups import DescribeGroupsRequest
+from minikafka.protocol.api.describe_groups import OPERATIONS_NOT_REQUESTED, DescribeGroupsRequest
 from minikafka.protocol.errors import ErrorCode
 
 from ..in_process import ServedNode
@@ -44,7 +43,7 @@ async def test_operations_are_returned_on_request(node: ServedNode) -> None:
     request = DescribeGroupsRequest(groups=[GROUP, "none"], include_authorized_operations=True)
     group, absent = (await node.call(request, 6)).groups
     assert group.authorized_operations == 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11
-    assert absent.authorized_operations == NOT_REQUESTED
+    assert absent.authorized_operations == OPERATIONS_NOT_REQUESTED
 
 
 async def test_a_member_shows_its_assignment_until_it_gets_another(

@@ -22,6 +22,7 @@ from minikafka.broker.config import BrokerConfig, TopicConfig
 from minikafka.broker.controller.image import Image, PartitionImage
 from minikafka.broker.controller.records import TopicCreated, TopicDeleted
 from minikafka.broker.handlers import fetch
+from minikafka.broker.handlers.exchange import Session
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.replica.epochs import LeaderEpochs
@@ -143,6 +144,7 @@ class Exchange:
     """One request without a connection."""
 
     correlation_id = 1
+    session = Session("PLAINTEXT")
 
     def __init__(self, version: int) -> None:
         self.version = version

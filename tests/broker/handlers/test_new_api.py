@@ -9,6 +9,7 @@ import pytest
 from minikafka.broker import handlers
 from minikafka.broker.handlers import routes
 from minikafka.broker.handlers.api import FORWARDED, IN_TURN, Api
+from minikafka.broker.handlers.permissions import ANYONE
 from minikafka.cli.api import list_row
 from minikafka.protocol import api as messages
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
@@ -33,7 +34,7 @@ HANDLER = """from ...protocol.api.envelope import EnvelopeResponse
 def handle(exchange, request, context):
     return EnvelopeResponse(total=request.addend + context.config.node_id)
 """
-ROW = Api("envelope", (0, 0), IN_TURN, FORWARDED, 9)
+ROW = Api("envelope", (0, 0), IN_TURN, FORWARDED, 9, ANYONE)
 
 
 @pytest.fixture

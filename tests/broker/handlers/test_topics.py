@@ -1,8 +1,9 @@
 """Topic lookup, and the bits of authorized operations (KIP-430)."""
 
 from minikafka.broker.controller.image import Image, TopicImage
-from minikafka.broker.handlers.shared import topics
+from minikafka.broker.handlers.permissions import FULL_ACCESS
 from minikafka.broker.handlers.shared.topics import find_topic
+from minikafka.protocol.acls import ResourceType
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
@@ -26,12 +27,8 @@ def test_an_id_takes_precedence_over_a_name() -> None:
 
 
 def test_the_bits_are_those_of_kafkas_operation_codes() -> None:
-    assert bits(topics.ON_TOPIC) == [3, 4, 5, 6, 7, 8, 10, 11]
-    assert bits(topics.ON_CLUSTER) == [5, 7, 8, 9, 10, 11, 12]
-
-
-def test_not_requested_is_the_smallest_number() -> None:
-    assert topics.NOT_REQUESTED == -2147483648
+    assert bits(FULL_ACCESS.operations(ResourceType.TOPIC)) == [3, 4, 5, 6, 7, 8, 10, 11]
+    assert bits(FULL_ACCESS.cluster_operations()) == [5, 7, 8, 9, 10, 11, 12]
 
 
 def bits(field: int) -> list[int]:

@@ -35,6 +35,7 @@ from minikafka.broker.controller.records import (
     TopicCreated,
 )
 from minikafka.broker.handlers.fetch import PartitionReader
+from minikafka.broker.handlers.permissions import FULL_ACCESS
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.raft.records import MetadataRecord
 from minikafka.broker.replica import appending, leading
@@ -332,7 +333,7 @@ class World:
             controller=SimpleNamespace(image=broker.image),
             replicas=broker.replicas,
         )
-        reader = PartitionReader(request, context)  # type: ignore[arg-type]
+        reader = PartitionReader(request, context, FULL_ACCESS)  # type: ignore[arg-type]
         for wanted in list(session.moved):
             reader.read(wanted)
         session.close()

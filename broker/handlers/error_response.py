@@ -12,18 +12,25 @@ id or index. `error_response` derives all this from the declarations of the mess
 Metadata are exceptions: their outermost error codes are only for a few errors, `ERRORS_OF_ALL`.
 """
 
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple, cast
 
 from ...protocol.api import response_class
 from ...protocol.codec import schema_of
 from ...protocol.errors import ErrorCode
 from ...protocol.schema import Array, FieldDeclaration
 
-MESSAGE: Final = "a test has injected this error"
-NO_OFFSET: Final = -1
+UNKNOWN: Final = -1
 IDENTITIES: Final = (
     *("group_id", "index", "key", "name", "partition", "partition_index", "resource_name"),
-    *("resource_type", "topic", "topic_id", "topic_name", "user"),
+    *(
+        "partition_id",
+        "resource_type",
+        "topic",
+        "topic_id",
+        "topic_name",
+        "transactional_id",
+        "user",
+    ),
 )
 """Fields that identify an element of a response."""
 ALIASES: Final = {"partition_index": "partition", "topic_name": "name", "user": "name"}
@@ -39,23 +46,39 @@ ERRORS_OF_ALL: Final = {
 }
 
 
-def error_response(api_key: int, version: int, request: Any, error: ErrorCode) -> Any | None:
+class Failure(NamedTuple):
+    """An error, and its message for the responses that have a field for it."""
+
+    error_code: ErrorCode
+    message: str | None
+
+
+def error_response(api_key: int, version: int, request: Any, failure: Failure) -> Any | None:
     """Return the response, or None if the request names nothing that could fail."""
     cls = response_class(api_key)
-    return None if cls is None else _fail(cls, version, request, error)
+    return None if cls is None else _fail(cls, version, request, failure)
 
 
-def _fail(cls: type[Any], version: int, source: Any, error: ErrorCode) -> Any | None:
+def add_failed_element(response: Any, version: int, source: Any, failure: Failure) -> None:
+    """Add to a response the result for `source`, an element of the request such as a topic."""
+    fields = schema_of(cast(type[Any], type(response))).fields
+    for field in (each for each in fields if version in each.versions):
+        element = _element_with_error(field, version)
+        if element is not None and (failed := _fail(element, version, source, failure)):
+            getattr(response, field.name).append(failed)
+
+
+def _fail(cls: type[Any], version: int, source: Any, failure: Failure) -> Any | None:
     """Return the structure `cls` of the response for `source`, its counterpart in the request."""
-    failed = cls()
+    failed, error = cls(), failure.error_code
     fields = [field for field in schema_of(cls).fields if version in field.versions]
     names = [field.name for field in fields]
     for name in names:
-        if name.endswith(("offset", "watermark")):
-            setattr(failed, name, NO_OFFSET)
+        if name.endswith(("offset", "watermark", "node_id", "port", "producer_epoch")):
+            setattr(failed, name, UNKNOWN)
         elif name == "error_message":
-            failed.error_message = MESSAGE
-        elif name in IDENTITIES:
+            failed.error_message = failure.message
+        elif name in IDENTITIES or (name == "producer_id" and "topics" in names):  # A marker.
             setattr(failed, name, _identity(name, source, getattr(failed, name)))
     code = next((name for name in names if name in ERROR_CODES), None)
     if code is not None and error in ERRORS_OF_ALL.get(cls.__name__, (error,)):
@@ -64,9 +87,9 @@ def _fail(cls: type[Any], version: int, source: Any, error: ErrorCode) -> Any | 
     for field in fields:
         element = _element_with_error(field, version)
         if element is not None:
-            parts = [_fail(element, version, part, error) for part in _parts(source)]
-            setattr(failed, field.name, parts)
-            return failed if parts and None not in parts else None
+            parts = [_fail(element, version, part, failure) for part in _parts(source)]
+            setattr(failed, field.name, list(filter(None, parts)))
+            return failed if any(parts) else None
     return None
 
 
