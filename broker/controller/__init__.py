@@ -11,11 +11,12 @@ command            what a command returns; the commands are in
   isr              change in-sync replicas
   elections        elections that clients request, and the return to preferred leaders
   reassignments    move replicas to other brokers
-  configs          change options; also the options that are in force
+  alterations      change the options of topics and brokers
   producer_ids     reserve producer ids
   users            change the SCRAM credentials of users
   acls             create and delete ACLs
   voters           give the vote of a node to its disk
+configs            the options that are in force
 partitions         chooses leader, ISR and ELR after each change, also when a broker fails
 log_ends           which replica has the longest log, if none is in sync
 features           features that all brokers must support, and the storage format

@@ -6,7 +6,7 @@ from ...protocol.api.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
 )
-from ..controller.configs import Alteration, OptionChange
+from ..controller.alterations import Alteration, OptionChange
 from .context import Context
 from .exchange import Exchange
 from .shared.configs import alter_all

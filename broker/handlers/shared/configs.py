@@ -29,8 +29,9 @@ from ....protocol.api.describe_configs import (
 from ....protocol.errors import ErrorCode
 from ... import config
 from ...config import BrokerConfig, TopicConfig
+from ...controller.alterations import Alteration, alter_configs
 from ...controller.command import CommandResult
-from ...controller.configs import Alteration, ConfigLayers, LiveConfig, alter_configs
+from ...controller.configs import ConfigLayers, LiveConfig
 from ...controller.image import Image, TopicImage
 from ...controller.records import BrokerConfigsChanged, TopicConfigsChanged
 from ...options import (

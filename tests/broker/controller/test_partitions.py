@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.controller.configs import Alteration, OptionChange, alter_configs
+from minikafka.broker.controller.alterations import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.api.incremental_alter_configs import AlterConfigOperation

@@ -1,6 +1,6 @@
 """IncrementalAlterConfigs: options are in force with the response, and after a restart.
 
-tests/broker/controller/test_configs.py covers the controller's decisions, with each error.
+tests/broker/controller/test_alterations.py covers the controller's decisions, with each error.
 """
 
 import logging

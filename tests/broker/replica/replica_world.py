@@ -18,9 +18,9 @@ from types import SimpleNamespace
 from typing import Any
 
 from minikafka.broker.config import BrokerConfig, TopicConfig
+from minikafka.broker.controller.alterations import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.brokers import change_broker_state, register_broker
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.configs import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.elections import elect_leaders
 from minikafka.broker.controller.image import Image, PartitionImage
 from minikafka.broker.controller.isr import alter_partition

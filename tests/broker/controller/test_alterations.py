@@ -5,8 +5,8 @@ import copy
 import pytest
 
 from minikafka.broker.config import BrokerConfig
+from minikafka.broker.controller.alterations import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.configs import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.image import BrokerImage, Image, TopicImage
 from minikafka.broker.controller.records import BrokerConfigsChanged, TopicConfigsChanged
 from minikafka.protocol.api.describe_configs import ConfigResourceType
