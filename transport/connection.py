@@ -40,7 +40,7 @@ from struct import Struct
 from typing import Any, Final, TypeVar
 
 from .. import __version__
-from ..protocol.api import api_name
+from ..protocol.api import ApiKey, api_name
 from ..protocol.api.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from ..protocol.codec import decode, encode
 from ..protocol.errors import ErrorCode, KafkaError
@@ -73,7 +73,7 @@ SOFTWARE_VERSION: Final = __version__
 _HANDSHAKE_VERSION: Final = 3  # the first with the client's name; newer ones add nothing useful
 _RESPONSE_START: Final = Struct(">ih")  # correlation id; in ApiVersions also the error code
 _CORRELATION_ID: Final = Struct(">i")
-_SASL_KEYS: Final = (17, 36)
+_SASL_KEYS: Final = (ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE)
 _MAX_CORRELATION_ID: Final = 2**31 - 1
 _UNSUPPORTED_VERSION: Final = int(ErrorCode.UNSUPPORTED_VERSION)
 

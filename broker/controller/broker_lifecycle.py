@@ -2,7 +2,7 @@
 
     request of a broker      command                                       response
     RegisterBroker           register_broker                               Registered
-    Heartbeat                if needed: change_broker_state,                   HeartbeatAnswer
+    Heartbeat                if needed: change_broker_state,               HeartbeatAnswer
                              complete_registration, upgrade_format
     AlterPartition           alter_partition                               AlteredPartitions
     ReportLogEnds            elect_longest_logs                            Done
