@@ -31,10 +31,11 @@ from ...protocol.api.produce import (
 from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.records import RecordHeader
+from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ...transport.errors import AuthenticationFailed, KafkaTimeout, NetworkException
 from ..errors import named
-from ..network.metadata import TopicPartition, error_code_of
+from ..network.metadata import error_code_of
 from ..network.network import Network, Signal, Wakeup, resolve
 from ..network.reactions import INIT_PRODUCER_ID, PRODUCE, Reaction
 from ..network.tasks import BackgroundTask, task_error
