@@ -80,7 +80,6 @@ TESTED_ELSEWHERE = {
     "transport/control_connection": "tests/client/network/test_control_plane.py",
     "transport/errors": "tests/transport/test_connector.py",
     "transport/pem": "tests/client/test_security.py",
-    "transport/tls": "tests/transport/test_connector.py",
 }
 """Modules of mirrored packages that are tested together with others, and where."""
 
