@@ -55,11 +55,15 @@ class Denials:
         self._recent_since_s = now()
 
     def add(
-        self, session: Session, operation: AclOperation, resource_type: ResourceType, name: str
+        self,
+        principal: str,
+        host: str,
+        operation: AclOperation,
+        resource_type: ResourceType,
+        name: str,
     ) -> None:
         """Count a denial, and log how to allow the request."""
         self._counts[operation, resource_type] += 1
-        principal = session.principal
         kind = hash((principal, operation, resource_type, name))  # Names may be long.
         if not self._has_room(kind):
             self._lines.warn(log, None, "too many different requests are denied to log them all")
@@ -72,7 +76,7 @@ class Denials:
         else:
             advice = "only nodes and the principals in super.users may do this"
         message = "denied %s on %s %s to %s at %s; %s"
-        values = operation, resource_type, shown(name), shown(principal), session.peer_host, advice
+        values = operation, resource_type, shown(name), shown(principal), host, advice
         self._lines.warn(log, kind, message, *values)
 
     def _has_room(self, kind: Hashable) -> bool:
@@ -97,7 +101,6 @@ class LimitedAccess(Access):
         for_cluster_action: Authorizer,
         denials: Denials,
     ) -> None:
-        self._session = session
         self._client = session.principal, session.peer_host
         self._authorizer = authorizer
         self._for_cluster_action = for_cluster_action
@@ -143,7 +146,7 @@ class LimitedAccess(Access):
         """Return NONE if the operation is allowed; else log the denial, and return its error."""
         if self.allows(operation, resource_type, name):
             return ErrorCode.NONE
-        self._denials.add(self._session, operation, resource_type, name)
+        self._denials.add(*self._client, operation, resource_type, name)
         return ERRORS[resource_type]
 
     def refuse_idempotence(self) -> ErrorCode:
