@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import shlex
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -297,4 +298,33 @@ async def test_a_broker_forwards_the_allowed_part_with_the_principal(tmp_path):
     finally:
         await admin.close()
         await alice.close()
+        await cluster.stop()
+
+
+async def test_a_node_that_starts_serves_nothing_with_the_acls_of_its_last_run(tmp_path):
+    cluster = Cluster(
+        tmp_path, **WITH_ACLS | {"super_users": ""}, allow_everyone_if_no_acl_found=True
+    )
+    await cluster.start(1, 2, 3)
+    address = cluster.nodes[3].client_address
+
+    async def ask_at_once():
+        while True:
+            with suppress(ConnectionRefusedError):
+                client = await RawClient.connect(address)
+                break
+        try:
+            return await client.call(request("metadata", 12), 12)
+        finally:
+            await client.close()
+
+    try:
+        await cluster.stop(3)
+        await cluster.leader()
+        admin = await RawClient.connect(cluster.nodes[1].client_address)
+        await set_acls(admin, may("read"))  # It closes the topic to all other users.
+        await admin.close()
+        response, _ = await asyncio.gather(ask_at_once(), cluster.start(3))
+        assert denials(response) == {TOPIC_DENIED}
+    finally:
         await cluster.stop()

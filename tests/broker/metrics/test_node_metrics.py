@@ -8,7 +8,8 @@ from minikafka.broker.metrics import families, node_metrics
 from minikafka.broker.metrics.node_metrics import EventLoopLoad
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
 
-from ..in_process import batch_of, serving
+from ..handlers.with_acls import with_acls
+from ..in_process import batch_of, produce_request, serving
 from .pages import commit, samples_of
 
 TOPIC = "kafka_server_brokertopicmetrics_"
@@ -84,13 +85,16 @@ async def test_requests_are_counted_and_timed_by_api(tmp_path):
 
 
 async def test_every_metric_has_samples(tmp_path):
-    async with serving(tmp_path / "node", metrics="127.0.0.1:0") as node:
+    async with with_acls(tmp_path / "node", metrics="127.0.0.1:0") as guarded:
+        node, stranger = guarded.served, await guarded.connect("User:stranger")
+        await stranger.call(produce_request("orders", batch_of()), 9)
         await node.create("orders")
         await node.produce("orders", batch_of())
         await commit(node, "watchers", "orders", 0)
         samples = await samples_of(node.node)
     missing = {each.name.removesuffix("_total") for each in families.all_families()}
     assert not missing - {*samples.families}
+    assert samples.value(families.DENIALS.name, operation="write", resource_type="topic") == 1
 
 
 def test_the_event_loop_is_idle_while_it_uses_no_processor(monkeypatch):
