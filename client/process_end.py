@@ -116,7 +116,7 @@ class SigtermHandler:
         if not self._is_set:
             return  # The program's later handler has called the previous one.
         _set_handler(signal.SIG_DFL)  # The next signal ends the process at once.
-        for user in self._in_loop:
+        for user in list(self._in_loop):
             self._deliver(user)
         if self._deliveries:  # The loop needs this thread, but the program may keep it.
             start_thread(self._terminate_without_loop, "minikafka end")
@@ -129,6 +129,9 @@ class SigtermHandler:
         loop, deliver = self._in_loop[user]
         if loop.is_running():
             self._deliveries[user] = asyncio.run_coroutine_threadsafe(deliver(), loop)
+        else:  # The program is between two calls of `run_until_complete`.
+            with contextlib.closing(deliver()) as delivering, contextlib.suppress(RuntimeError):
+                loop.run_until_complete(delivering)  # unless it is closed, or another loop runs
 
     def _terminate_without_loop(self) -> None:
         threading.Event().wait(LOOP_WAIT_S)

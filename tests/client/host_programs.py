@@ -260,7 +260,8 @@ def asyncio_sleeps() -> None:
         await send_async(minikafka.Producer(**PRODUCER), COUNT // 2)
         send(shared_producer(), COUNT // 2)
         print("ready", flush=True)
-        await asyncio.Event().wait()
+        while True:
+            await asyncio.sleep(0.1)
 
     asyncio.run(main())
 
@@ -307,10 +308,18 @@ def asyncio_blocks_its_loop() -> None:
         await minikafka.Producer(**PRODUCER).start()
         send(shared_producer())
         print("ready", flush=True)
-        threading.Event().wait()
+        while True:
+            threading.Event().wait(0.1)
 
     process_end.LOOP_WAIT_S = 0.1
     asyncio.run(main())
+
+
+def asyncio_stops_its_loop() -> None:
+    asyncio.new_event_loop().run_until_complete(send_async(minikafka.Producer(**PRODUCER)))
+    print("ready", flush=True)
+    while True:
+        threading.Event().wait(0.1)
 
 
 def asyncio_cancels_main() -> None:

@@ -65,6 +65,7 @@ TABLE = [
     Row("asyncio", "SIGTERM, then a send", "asyncio_sends_after_sigterm", None, -SIGTERM),
     Row("asyncio", "SIGTERM, then a start", "asyncio_starts_after_sigterm", None, -SIGTERM),
     Row("asyncio", "SIGTERM, loop blocked", "asyncio_blocks_its_loop", SIGTERM, -SIGTERM),
+    Row("asyncio", "SIGTERM, loop stopped", "asyncio_stops_its_loop", SIGTERM, -SIGTERM),
     Row("asyncio", "second loop", "asyncio_runs_twice"),
     Row("asyncio", "all tasks cancelled", "asyncio_cancels_all_tasks", SIGTERM),
     Row("asyncio", "Ctrl-C", "asyncio_waits", SIGINT, -SIGINT, SOME),
