@@ -26,5 +26,6 @@ installation                           the command that installs an optional pac
 http_server                            a small HTTP server, for metrics and the test kit
 durations                              how long repeated operations took
 refusal_log                            log lines for refused requests
+security_problems                      what is wrong with the security between nodes, for `doctor`
 events                                 the latest log lines, for `minikafka events` and the web UI
 """

@@ -53,6 +53,8 @@ STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 Address = tuple[str, int]
 
 SECURITY_PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+NODE_USER = "__minikafka_node"
+"""The name with which nodes use SASL. Its password comes from the cluster secret."""
 _LISTENER_OPTION = (
     r"listener\.name\.(.+?)(?:\.(plain|scram[-.]sha[-.](?:256|512)))?\.("
     r"ssl\.(?!ssl\.|sasl\.|plain\.|scram|connections\.).+|connections\.max\.reauth\.ms"
@@ -157,6 +159,12 @@ class BrokerConfig:
         "file with the secret that the cluster's nodes share; required when nodes run "
         "on several machines",
     )
+    cluster_secret_optional: bool = option(
+        False, "also work with nodes that have no secret, while a running cluster gets one"
+    )
+    controller_accept_plaintext: bool = option(
+        False, "also accept connections without TLS on the control port, while a cluster gets TLS"
+    )
     ssl_keystore_location: str = option(
         "", "PEM file with the node's key and its chain of certificates; renewals are picked up"
     )
@@ -192,6 +200,11 @@ class BrokerConfig:
     )
     sasl_jaas_config: Secret = option(
         Secret(), 'further users for PLAIN: PlainLoginModule required user_NAME="PASSWORD" …;'
+    )
+    sasl_mechanism_inter_broker_protocol: str = option(
+        "",
+        "mechanism with which a node without a cluster secret logs in to other brokers, as "
+        "`username` of sasl.jaas.config; empty: the first enabled one",
     )
     sasl_first_user_file: str = option(
         "", "file with NAME:PASSWORD of the user that is created if the cluster has never had one"
@@ -733,6 +746,11 @@ class BrokerConfig:
         is_dynamic=True,
         no_effect="a node has one data directory",
     )
+    sasl_mechanism_controller_protocol: str = option(
+        "PLAIN",
+        "mechanism with which a node logs in to the control port",
+        no_effect="nodes use the cluster secret, or else PLAIN",
+    )
     ssl_keystore_password: Secret = option(
         Secret(), "password of the keystore", no_effect="PEM has none, see ssl.key.password"
     )
@@ -813,6 +831,11 @@ class BrokerConfig:
     def is_clustered(self) -> bool:
         """Whether the node belongs to a cluster with other nodes; otherwise it is standalone."""
         return bool(self.voters or self.join)
+
+    @property
+    def needs_other_nodes(self) -> bool:
+        """Whether the node cannot start alone, unlike a standalone node or the only voter."""
+        return bool(self.join) or len(self.voter_addresses) > 1
 
     @property
     def voter_addresses(self) -> dict[int, Address]:

@@ -36,6 +36,8 @@ from .addresses import (
     check_cluster_options,
     check_exposure,
     check_listeners,
+    control_weaknesses,
+    has_security,
     is_authenticating,
 )
 from .checkpointer import Checkpointer
@@ -76,11 +78,13 @@ from .replica.manager import ReplicaManager
 from .replica.movements import WatchedPartitions
 from .replica.store import PartitionStore
 from .replica_host import ReplicaHost
+from .security_problems import SecurityProblems
 
 if TYPE_CHECKING:
     from .cluster_member import ClusterMember
     from .controller.broker_lifecycle import BrokerLifecycle
     from .metrics.endpoints import Endpoints
+    from .network.control_security import ControlSecurity
 
 _DAMAGED = (CorruptLog, checkpoints.CorruptCheckpoint, UnknownRecord)
 _UNUSABLE = (StorageError, ForeignDirectory, OSError, RaftError, *_DAMAGED)
@@ -112,8 +116,9 @@ class Node:
         self._clock = clock or WallClock()
         self._expiration_clock = ExpirationClock(self._clock)
         self._random = random or SystemRandom()
-        self._connector = Connector()
-        """Opens all connections to other nodes, on both of their ports."""
+        self._connector = self._control_connector = Connector()
+        """They open all connections to other nodes: to their listener, and their control port."""
+        self._control_security: ControlSecurity | None = None
         self._dir = DataDir(self._files, self.data_dir)
         self.events = RecentEvents(config.node_id, self._clock.now_ms())
         self.stopping: asyncio.Future[Exception | None]
@@ -147,11 +152,13 @@ class Node:
         self._loop = loop = asyncio.get_running_loop()
         self.stopping = loop.create_future()
         _check_options(self.config)
-        self._server, self._control = Server(self.config, loop), ControlServer(loop)
+        if path := self.config.cluster_secret_file:
+            self._secret = read_secret(path, is_optional=self.config.cluster_secret_optional)
+        self._server, self._control = Server(self.config, loop, self._secret), ControlServer(loop)
+        self._problems = SecurityProblems(control_weaknesses(self.config))
+        self._secure_connectors()
         if self.config.metrics:
             self._endpoints = _new_endpoints(self._server)
-        if self.config.cluster_secret_file:
-            self._secret = read_secret(self.config.cluster_secret_file)
         try:
             await self._run_unless_failed(self._start_up())
         except BaseException as error:
@@ -189,11 +196,14 @@ class Node:
         self._create_parts()
         context = self._context()
         self._add_gate(context)
+        self._secure_control_port(context)
         if self.config.is_clustered:
             await self._join_cluster(context)
         await self._open_partitions()
         self._checkpointer.start()
         await self._server.serve(context)
+        if self._control_security is not None:
+            self._control_security.open()
         if self._member is None:
             await self._control.serve(self._control_context())
         else:
@@ -323,12 +333,35 @@ class Node:
             tuple(config.join_addresses),
             self._secret,
             is_member=bool(identity.cluster_id),
-            connector=self._connector,
+            connector=self._control_connector,
         )
 
     def _control_context(self) -> ControlContext:
         watched = WatchedPartitions(self._replicas, self._clock, self._loop)
-        return ControlContext(self._controller, self._replicas, self.events, watched, self._secret)
+        return ControlContext(
+            self._controller,
+            self._replicas,
+            self.events,
+            watched,
+            self._secret,
+            self._control_security,
+            self._problems,
+        )
+
+    def _secure_connectors(self) -> None:
+        """Give the connectors the security of their listeners; raises ConfigError."""
+        if (admission := self._server.admission) is not None:
+            from .security.node_connector import node_connectors  # Imported on use.
+
+            self._connector, self._control_connector = node_connectors(
+                self.config, admission.listeners, admission.node_password, self._problems
+            )
+
+    def _secure_control_port(self, context: Context) -> None:
+        if has_security(self.config):
+            from .network.control_security import ControlSecurity  # Imported on use.
+
+            self._control_security = ControlSecurity(context, self._server.admission)
 
     def _context(self) -> Context:
         return Context(

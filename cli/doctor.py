@@ -7,6 +7,7 @@
 Each check prints one line: ok, warn or bad, and a remedy.
 """
 
+import asyncio
 import os
 import platform
 import resource
@@ -25,6 +26,7 @@ from ..broker.kafka_directory import refuse_kafka_directory
 from ..broker.log import checkpoints
 from ..broker.process import raise_descriptor_limit
 from ..broker.raft.peers import ForeignDirectory
+from ..client.cluster import Cluster
 from ..client.config import parse_servers
 from ..client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
 from ..protocol.api import api_name, request_class
@@ -32,6 +34,7 @@ from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.api.produce import ProduceRequest
 from ..protocol.compression import CompressionType, compress, decompress
 from ..protocol.crc32c import crc32c
+from ..protocol.errors import ErrorCode
 from ..protocol.schema import schema_of
 from ..transport.connection import Connection
 from ..transport.connector import Connector
@@ -52,6 +55,7 @@ FULL_BYTES: Final = 64 << 20
 CHECK_INPUT: Final = b"123456789"
 CHECK_CRC: Final = 0xE3069283
 """The check value of CRC-32C (Castagnoli): the checksum of CHECK_INPUT."""
+_DENIED: Final = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
 MOUNTS: Final = "/proc/self/mounts"
 _REMOTE: Final = frozenset({"nfs", "nfs4", "cifs", "smb3", "9p", "fuse.sshfs", "ceph", "glusterfs"})
 _VOLATILE: Final = frozenset({"tmpfs", "ramfs"})
@@ -260,7 +264,7 @@ async def broker_findings(bootstrap: Bootstrap, is_expected: bool) -> list[Findi
     for host, port in parse_servers(bootstrap.servers):
         findings += await _broker(bootstrap.connector, host, port, is_expected)
     if any(each.check == "advertised" and each.status is Status.OK for each in findings):
-        findings += await _cluster(bootstrap)
+        findings += await _cluster(bootstrap) + await _between_nodes(bootstrap)
     return findings
 
 
@@ -302,6 +306,31 @@ async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
         return [warn(check, NO_CONTROLLER)]
     findings = [warn(check, each) for each in cluster_warnings(cluster, topics, quorum)]
     return findings or [ok(check, "every partition has a leader")]
+
+
+async def _between_nodes(bootstrap: Bootstrap) -> list[Finding]:
+    """Ask each node for its problems with the security of the traffic between nodes."""
+    try:
+        cluster = Cluster(**bootstrap.options, request_timeout_ms=TIMEOUT_MS)
+        async with await command.connect(cluster):
+            found = await asyncio.gather(*(_node(cluster, each.id) for each in cluster.brokers))
+    except KafkaError:
+        return []  # The check of the cluster has reported it.
+    return [finding for findings in found for finding in findings]
+
+
+async def _node(cluster: Cluster, node_id: int) -> list[Finding]:
+    check = "nodes"
+    try:
+        report = await cluster.security_report(node_id)
+    except KafkaError as error:
+        if not isinstance(error, AuthenticationFailed) and error.code is not _DENIED:
+            return []  # It has no control port, or this machine need not reach it.
+        return [warn(check, f"cannot ask the control port of node {node_id}: {error}")]
+    return [
+        *(bad(check, f"node {node_id} {each}") for each in report.failures),
+        *(warn(check, f"node {node_id}: {each}") for each in report.warnings),
+    ]
 
 
 def _apis(connection: Connection) -> Finding:

@@ -20,6 +20,7 @@ from typing import Final, NamedTuple, TypeVar, Unpack
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.control import (
     MAX_ELEMENTS,
+    CheckSecurity,
     DescribeSegments,
     Event,
     Events,
@@ -27,6 +28,7 @@ from ..protocol.control import (
     NodeEvents,
     ReadEvents,
     ReadNodeEvents,
+    SecurityReport,
     Segment,
     Segments,
     WatchPartition,
@@ -197,6 +199,14 @@ class Cluster(Client[Running]):
         return await running.control.ask(
             node_id, request, NodeEvents, timeout_ms or running.timeout_ms
         )
+
+    async def security_report(self, node_id: int) -> SecurityReport:
+        """Return what is wrong with the security between one node and the others, in sentences.
+
+        Raises UnsupportedByCluster unless the node runs minikafka 0.3.0 or later.
+        """
+        _, control, timeout_ms = self._require_running()
+        return await control.ask(node_id, CheckSecurity(), SecurityReport, timeout_ms)
 
 
 T = TypeVar("T")

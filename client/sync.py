@@ -636,6 +636,7 @@ class Cluster:
     refresh = blocking(cluster.Cluster.refresh)
     offsets = blocking(cluster.Cluster.offsets)
     node_events = blocking(cluster.Cluster.node_events)
+    security_report = blocking(cluster.Cluster.security_report)
     events = iterating(cluster.Cluster.events)
 
 

@@ -4,6 +4,8 @@
     ReadEvents          ->  Events               records of the metadata log: the cluster's history
     ReadNodeEvents      ->  NodeEvents           recent log lines of the node
     WatchPartition      ->  Movements            recent changes of a partition's offsets
+    CheckSecurity       ->  SecurityReport       what is wrong with the security between nodes
+    Authenticate        ->  Authenticated        one step of SASL
     any request         ->  Refused              an error: name of a Kafka error code, and a message
 
 Nodes also send these requests; those below the line only to the active controller:
@@ -22,7 +24,7 @@ Nodes also send these requests; those below the line only to the active controll
     AutoCreateTopics    ->  Done                 the same for topics that clients name
     Forward             ->  Forwarded            a client's request that changes the cluster
 
-`control_frame` defines their encoding. Clients may send only the first four, which change nothing.
+`control_frame` defines their encoding. Clients may send only the first six, which change nothing.
 The voters exchange their Raft messages in the same frames.
 """
 
@@ -191,6 +193,37 @@ class Movements:
     leader_epoch: int
     in_sync_replicas: tuple[int, ...]
     movements: tuple[Movement, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CheckSecurity:
+    """Return what is wrong with the security between this node and others."""
+
+
+@dataclass(frozen=True, slots=True)
+class SecurityReport:
+    """Sentences about one node. `failures` name the nodes that it cannot authenticate with.
+
+    `warnings` are about options that weaken its control port, and peers that the port has rejected.
+    """
+
+    warnings: tuple[str, ...]
+    failures: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Authenticate:
+    """The client's next message of a SASL mechanism, as in Kafka's SaslAuthenticate."""
+
+    mechanism: str
+    message: bytes = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class Authenticated:
+    """The server's next message of the mechanism, which knows whether that is the last one."""
+
+    message: bytes = field(repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -461,10 +494,15 @@ class Refused:
 
 
 REQUESTS: Final[Known] = {
-    each.__name__: each for each in (DescribeSegments, ReadEvents, ReadNodeEvents, WatchPartition)
+    each.__name__: each
+    for each in (
+        *(DescribeSegments, ReadEvents, ReadNodeEvents, WatchPartition),
+        *(CheckSecurity, Authenticate),
+    )
 }
 ANSWERS: Final[Known] = {
-    each.__name__: each for each in (Segments, Events, NodeEvents, Movements, Refused)
+    each.__name__: each
+    for each in (Segments, Events, NodeEvents, Movements, SecurityReport, Authenticated, Refused)
 }
 NODE_REQUESTS: Final[Known] = {
     each.__name__: each

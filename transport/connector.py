@@ -1,7 +1,7 @@
 """Opens every outgoing connection, of clients and of nodes, and so holds their credentials.
 
     connect           to a broker: TCP ──> TLS ──> ApiVersions ──> SASL
-    connect_control   to the control port of a node: TCP ──> TLS
+    connect_control   to the control port of a node: TCP ──> TLS ──> SASL
     diagnose          finds out why a broker has closed a new connection
 
 A client or a node has one Connector, and passes it to all its parts that connect. Sockets come from
@@ -84,7 +84,7 @@ class Connector:
             kinds = (OSError, UnicodeError, OverflowError, NetworkException)
             if not isinstance(error, kinds) or isinstance(error, CannotConnect):
                 raise
-            if refusal := self._tls_refusal(connection.lost_with, host, port):
+            if refusal := self.tls_refusal(connection.lost_with, host, port):
                 raise refusal from error
             reason = getattr(error, "strerror", None) or str(error) or "it closed the connection"
             kind = HungUp if _was_accepted(error) else CannotConnect
@@ -94,7 +94,14 @@ class Connector:
     async def connect_control(self, host: str, port: int, timeout_ms: int) -> ControlConnection:
         """Connect to a control port; raises AuthenticationFailed, or OSError as for a timeout."""
         async with asyncio.timeout(timeout_ms / 1000):
-            return await self._open(ControlConnection, host, port, timeout_ms)
+            connection = await self._open(ControlConnection, host, port, timeout_ms)
+            try:
+                if self.login is not None:
+                    await self.login.authenticate_control(connection, f"{host}:{port}")
+            except BaseException:
+                connection.close()
+                raise
+            return connection
 
     async def diagnose(
         self, host: str, port: int, error: KafkaError, timeout_ms: int
@@ -150,7 +157,7 @@ class Connector:
     async def _has_tls(self, host: str, port: int) -> bool:
         """Return whether the handshake of TLS succeeds, apart from the client's certificate."""
         try:
-            (await self.connect_control(host, port, DIAGNOSIS_TIMEOUT_MS)).close()
+            (await Connector(self.tls).connect_control(host, port, DIAGNOSIS_TIMEOUT_MS)).close()
         except ClientCertificateRejected:
             pass
         except OSError:
@@ -172,7 +179,7 @@ class Connector:
                 async with asyncio.timeout(timeout_s):
                     return (await loop.create_connection(protocol, address, port, **tls))[1]
             except OSError as error:
-                if refusal := self._tls_refusal(error, host, port):
+                if refusal := self.tls_refusal(error, host, port):
                     raise refusal from error
                 raise
 
@@ -185,9 +192,10 @@ class Connector:
                     raise
         return await attempt(last, limit_s)
 
-    def _tls_refusal(
+    def tls_refusal(
         self, error: BaseException | None, host: str, port: int
     ) -> AuthenticationFailed | None:
+        """Return the error for a connection that TLS has refused; None for other failures."""
         if self.tls is None:
             return None
         from .tls import refusal_of

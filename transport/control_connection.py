@@ -5,10 +5,13 @@ including the cancellation of a request: otherwise its response would be taken f
 """
 
 import asyncio
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from ..protocol.control_frame import MAX_ANSWER_BYTES, SIZE, Known, decode, encode, payload_size
 from ..protocol.primitives import ProtocolError
+
+if TYPE_CHECKING:
+    from ssl import SSLObject
 
 
 class ControlConnection(asyncio.StreamReaderProtocol):
@@ -28,6 +31,11 @@ class ControlConnection(asyncio.StreamReaderProtocol):
     def is_closed(self) -> bool:
         """Whether either side has closed the connection."""
         return self._socket.is_closing() or self._reader.at_eof()
+
+    @property
+    def tls(self) -> "SSLObject | None":
+        """The state of TLS; None without it."""
+        return self._socket.get_extra_info("ssl_object")
 
     async def exchange(self, request: object, cluster_id: str, known: Known) -> tuple[str, Any]:
         """Return the other node's cluster id and its response, of one of the `known` classes.

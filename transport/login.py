@@ -16,8 +16,10 @@ from typing import Any, Final, cast
 from ..protocol import sasl, scram
 from ..protocol.api.sasl_authenticate import SaslAuthenticateRequest, SaslAuthenticateResponse
 from ..protocol.api.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse
+from ..protocol.control import ANSWERS, Authenticate, Authenticated, Refused
 from ..protocol.errors import ErrorCode, KafkaError
 from .connection import Connection
+from .control_connection import ControlConnection
 from .errors import (
     AuthenticationFailed,
     MechanismNotEnabled,
@@ -87,6 +89,19 @@ class Login:
 
         await self.prove(address, exchange)
         return lifetime_ms
+
+    async def authenticate_control(self, connection: ControlConnection, address: str) -> None:
+        """Authenticate a connection to a control port; raises as `prove`, and ConnectionError."""
+
+        async def exchange(message: bytes) -> bytes:
+            request = Authenticate(self.mechanism, message)
+            _, response = await connection.exchange(request, "", ANSWERS)
+            if isinstance(response, Authenticated):
+                return response.message
+            reason = response.message if isinstance(response, Refused) else "nothing that fits"
+            raise self.rejected(address, reason)
+
+        await self.prove(address, exchange)
 
     async def prove(self, address: str, exchange: Exchange) -> None:
         """Run the mechanism, over any protocol; raises AuthenticationFailed and NoToken."""

@@ -13,6 +13,7 @@ from ...protocol.api.alter_user_scram_credentials import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.scram import MAX_ITERATIONS, MIN_ITERATIONS, credential_of
+from ..config import NODE_USER
 from ..options import shown
 from .command import CommandResult
 from .image import Image
@@ -38,6 +39,9 @@ def _alter_user(
     name, mechanism = change.name, MECHANISMS.get(change.mechanism)
     if not name:
         return CommandResult([], ErrorCode.UNACCEPTABLE_CREDENTIAL, "the user name is empty")
+    if name == NODE_USER:
+        message = f"the name {NODE_USER} is reserved for nodes"
+        return CommandResult([], ErrorCode.UNACCEPTABLE_CREDENTIAL, message)
     if mechanism is None:
         message = f"unknown SCRAM mechanism {change.mechanism}"
         return CommandResult([], ErrorCode.UNSUPPORTED_SASL_MECHANISM, message)

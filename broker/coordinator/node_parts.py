@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ...transport.connector import Connector
-from ..addresses import peer_address
+from ..addresses import peer_address, peer_listener
 from ..config import BrokerConfig
 from ..process import ExpirationClock, WallClock
 from ..replica.manager import ReplicaManager
@@ -45,7 +45,8 @@ class NodeParts:
             from .brokers import Brokers  # Imported on use, for a fast start.
 
             brokers, routes = self.image.brokers, self.config.routes
-            address_of = partial(peer_address, brokers=brokers, routes=routes)
+            listener = peer_listener(self.config)
+            address_of = partial(peer_address, brokers=brokers, routes=routes, listener=listener)
             self._brokers = Brokers(self.config.node_id, address_of, self.loop, self.connector)
         return self._brokers
 

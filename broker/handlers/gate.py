@@ -19,6 +19,7 @@ from ...protocol.acls import CLUSTER_NAME, AclOperation, ResourceType
 from ...protocol.api import ApiKey, request_class, response_class
 from ...protocol.api.describe_configs import ConfigResourceType
 from ...protocol.codec import schema_of
+from ...protocol.control_frame import CONTROL_LISTENER
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..security.authorizer import Authorizer, configured_authorizer, super_users_of
@@ -134,6 +135,8 @@ class Gate:
         """Return why the client may not use the resource that a name or an element stands for."""
         resource_type = permission.resource_type
         if resource_type is None:
+            if _asks_for_control_port(element):
+                return None  # The control port checks the permissions of its clients itself.
             resource_type = _CONFIG_RESOURCES.get(element.resource_type, CLUSTER)
         name = CLUSTER_NAME if resource_type == CLUSTER else self._name_of(element)
         if name is None:
@@ -188,6 +191,11 @@ def _name_field(element_class: type[Any]) -> str:
     names = {each.name for each in schema_of(element_class).fields}
     (name,) = names & {"name", "topic", "group_id", "resource_name"}
     return name
+
+
+def _asks_for_control_port(element: Any) -> bool:
+    keys = getattr(element, "configuration_keys", None)
+    return element.resource_type == ConfigResourceType.BROKER and keys == [CONTROL_LISTENER]
 
 
 def _message(operation: AclOperation, resource_type: ResourceType) -> str:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from ...protocol.api.describe_quorum import missing_votes
 from ...transport.connector import Connector
+from ..addresses import peer_listener
 from ..controller.image import Image
 from ..controller.records import BrokerState
 from ..coordinator.registry import OFFSETS_TOPIC
@@ -55,7 +56,8 @@ class NodeMetrics:
         self._times = times
         self._load = EventLoopLoad()
         context = server.context
-        self._leaders = OtherLeaders(context.controller.image, context.config.routes, connector)
+        image, config = context.controller.image, context.config
+        self._leaders = OtherLeaders(image, config.routes, connector, peer_listener(config))
         self._lag = ConsumerLag(context.replicas, self._leaders)
 
     async def page(self) -> list[bytes]:

@@ -53,11 +53,15 @@ class OtherLeaders:
     """
 
     def __init__(
-        self, image: Image, routes: Mapping[int, Address], connector: Connector = PLAINTEXT
+        self,
+        image: Image,
+        routes: Mapping[int, Address],
+        connector: Connector = PLAINTEXT,
+        listener: str = "",
     ) -> None:
         self._connector = connector
         self._image = image
-        self._routes = routes
+        self._routes, self._listener = routes, listener
         self._connections: dict[int, Connection] = {}
         self._silent: set[int] = set()
         """Brokers that have not responded, and get no more requests until `end_offsets` is called.
@@ -129,7 +133,7 @@ class OtherLeaders:
         self, broker_id: int, request: object, response_class: type[T], version: int | None = None
     ) -> T | None:
         """Return the response of a broker; None if there is none in time."""
-        address = peer_address(broker_id, self._image.brokers, self._routes)
+        address = peer_address(broker_id, self._image.brokers, self._routes, self._listener)
         if address is None or broker_id in self._silent:
             return None
         connection = self._connections.get(broker_id)

@@ -8,4 +8,6 @@ flow                when a connection is read, and when its requests run
 timeouts            when a connection is idle or stuck
 scheduler           the turns of all connections, and the end of an event
 control_port        the port for other nodes, and for clients that inspect the node
+control_access      what the peer of one of its connections may do
+control_security    the same with TLS, SASL or ACLs
 """

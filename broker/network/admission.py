@@ -15,7 +15,7 @@ from ...protocol.scram import HASHES
 from ..config import BrokerConfig
 from ..controller.controller import Controller
 from ..options import ConfigError
-from ..raft.cluster_secret import read_secret
+from ..raft.cluster_secret import ClusterSecret
 from ..security.listeners import ListenerSecurity, listener_security
 from ..security.users import Users, read_first_user
 from .connection import Connection
@@ -31,13 +31,22 @@ class Admission:
     users: Users
     """Set by `open`."""
 
-    def __init__(self, config: BrokerConfig, listeners: Iterable[str], max_sockets: int) -> None:
+    def __init__(
+        self,
+        config: BrokerConfig,
+        listeners: Iterable[str],
+        max_sockets: int,
+        secret: ClusterSecret | None,
+    ) -> None:
         """Load the files of these listeners; raises ConfigError."""
         self.listeners = {name: listener_security(config, name) for name in listeners}
         self.buffer = memoryview(bytearray(READ_BYTES))
         self.successes = Counter[str]()
         self.failures = Counter[str]()
-        self._node_id, self._secret_file = config.node_id, config.cluster_secret_file
+        self.node_password = secret.derive("the nodes' password").hex() if secret else ""
+        """The password of NODE_USER; empty without a cluster secret."""
+        self._decoy_key = secret.derive("decoy salts") if secret else secrets.token_bytes(32)
+        self._node_id = config.node_id
         self._first_user = read_first_user(config.sasl_first_user_file)
         self._limit = min(MAX_UNAUTHENTICATED, max_sockets // 2)
         self._waiting: dict[str, dict[Connection, None]] = {}
@@ -46,9 +55,7 @@ class Admission:
 
     async def open(self, controller: Controller) -> None:
         """Take the users from the metadata; raises ConfigError if a SASL listener has none."""
-        secret = read_secret(self._secret_file) if self._secret_file else None
-        decoy_key = secret.derive("decoy salts") if secret else secrets.token_bytes(32)
-        self.users = Users(controller.image, self._first_user, decoy_key)
+        self.users = Users(controller.image, self._first_user, self._decoy_key, self.node_password)
         for listener in self.listeners.values():
             if listener.mechanisms and not self._has_users(listener):
                 remedy = "set sasl.first.user.file to a file with NAME:PASSWORD"

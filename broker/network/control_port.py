@@ -3,7 +3,7 @@
     size|request -> right cluster? -> node or client? -> handler -> size|response, then the next one
                                         │
                                         ├ client: one request at a time, over all connections
-                                        └ node:   at once; needs the cluster secret, if there is one
+                                        └ node:   at once; needs the proof that it is one
 
 Each connection has a task of its own, which handles one request at a time (`serve_connection`).
 
@@ -11,8 +11,8 @@ Each connection has a task of its own, which handles one request at a time (`ser
 delay a record on the clients' port by at most one request. Requests of nodes do not wait for a
 turn, and may wait for new data.
 
-**Access.** If the cluster has a secret, a peer must prove that it knows it before it can send the
-requests of nodes (`NodeAccess`). A node begins with WhoVotes, and may send larger requests after
+**Access.** Each connection has a `PeerAccess`, which decides what its peer may send; with TLS, SASL
+or ACLs, see `control_security.py`. A node begins with WhoVotes, and may send larger requests after
 it. Only clients' connections are closed to make room for a new connection, so clients cannot keep
 nodes out. While a cluster is being created, some requests have no cluster id yet.
 
@@ -23,17 +23,18 @@ line in the log.
 import asyncio
 import logging
 from bisect import bisect_left
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...protocol.control import (
     MAX_ELEMENTS,
     MAX_EVENT_BYTES,
     NODE_REQUESTS,
     REQUESTS,
-    Challenge,
+    Authenticate,
+    CheckSecurity,
     DescribeSegments,
     Event,
     Events,
@@ -66,12 +67,17 @@ from ..log.files import StorageError
 from ..log.scan import CorruptLog
 from ..log.segment import Segment as LogSegment
 from ..process import first_refused_descriptor
-from ..raft.cluster_secret import CLIENT_ROLE, NONCE_BYTES, SERVER_ROLE, ClusterSecret, Handshake
+from ..raft.cluster_secret import ClusterSecret
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import RaftFetchRequest, VoteRequest
 from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
 from ..replica.partition import Partition
+from ..security_problems import SecurityProblems
+from .control_access import PeerAccess
+
+if TYPE_CHECKING:
+    from .control_security import ControlSecurity
 
 MAX_CONNECTIONS = 100
 """Maximum number of connections, of nodes and clients together."""
@@ -85,9 +91,6 @@ ANSWER_TIMEOUT_S = 30.0
 """Maximum time for the peer to receive a response."""
 HANDLING_TIMEOUT_S = 30.0
 """Maximum time to handle a node's request; longer than the requests that wait for new data."""
-FAILURE_DELAY_S = 0.1
-"""Delay of the response to a wrong proof of the cluster secret, which slows down guessing (as in
-Kafka)."""
 KNOWN: Known = {
     **REQUESTS,
     **NODE_REQUESTS,
@@ -95,16 +98,8 @@ KNOWN: Known = {
     "FetchRequest": RaftFetchRequest,
 }
 """All requests that this port accepts."""
-MAKE_CLUSTERS = (Hello, Proof, WhoVotes, VoteRequest, RaftFetchRequest)
+MAKE_CLUSTERS = (Authenticate, Hello, Proof, WhoVotes, VoteRequest, RaftFetchRequest)
 """Requests that may lack a cluster id, because the sender or the receiver has none yet."""
-_NOT_PROVEN = (
-    "the nodes of this cluster share a secret: start every node with the same --cluster-secret-file"
-)
-_WRONG = "the two nodes have different secrets in --cluster-secret-file"
-_NO_SECRET = (
-    "the node at this address has no cluster secret: "
-    "start every node with the same --cluster-secret-file"
-)
 log = logging.getLogger("minikafka.control")
 
 
@@ -117,7 +112,10 @@ class ControlContext:
     events: RecentEvents
     watched: WatchedPartitions
     secret: ClusterSecret | None = None
-    """The secret that nodes must prove to know; None if every peer may act as a node."""
+    """The secret by which peers prove that they are nodes."""
+    security: "ControlSecurity | None" = None
+    """None if the node has neither TLS nor SASL nor ACLs."""
+    problems: SecurityProblems = field(default_factory=SecurityProblems)
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while a client's request is handled, so that there is one at a time."""
 
@@ -135,7 +133,7 @@ class ControlServer:
         self._context: ControlContext
         self._listener: asyncio.Server | None = None
         self._is_closed = False
-        self._connections: dict[asyncio.Task[None], NodeAccess] = {}
+        self._connections: dict[asyncio.Task[None], PeerAccess] = {}
 
     async def bind(self, host: str, port: int) -> tuple[str, int]:
         """Reserve the address and return it; raises OSError if it is not available."""
@@ -182,8 +180,13 @@ class ControlServer:
             )
             writer.transport.abort()
             return
-        access = NodeAccess(self._context.secret, self._context.controller.random.randbytes)
-        task = self._loop.create_task(serve_connection(reader, writer, self._context, access))
+        context = self._context
+        secret, random_bytes = context.secret, context.controller.random.randbytes
+        if context.security is None:
+            access = PeerAccess(secret, random_bytes)
+        else:
+            access = context.security.new_access(secret, random_bytes, peer_host(writer))
+        task = self._loop.create_task(serve_connection(reader, writer, context, access))
         self._connections[task] = access
         task.add_done_callback(partial(self._ended, writer))
 
@@ -192,7 +195,10 @@ class ControlServer:
         writer.transport.abort()  # A task that was cancelled before it ran has not closed it.
 
     def _make_room(self) -> bool:
-        """Close a client's connection if there are too many; False if all belong to nodes."""
+        """Close a client's connection, first a stranger's, if there are too many.
+
+        Returns False if all belong to nodes.
+        """
         if len(self._connections) < MAX_CONNECTIONS:
             return True
         clients = (
@@ -200,7 +206,7 @@ class ControlServer:
             for task, access in self._connections.items()
             if not access.is_node and not task.cancelling()
         )
-        oldest = next(clients, None)
+        oldest = max(clients, key=lambda task: self._connections[task].is_stranger, default=None)
         if oldest is not None:
             log.warning(
                 "limit of %d connections to the control plane reached: closing the oldest one "
@@ -211,98 +217,63 @@ class ControlServer:
         return oldest is not None
 
 
-class NodeAccess:
-    """Whether the peer of one connection may send the requests of nodes.
-
-        closed ──Hello──> challenged ──correct Proof──> open
-                              └────────wrong Proof────> failed: the connection is closed
-
-    Without a cluster secret, access is open from the start. A peer that fails may connect again.
-    """
-
-    def __init__(self, secret: ClusterSecret | None, random_bytes: Callable[[int], bytes]) -> None:
-        self.is_open = secret is None
-        self.has_failed = False
-        self.is_node = False
-        """Whether the peer has sent WhoVotes, as only nodes do."""
-        self._secret = secret
-        self._random_bytes = random_bytes
-        self._handshake: Handshake | None = None
-
-    def challenge(
-        self, hello: Hello, peer_cluster_id: str, own_cluster_id: str
-    ) -> Challenge | Refused:
-        """Return the challenge for a peer that wants to prove that it knows the cluster secret."""
-        if self._secret is None:
-            return _not_authorized(_NO_SECRET)
-        if len(hello.nonce) != NONCE_BYTES:
-            return _not_authorized(f"a nonce must have {NONCE_BYTES} bytes")
-        own_nonce = self._random_bytes(NONCE_BYTES)
-        self._handshake = Handshake(hello.nonce, own_nonce, peer_cluster_id, own_cluster_id)
-        return Challenge(own_nonce)
-
-    async def check(self, proof: Proof) -> Proof | Refused:
-        """Allow requests of nodes if the proof is correct; each challenge allows one attempt."""
-        handshake, self._handshake = self._handshake, None
-        if self._secret is None or handshake is None:
-            return _not_authorized(_NOT_PROVEN)
-        if not self._secret.is_proof(proof.proof, CLIENT_ROLE, handshake):
-            self.has_failed = True
-            await asyncio.sleep(FAILURE_DELAY_S)
-            return _not_authorized(_WRONG)
-        self.is_open = True
-        return Proof(self._secret.prove(SERVER_ROLE, handshake))
-
-
-def _not_authorized(message: str) -> Refused:
-    return Refused("CLUSTER_AUTHORIZATION_FAILED", message)
-
-
 async def serve_connection(
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
     context: ControlContext,
-    access: NodeAccess,
+    access: PeerAccess,
 ) -> None:
     """Handle requests until the peer disconnects, is too slow, or breaks the protocol."""
-    transport = writer.transport
-    transport.set_write_buffer_limits(high=0)  # drain() waits until the socket has taken all.
-    max_bytes = MAX_REQUEST_BYTES
+    writer.transport.set_write_buffer_limits(high=0)  # drain() waits until the socket has all.
+    host, peer = peer_host(writer), peer_name(writer)
+    closing = "closing the connection from %s to the control plane: %s"
     try:
-        while True:
-            request = await _read_frame(reader, max_bytes)
-            response = await handle_frame(request, context, access, writer)
-            if isinstance(response, Voters):
-                access.is_node = True
-                max_bytes = MAX_NODE_REQUEST_BYTES
-            if transport.is_closing():
-                raise ConnectionResetError
-            writer.write(encode(response, context.cluster_id))
-            async with asyncio.timeout(ANSWER_TIMEOUT_S):
-                await writer.drain()
-            if access.has_failed:
-                raise ProtocolError(
-                    "the peer has a different cluster secret; "
-                    "check --cluster-secret-file on both nodes"
-                )
+        async with asyncio.timeout_at(access.deadline_s):
+            reader, writer = await access.greet(reader, writer)
+        await _serve_requests(reader, writer, context, access)
     except (asyncio.IncompleteReadError, ConnectionError):
         writer.close()  # The peer has disconnected.
     except ProtocolError as error:
-        log.warning(
-            "closing the connection from %s to the control plane: %s", peer_name(writer), error
-        )
-        transport.abort()
+        access.warn(closing, peer, error)
     except TimeoutError:
         # This happens all the time: the web UI and nodes connect again with their next request.
-        log.debug(
-            "closing the connection from %s to the control plane: the peer is idle or too slow",
-            peer_name(writer),
-        )
-        transport.abort()
+        log.debug(closing, peer, "the peer is idle or too slow")
     finally:
-        if not transport.is_closing():  # The node is stopping, or a handler has failed.
-            transport.abort()
+        if access.failure:
+            access.warn(closing, peer, access.failure)
+            context.problems.rejected(host, access.failure)
+        if not writer.transport.is_closing():
+            writer.transport.abort()
         context.controller.connection_closed(writer)
+
+
+async def _serve_requests(
+    reader: asyncio.StreamReader,
+    writer: asyncio.StreamWriter,
+    context: ControlContext,
+    access: PeerAccess,
+) -> None:
+    """Handle requests; return when the peer has failed to authenticate."""
+    max_bytes = MAX_REQUEST_BYTES
+    while True:
+        request = await _read_frame(reader, max_bytes, access.deadline_s)
+        refused = access.refuse_connection()
+        response = refused or await handle_frame(request, context, access, writer)
+        if isinstance(response, Voters):
+            access.is_node = True
+            max_bytes = MAX_NODE_REQUEST_BYTES
+        if writer.transport.is_closing():
+            raise ConnectionResetError
+        writer.write(encode(response, "" if refused else context.cluster_id))
+        async with asyncio.timeout(ANSWER_TIMEOUT_S):
+            await writer.drain()
+        if access.failure:
+            return
+
+
+def peer_host(writer: asyncio.StreamWriter) -> str:
+    """Return the peer's IP address."""
+    return (writer.get_extra_info("peername") or ("?",))[0]
 
 
 def peer_name(writer: asyncio.StreamWriter) -> str:
@@ -311,16 +282,21 @@ def peer_name(writer: asyncio.StreamWriter) -> str:
     return f"{peer[0]}:{peer[1]}"
 
 
-async def _read_frame(reader: asyncio.StreamReader, max_bytes: int) -> bytes:
+async def _read_frame(
+    reader: asyncio.StreamReader, max_bytes: int, deadline_s: float | None
+) -> bytes:
     """Return the bytes of the next request, without its size."""
-    async with asyncio.timeout(IDLE_TIMEOUT_S):
-        head = await reader.readexactly(SIZE.size)
-    async with asyncio.timeout(FRAME_TIMEOUT_S):
-        return await reader.readexactly(payload_size(head, max_bytes))
+    if deadline_s is not None and asyncio.get_running_loop().time() > deadline_s:
+        raise TimeoutError  # A timeout would miss requests that have arrived already.
+    async with asyncio.timeout_at(deadline_s):
+        async with asyncio.timeout(IDLE_TIMEOUT_S):
+            head = await reader.readexactly(SIZE.size)
+        async with asyncio.timeout(FRAME_TIMEOUT_S):
+            return await reader.readexactly(payload_size(head, max_bytes))
 
 
 async def handle_frame(
-    frame: bytes, context: ControlContext, access: NodeAccess, connection: Any = None
+    frame: bytes, context: ControlContext, access: PeerAccess, connection: Any = None
 ) -> Any:
     """Return the response, a message of `protocol/control.py`; raises ProtocolError."""
     try:
@@ -336,8 +312,12 @@ async def handle_frame(
     try:
         if is_from_node:
             return await _handle_node_request(request, cluster_id, context, access, connection)
+        if isinstance(request, Authenticate):
+            await _wait_for_turn(context)  # The check of a password must not keep the turn.
+            return await access.authenticate(request)
         async with context.turn:
-            response = await _handle_client_request(request, context)
+            refused = access.refuse_client(request)
+            response = refused or await _handle_client_request(request, context)
             await asyncio.sleep(0)
         return response
     except ControllerUnavailable as error:
@@ -354,6 +334,8 @@ async def _handle_client_request(request: Any, context: ControlContext) -> Any:
             return read_events(request, context)
         case ReadNodeEvents(from_sequence, is_detailed):
             return context.events.read(from_sequence, is_detailed=is_detailed)
+        case CheckSecurity():
+            return context.problems.report()
         case WatchPartition(topic, index, from_sequence):
             partition = _find_partition(topic, index, context)
             if isinstance(partition, Refused):
@@ -394,7 +376,7 @@ def _refuse_cluster(
 
 
 async def _handle_node_request(
-    request: Any, cluster_id: str, context: ControlContext, access: NodeAccess, connection: Any
+    request: Any, cluster_id: str, context: ControlContext, access: PeerAccess, connection: Any
 ) -> Any:
     if not access.is_node:
         await _wait_for_turn(context)
@@ -402,8 +384,10 @@ async def _handle_node_request(
         return access.challenge(request, cluster_id, context.cluster_id)
     if isinstance(request, Proof):
         return await access.check(request)
-    if not access.is_open:
-        return _not_authorized(_NOT_PROVEN)
+    if refused := access.refuse_node():
+        if connection is not None:
+            context.problems.rejected(peer_host(connection), refused.message)
+        return refused
     try:
         async with asyncio.timeout(HANDLING_TIMEOUT_S):
             return await context.controller.handle_request(request, connection)
@@ -473,7 +457,7 @@ def _first_from(segments: Sequence[LogSegment], offset: int) -> LogSegment | Non
 def read_events(request: ReadEvents, context: ControlContext) -> Events | Refused:
     """Return committed records of the metadata log, as many as fit into one response.
 
-    Records about users and ACLs have only their type, because every peer may send this request.
+    Records about users and ACLs have only their type, because clients may send this request.
     """
     controller = context.controller
     end_offset = controller.committed_offset

@@ -18,9 +18,7 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.sasl import Refused
 from ..handlers.exchange import ANONYMOUS, Exchange, Route
 from ..handlers.routes import find_route
-from ..options import shown
 from ..security.authentication import Authentication, State
-from ..security.x509 import read_certificate
 from .admission import Admission
 from .connection import Connection
 
@@ -94,18 +92,13 @@ class SecureConnection(Connection):
             self.accept(ANONYMOUS, 0)
             return
         try:
-            subject = read_certificate(certificate).subject
-        except ValueError:
-            self.fail("the subject of its certificate is malformed")
-            return
-        if user := self._listener.principal_rules.user_of(subject):
-            self.accept(f"User:{user}", 0)
-        else:
-            self.fail(f"ssl.principal.mapping.rules gives no name for {shown(subject)}")
+            self.accept(self._listener.principal_of(certificate), 0)
+        except ValueError as error:
+            self.fail(str(error))
 
-    def accept(self, principal: str, lifetime_ms: int) -> None:
+    def accept(self, principal: str, lifetime_ms: int, *, is_node: bool = False) -> None:
         """Serve the client as this principal, for this time; 0: without a limit."""
-        self.session.principal = principal
+        self.session.principal, self.session.is_node = principal, is_node
         self._valid_until_s = self._loop.time() + lifetime_ms / 1000 if lifetime_ms else math.inf
         self._is_stranger, self._early_requests = False, 0
         self._admission.leave(self)

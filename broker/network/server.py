@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, TypeVar
 from ...transport.closed_peers import closed_peers
 from ...transport.framing import FrameBuffers
 from .. import process
-from ..addresses import PLAINTEXT, secure_listeners
+from ..addresses import PLAINTEXT, control_listener, secure_listeners, security_protocol
 from ..config import BrokerConfig
 from ..handlers.context import Context
 from ..handlers.dispatcher import Dispatcher
@@ -20,6 +20,7 @@ from .connection import Connection
 from .scheduler import Scheduler
 
 if TYPE_CHECKING:
+    from ..raft.cluster_secret import ClusterSecret
     from .admission import Admission
 
 SWEEP_INTERVAL_S = 1.0
@@ -44,7 +45,12 @@ log = logging.getLogger("minikafka.server")
 class Server:
     """The server for clients: listens on one or more addresses, and owns the connections."""
 
-    def __init__(self, config: BrokerConfig, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self,
+        config: BrokerConfig,
+        loop: asyncio.AbstractEventLoop,
+        secret: "ClusterSecret | None" = None,
+    ) -> None:
         """Raises ConfigError if the certificates or the users of a listener cannot be loaded."""
         self.buffers = FrameBuffers(config.queued_max_request_bytes)
         self.dispatcher = Dispatcher(find_route_until(config.chapter))
@@ -52,11 +58,12 @@ class Server:
         self.refused_from = first_refused_descriptor()
         """The lowest file descriptor that is reserved for files: sockets must be below it."""
         self.admission: Admission | None = None
-        """None if no listener has TLS or SASL."""
-        if names := secure_listeners(config):
+        """None if no listener has TLS or SASL, not even that of the control port."""
+        names = dict.fromkeys([*secure_listeners(config), control_listener(config)])
+        if names := [name for name in names if security_protocol(config, name) != PLAINTEXT]:
             from . import admission  # Imported on use: most nodes need none of it.
 
-            self.admission = admission.Admission(config, names, self.refused_from)
+            self.admission = admission.Admission(config, names, self.refused_from, secret)
         self._loop = loop
         self._connections: dict[Connection, None] = {}
         self._memory_bytes = 0

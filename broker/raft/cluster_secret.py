@@ -13,8 +13,9 @@ an unauthenticated client receives no proof against which it could test guesses 
 The *handshake* consists of both nonces and the cluster ids that both sides sent. A proof for one
 cluster is therefore invalid for another cluster with the same secret.
 
-Not protected: messages after the handshake are neither signed nor encrypted. An attacker who can
-change packets between two nodes does not need the secret; run the nodes in a private network.
+Inside TLS it also has a value that is unique to the connection, so a peer with a valid certificate
+cannot pass another node's proof on. Without TLS, messages after the handshake are neither signed
+nor encrypted: an attacker who can change packets between two nodes does not need the secret.
 """
 
 import hmac
@@ -22,8 +23,12 @@ import logging
 import stat
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from ..options import ConfigError
+
+if TYPE_CHECKING:
+    from ssl import SSLObject
 
 CLIENT_ROLE, SERVER_ROLE = "asks", "answers"
 """The roles in the proofs; these values are part of the protocol."""
@@ -40,14 +45,25 @@ class Handshake:
     server_nonce: bytes
     client_cluster_id: str
     server_cluster_id: str
+    binding: bytes = b""
+    """See `channel_binding`."""
+
+
+def channel_binding(tls: "SSLObject | None") -> bytes:
+    """Return bytes that only the two ends of a TLS connection share; none without TLS.
+
+    They are the client's Finished message ("tls-unique", RFC 5929), because `ssl` cannot export
+    keys. Its known weakness needs a resumed session, and nodes resume none.
+    """
+    return b"" if tls is None else tls.get_channel_binding("tls-unique") or b""
 
 
 class ClusterSecret:
     """The secret that the nodes of a cluster share. It never appears in logs and errors."""
 
-    __slots__ = ("_secret",)
+    __slots__ = ("_secret", "is_optional")
 
-    def __init__(self, content: bytes) -> None:
+    def __init__(self, content: bytes, *, is_optional: bool = False) -> None:
         """Use the content of a file as the secret; raises ValueError if its length is invalid."""
         secret = content.strip()
         if not MIN_SECRET_BYTES <= len(secret) <= MAX_SECRET_BYTES:
@@ -56,6 +72,8 @@ class ClusterSecret:
                 f"not {len(secret)}"
             )
         self._secret = secret
+        self.is_optional = is_optional
+        """Whether this node also works with nodes that have no secret yet."""
 
     def prove(self, role: str, handshake: Handshake) -> bytes:
         """Return the proof that the side with this role knows the secret."""
@@ -66,6 +84,7 @@ class ClusterSecret:
             handshake.server_nonce,
             handshake.client_cluster_id.encode(),
             handshake.server_cluster_id.encode(),
+            *([handshake.binding] if handshake.binding else []),  # 0.2.0 has no such part.
         ):
             # With lengths, no two greetings are the same bytes.
             proof.update(len(part).to_bytes(4, "big") + part)
@@ -88,12 +107,12 @@ _OTHERS = stat.S_IRWXG | stat.S_IRWXO
 log = logging.getLogger("minikafka.node")
 
 
-def read_secret(path: str) -> ClusterSecret:
+def read_secret(path: str, *, is_optional: bool = False) -> ClusterSecret:
     """Return the secret in a file, without surrounding white space; raises ConfigError."""
     file = Path(path)
     try:
         content, mode = file.read_bytes(), file.stat().st_mode
-        secret = ClusterSecret(content)
+        secret = ClusterSecret(content, is_optional=is_optional)
     except OSError as error:
         raise ConfigError(f"--cluster-secret-file {path}: {error.strerror}") from error
     except ValueError as error:

@@ -23,7 +23,14 @@ from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed
 from ..config import Address, format_address
-from .cluster_secret import CLIENT_ROLE, NONCE_BYTES, SERVER_ROLE, ClusterSecret, Handshake
+from .cluster_secret import (
+    CLIENT_ROLE,
+    NONCE_BYTES,
+    SERVER_ROLE,
+    ClusterSecret,
+    Handshake,
+    channel_binding,
+)
 from .messages import RaftFetchResponse, VoteResponse
 
 CONNECT_MS = 10_000
@@ -54,8 +61,9 @@ class Link:
         check_peer: Callable[[Voters], str | None],
         secret: ClusterSecret | None,
         random: Random,
+        logged_errors: dict[Address, str] | None = None,
     ) -> None:
-        """Create the link; it connects for the first request."""
+        """Links that share `logged_errors` log the same error only once."""
         self._connector = connector
         self._address = address
         self._cluster_id = cluster_id
@@ -70,7 +78,7 @@ class Link:
         self._used_s = 0.0
         self._failures = 0
         self._next_attempt_s = 0.0
-        self._logged_error: str | None = None
+        self._logged_errors = {} if logged_errors is None else logged_errors
 
     async def send_request(self, request: Any, timeout_ms: int) -> Any:
         """Send a request and return the response, maybe Refused; raises ControllerUnavailable."""
@@ -127,22 +135,25 @@ class Link:
             raise ControllerUnavailable(f"cannot connect to {self}: {reason}") from error
         try:
             if self._secret is not None:
-                await self._authenticate(self._secret)
+                await self._authenticate(self._secret, channel_binding(self._connection.tls))
             self._check_voters(await self._exchange(WhoVotes()))
         except WrongPeer as error:
             self.close()
-            if str(error) != self._logged_error:
+            if str(error) != self._logged_errors.get(self._address):
                 log.error("%s", error)
-            self._logged_error = str(error)
+            self._logged_errors[self._address] = str(error)
             raise
         self._failures = 0
-        self._logged_error = None
+        self._logged_errors.pop(self._address, None)
 
-    async def _authenticate(self, secret: ClusterSecret) -> None:
+    async def _authenticate(self, secret: ClusterSecret, binding: bytes) -> None:
         """Prove to the other node that this one knows the cluster secret, and check its proof."""
         nonce, cluster_id = self._random.randbytes(NONCE_BYTES), self._cluster_id()
-        challenge = self._expect(Challenge, await self._exchange(Hello(nonce)))
-        handshake = Handshake(nonce, challenge.nonce, cluster_id, self._their_cluster_id)
+        response = await self._exchange(Hello(nonce))
+        if secret.is_optional and isinstance(response, Refused):
+            return  # It has no secret yet. Any other reason refuses the next request too.
+        challenge = self._expect(Challenge, response)
+        handshake = Handshake(nonce, challenge.nonce, cluster_id, self._their_cluster_id, binding)
         own_proof = Proof(secret.prove(CLIENT_ROLE, handshake))
         proof = self._expect(Proof, await self._exchange(own_proof)).proof
         if not secret.is_proof(proof, SERVER_ROLE, handshake):
@@ -172,6 +183,12 @@ class Link:
             exchange = self._connection.exchange(request, self._cluster_id(), RESPONSES)
             self._their_cluster_id, response = await exchange
         except ConnectionError as error:
+            # In TLS 1.3, a server checks the client's certificate after the handshake.
+            if self._connector.tls_refusal(error.__cause__, *self._address):
+                raise WrongPeer(
+                    f"{self} does not accept the certificate of this node: check "
+                    "ssl.keystore.location here, and ssl.truststore.location there"
+                ) from error
             raise ControllerUnavailable(f"{self}: {error}") from error
         self._check_cluster_id(response)
         self._used_s = asyncio.get_running_loop().time()

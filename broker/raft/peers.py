@@ -123,6 +123,7 @@ class Peers:
         self._cluster_id = cluster_id
         self._random = random
         self._links: dict[tuple[int, str], Link] = {}
+        self._logged_errors: dict[Address, str] = {}
         self._join_links = [self._link(address, lambda _: None) for address in config.join]
 
     @property
@@ -266,7 +267,15 @@ class Peers:
 
     def _link(self, address: Address, check_peer: Callable[[Voters], str | None]) -> Link:
         connector, secret = self._config.connector, self._config.secret
-        return Link(connector, address, self._cluster_id, check_peer, secret, self._random)
+        return Link(
+            connector,
+            address,
+            self._cluster_id,
+            check_peer,
+            secret,
+            self._random,
+            self._logged_errors,
+        )
 
     def _check_peer(self, node_id: int, response: Voters) -> str | None:
         """Return why the node at a voter's address is the wrong one; None if it is right."""

@@ -46,7 +46,7 @@ from ...protocol.api.fetch import (
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..addresses import peer_address
+from ..addresses import peer_address, peer_listener
 from ..config import BrokerConfig
 from ..log.files import Files, StorageError, StorageFailed
 from ..log.scan import CorruptLog
@@ -104,7 +104,7 @@ class ReplicaFetcher:
         self.clock = clock
         self.loop = loop
         self._brokers = brokers
-        self._routes = config.routes
+        self._routes, self._listener = config.routes, peer_listener(config)
         self._leaders: dict[int, LeaderFetcher] = {}
         self._stopping: set[asyncio.Task[None]] = set()
 
@@ -136,7 +136,7 @@ class ReplicaFetcher:
 
     def address_of(self, leader_id: int) -> tuple[str, int] | None:
         """Return the address at which to fetch from a leader; None if it is unknown."""
-        return peer_address(leader_id, self._brokers, self._routes)
+        return peer_address(leader_id, self._brokers, self._routes, self._listener)
 
     @property
     def has_current_metadata(self) -> bool:

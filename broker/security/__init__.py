@@ -6,6 +6,7 @@ x509              the subject and the dates of a certificate
 principal_rules   from the subject of a certificate to the name of a user
 authentication    SASL on one connection
 users             the users that SASL accepts, and the check of a password
+node_connector    this node's connections to the secured listeners of other nodes
 acl_table         the ACLs of the cluster, by resource; part of the image
 authorizer        decides whether a principal may perform an operation
 acl_command       the `minikafka acl add` command that would allow a denied request

@@ -15,6 +15,7 @@ from typing import Final, NoReturn, Protocol
 from ...protocol.errors import ErrorCode
 from ...protocol.sasl import PLAIN, Refused, SaslError, read_plain_message
 from ...protocol.scram import HASHES, ScramServer, WrongProof
+from ..config import NODE_USER
 from ..options import shown
 from .listeners import ListenerSecurity
 from .users import Users
@@ -41,7 +42,7 @@ class Client(Protocol):
         """Whether the client has left."""
         ...
 
-    def accept(self, principal: str, lifetime_ms: int) -> None:
+    def accept(self, principal: str, lifetime_ms: int, *, is_node: bool = False) -> None:
         """Serve the client as this principal, for this time; 0: without a limit."""
         ...
 
@@ -118,7 +119,7 @@ class Authentication:
             self._refuse("a re-authentication cannot change the user")
         self.state, self._proven_user, self._scram = State.DONE, user, None
         self.lifetime_ms = self._listener.lifetimes_ms[self._mechanism]
-        self._client.accept(f"User:{user}", self.lifetime_ms)
+        self._client.accept(f"User:{user}", self.lifetime_ms, is_node=user == NODE_USER)
 
     def _refuse_password(self, user: str) -> NoReturn:
         """Only the log tells the two causes apart. An unknown name may be a mistyped password."""

@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING, Final
 from ...protocol.sasl import PLAIN, read_jaas
 from ...protocol.scram import HASHES
 from ..addresses import listener_config, security_protocol
-from ..config import BrokerConfig, split_list
+from ..config import NODE_USER, BrokerConfig, split_list
 from ..options import ConfigError, Secret, shown
 from .principal_rules import PrincipalRules
+from .x509 import read_certificate
 
 if TYPE_CHECKING:
     from .keystore import Keystore
@@ -41,6 +42,16 @@ class ListenerSecurity:
     """`connections.max.reauth.ms` of each mechanism."""
     plain_users: Mapping[str, Secret]
     """The passwords in `sasl.jaas.config`, by user."""
+
+    def principal_of(self, certificate: bytes) -> str:
+        """Return the principal of a verified certificate in DER; raises ValueError."""
+        try:
+            subject = read_certificate(certificate).subject
+        except ValueError:
+            raise ValueError("the subject of its certificate is malformed") from None
+        if user := self.principal_rules.user_of(subject):
+            return f"User:{user}"
+        raise ValueError(f"ssl.principal.mapping.rules gives no name for {shown(subject)}")
 
 
 def listener_security(config: BrokerConfig, name: str) -> ListenerSecurity:
@@ -75,6 +86,8 @@ def _plain_users(listener: str, config: BrokerConfig) -> dict[str, Secret]:
             f"listener {listener}: option 'sasl.jaas.config' must look like: "
             'PlainLoginModule required user_NAME="PASSWORD";'
         )
+    if f"user_{NODE_USER}" in options:
+        raise ConfigError(f"option 'sasl.jaas.config': the name {NODE_USER} is reserved for nodes")
     return {
         name.removeprefix("user_"): Secret(password)
         for name, password in options.items()

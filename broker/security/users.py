@@ -3,6 +3,7 @@
     the image              SCRAM credentials, for SCRAM and for PLAIN
     sasl.first.user.file   until the cluster has had a user; the active controller then stores it
     sasl.jaas.config       for PLAIN on one listener, see `listeners.py`
+    the cluster secret     NODE_USER, and nothing else gives that name a credential
 
 A name without a credential gets a made-up one, so that the exchange and the work are the same as
 for a wrong password.
@@ -26,6 +27,7 @@ from weakref import WeakValueDictionary
 
 from ...protocol.scram import HASHES, MIN_ITERATIONS, Credential, credential_of, salt_password
 from ...transport import pem
+from ..config import NODE_USER
 from ..controller.command import CommandResult
 from ..controller.controller import Controller
 from ..controller.features import with_security_format
@@ -58,16 +60,25 @@ def read_first_user(path: str) -> Credentials:
         raise ConfigError(
             f"option 'sasl.first.user.file': {path} must have one line NAME:PASSWORD, in UTF-8"
         )
+    if name == NODE_USER:
+        raise ConfigError(f"option 'sasl.first.user.file': the name {name} is reserved for nodes")
+    return {name: _new_credentials(password)}
+
+
+def _new_credentials(password: str) -> dict[str, Credential]:
     salts = {mechanism: secrets.token_bytes(SALT_BYTES) for mechanism in HASHES}
-    return {name: {each: _derive(each, password, salts[each], MIN_ITERATIONS) for each in HASHES}}
+    return {each: _derive(each, password, salts[each], MIN_ITERATIONS) for each in HASHES}
 
 
 class Users:
     """The users of the cluster, as one node knows them."""
 
-    def __init__(self, image: Image, first: Credentials, decoy_key: bytes) -> None:
+    def __init__(
+        self, image: Image, first: Credentials, decoy_key: bytes, node_password: str = ""
+    ) -> None:
         """Made-up salts come from `decoy_key`, so that nodes with the same key agree on them."""
         self._image, self._first, self._decoy_key = image, first, decoy_key
+        self._of_nodes = _new_credentials(node_password) if node_password else {}
         self._key = secrets.token_bytes(SALT_BYTES)
         self._remembered: dict[Credential, bytes] = {}
         self._hashing = asyncio.Lock()
@@ -76,6 +87,8 @@ class Users:
 
     def credential(self, user: str, mechanism: str) -> Credential | None:
         """Return the user's current credential for a SCRAM mechanism."""
+        if user == NODE_USER:
+            return self._of_nodes.get(mechanism)
         if not self._image.has_had_users:
             return self._first.get(user, {}).get(mechanism)
         found = self._image.users.get(user, {}).get(mechanism)

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgpack
 
-from minikafka.broker.network.control_port import KNOWN, NodeAccess, handle_frame
+from minikafka.broker.network.control_port import KNOWN, PeerAccess, handle_frame
 from minikafka.broker.raft import link
 from minikafka.protocol.control import ANSWERS, NODE_ANSWERS
 from minikafka.protocol.control_frame import (
@@ -65,6 +65,10 @@ SOUND: tuple[dict[str, Any], ...] = (
             {"offset": 0, "timestamp_ms": 1, "epoch": 1, "record": {"type": "TopicDeleted"}}
         ],
     },
+    {"type": "CheckSecurity"},
+    {"type": "SecurityReport", "warnings": ["a"], "failures": []},
+    {"type": "Authenticate", "mechanism": "PLAIN", "message": b"\0user\0password"},
+    {"type": "Authenticated", "message": b""},
     {"type": "Hello", "nonce": bytes(32)},
     {"type": "Proof", "proof": bytes(32)},
     {"type": "WhoVotes"},
@@ -145,7 +149,7 @@ def control(data: bytes) -> None:
 
 def ask(served: Host, payload: bytes) -> Any:
     """What its node answers to a stranger; raises ProtocolError."""
-    access = NodeAccess(None, Random(0).randbytes)
+    access = PeerAccess(None, Random(0).randbytes)
     answering = handle_frame(payload, served.node._control._context, access)
     return served.loop.run_until_complete(answering)
 

@@ -11,7 +11,7 @@ import pytest
 import pytest_asyncio
 
 from minikafka.broker.config import BrokerConfig
-from minikafka.broker.network.control_port import FAILURE_DELAY_S
+from minikafka.broker.network.control_access import FAILURE_DELAY_S
 from minikafka.broker.node import Node
 from minikafka.broker.options import ConfigError
 from minikafka.broker.raft.cluster_secret import (

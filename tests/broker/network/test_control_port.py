@@ -15,7 +15,7 @@ from minikafka.broker.network.control_port import (
     FRAME_TIMEOUT_S,
     IDLE_TIMEOUT_S,
     ControlContext,
-    NodeAccess,
+    PeerAccess,
 )
 from minikafka.broker.node import Node, NodeError
 from minikafka.broker.options import ConfigError
@@ -62,7 +62,7 @@ async def test_records_are_accepted_between_two_requests(
     real = control_port.handle_frame
 
     async def handle_frame(
-        frame: bytes, context: ControlContext, access: NodeAccess, connection: Any
+        frame: bytes, context: ControlContext, access: PeerAccess, connection: Any
     ) -> Any:
         nonlocal answered
         answered += 1
@@ -169,7 +169,7 @@ def test_a_peer_that_does_not_read_responses_is_disconnected(
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
         context: ControlContext,
-        access: NodeAccess,
+        access: PeerAccess,
     ) -> Coroutine[Any, Any, None]:
         writers.append(writer)
         return real(reader, writer, context, access)
