@@ -27,7 +27,7 @@ from minikafka.protocol.control import (
 from minikafka.protocol.control_frame import SIZE, encode
 from minikafka.protocol.records import HEADER_BYTES, Record, build_batch
 
-from . import corpus
+from . import corpus, security
 from .grammar import Greedy, Writer
 from .log_files import DIRECTORY, OPTIONS, SEGMENT, valid_batches
 from .memory_files import MemoryFiles
@@ -188,4 +188,7 @@ _MADE: dict[str, Callable[[], Iterator[bytes]]] = {
     "addresses": _addresses,
     "conversation": _conversations,
     "control": _controls,
+    "sasl": security.sasl_seeds,
+    "certificates": security.certificate_seeds,
+    "security_options": security.option_seeds,
 }

@@ -15,6 +15,7 @@ from . import (
     log_files,
     messages,
     metadata_log,
+    security,
     small_files,
 )
 
@@ -41,6 +42,9 @@ _FUNCTIONS: tuple[Target, ...] = (
     configuration.options,
     configuration.topics,
     configuration.addresses,
+    security.sasl,
+    security.certificates,
+    security.security_options,
     control.control,
     conversation.conversation,
 )

@@ -46,6 +46,9 @@ GROUP_TRANSACTIONS = "tests/broker/group/test_transactions.py"
 GATE = "tests/broker/handlers/test_gate.py"
 PERMISSIONS = "tests/broker/handlers/test_permissions.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
+SASL = "tests/broker/security/test_authentication.py"
+TLS = "tests/broker/security/test_tls.py"
+PRINCIPALS = "tests/broker/security/test_principals.py"
 SHORT_WRITE = f"{LOG_FAULTS}[write-ENOSPC-after 40 bytes-fsync]"
 
 
@@ -725,6 +728,118 @@ MUTATIONS = (
         "error = access.refuse(CREATE, TOPIC, name)",
         "pass",
         f"{GATE}::test_a_topic_is_created_only_with_the_permission_and_shows_no_options",
+    ),
+    _mutation(
+        "authentication: any request passes before authentication",
+        "broker/network/secure_connection.py",
+        "if api_key not in _EARLY_APIS:",
+        "if False:",
+        f"{SASL}::test_no_other_api_passes_before_authentication",
+    ),
+    _mutation(
+        "authentication: a repeated produce request skips the check",
+        "broker/network/secure_connection.py",
+        "self._shortcuts = None  #",
+        "pass  #",
+        f"{SASL}::test_a_repeated_produce_request_does_not_outlive_the_session",
+    ),
+    _mutation(
+        "authentication: a session never expires",
+        "broker/network/secure_connection.py",
+        "return is_in_time and (",
+        "return (",
+        f"{SASL}::test_re_authentication_extends_a_session_also_after_its_end",
+    ),
+    _mutation(
+        "authentication: requests pass during a re-authentication",
+        "broker/network/secure_connection.py",
+        " and (sasl is None or sasl.state is State.DONE)",
+        "",
+        f"{SASL}::test_a_repeated_produce_request_does_not_outlive_the_session",
+    ),
+    _mutation(
+        "authentication: a certificate replaces SASL",
+        "broker/network/secure_connection.py",
+        "if self._listener.mechanisms:\n            return\n",
+        "if False:\n            return\n",
+        f"{TLS}::test_a_certificate_does_not_replace_sasl",
+    ),
+    _mutation(
+        "authentication: a re-authentication changes the user",
+        "broker/security/authentication.py",
+        "if self._proven_user not in (None, user):",
+        "if False:",
+        f"{SASL}::test_a_second_authentication_must_have_the_same_user_and_mechanism",
+    ),
+    _mutation(
+        "authentication: a mechanism need not be enabled",
+        "broker/security/authentication.py",
+        "if mechanism not in self.mechanisms:",
+        "if False:",
+        f"{SASL}::test_a_mistake_gets_an_error_and_ends_the_connection",
+    ),
+    _mutation(
+        "authentication: any password fits a user of JAAS",
+        "broker/security/authentication.py",
+        " and hmac.compare_digest(password.encode(), own.text.encode())",
+        "",
+        f"{SASL}::test_the_users_of_jaas_count_for_plain_on_their_listener",
+    ),
+    _mutation(
+        "authentication: any password fits a stored user",
+        "broker/security/users.py",
+        "if hmac.compare_digest(given.stored_key, known.stored_key):",
+        "if True:",
+        f"{SASL}::test_an_unknown_user_and_a_wrong_password_get_the_same_error",
+    ),
+    _mutation(
+        "authentication: any password fits a remembered one",
+        "broker/security/users.py",
+        'hmac.compare_digest(self._remembered.get(c, b""), digest)',
+        "c in self._remembered",
+        f"{SASL}::test_an_unknown_user_and_a_wrong_password_get_the_same_error",
+    ),
+    _mutation(
+        "authentication: the first user returns after its deletion",
+        "broker/security/users.py",
+        "        if not self._image.has_had_users:\n",
+        "        if not self._image.users:\n",
+        f"{SASL}::test_changed_and_deleted_users_count_at_once_and_the_first_never_returns",
+    ),
+    _mutation(
+        "authentication: any proof of SCRAM is accepted",
+        "protocol/scram.py",
+        'raise WrongProof("the user name or the password is wrong")',
+        "pass",
+        f"{SASL}::test_an_unknown_user_and_a_wrong_password_get_the_same_error",
+    ),
+    _mutation(
+        "authentication: a client may act as another user",
+        "protocol/sasl.py",
+        'if identity not in ("", user):',
+        "if False:",
+        f"{SASL}::test_a_mistake_gets_an_error_and_ends_the_connection",
+    ),
+    _mutation(
+        "authentication: a required certificate is optional",
+        "broker/security/keystore.py",
+        '"required": ssl.CERT_REQUIRED',
+        '"required": ssl.CERT_OPTIONAL',
+        f"{TLS}::test_the_certificate_of_a_client_is_its_principal",
+    ),
+    _mutation(
+        "authentication: a rule need not match the whole subject",
+        "broker/security/principal_rules.py",
+        "pattern.fullmatch(subject)",
+        "pattern.match(subject)",
+        PRINCIPALS,
+    ),
+    _mutation(
+        "authentication: a name can look like several parts of a subject",
+        "broker/security/x509.py",
+        '_SPECIAL.sub(r"\\\\\\g<0>", text)',
+        "text",
+        PRINCIPALS,
     ),
 )
 
