@@ -16,7 +16,7 @@
 In a cluster the control port is open from the start, because the voters first have to elect a
 leader. Partitions are opened when all committed metadata is applied. So a start waits for a
 majority of the voters, and says so. A start is refused before it opens any partition, except if
-another process uses the node's id: only the registration shows that.
+another process uses the node's id, or if a SASL listener has no user: both show only later.
 
 A start that fails or is cancelled ends through the same steps as a stop, except those that write or
 respond. If the disk fails, the node ends at once: without further responses, and without a clean

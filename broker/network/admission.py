@@ -14,6 +14,7 @@ from ...protocol.sasl import PLAIN
 from ...protocol.scram import HASHES
 from ..config import BrokerConfig
 from ..controller.controller import Controller
+from ..controller.first_user import FirstUser
 from ..options import ConfigError
 from ..raft.cluster_secret import ClusterSecret
 from ..security.listeners import ListenerSecurity, listener_security
@@ -65,7 +66,8 @@ class Admission:
                     f"listener {listener.name} has no user for "
                     f"{' or '.join(listener.mechanisms)}: {remedy}"
                 )
-        await self.users.store_first(controller, self._node_id)
+        if self._first_user:
+            await FirstUser(controller, self._node_id, self._first_user).store()
 
     def _has_users(self, listener: ListenerSecurity) -> bool:
         usable = HASHES if PLAIN in listener.mechanisms else listener.mechanisms

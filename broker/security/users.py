@@ -1,7 +1,7 @@
 """The users that SASL accepts, and the check of a password.
 
     the image              SCRAM credentials, for SCRAM and for PLAIN
-    sasl.first.user.file   until the cluster has had a user; the active controller then stores it
+    sasl.first.user.file   until the cluster has had a user, see `controller/first_user.py`
     sasl.jaas.config       for PLAIN on one listener, see `listeners.py`
     the cluster secret     NODE_USER, and nothing else gives that name a credential
 
@@ -16,31 +16,23 @@ connection needs no PBKDF2, and a new credential makes it useless.
 import asyncio
 import hashlib
 import hmac
-import logging
 import re
 import secrets
 from collections.abc import Callable
-from contextlib import suppress
-from dataclasses import asdict
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
 from ...protocol.scram import HASHES, MIN_ITERATIONS, Credential, credential_of, salt_password
 from ...transport import pem
 from ..config import NODE_USER
-from ..controller.command import CommandResult
-from ..controller.controller import Controller
-from ..controller.features import with_security_format
-from ..controller.image import Image
-from ..controller.records import UserCredentialChanged
-from ..log.files import StorageError
-from ..options import ConfigError, shown
+from ..options import ConfigError
+
+if TYPE_CHECKING:
+    from ..controller.image import Image
 
 SALT_BYTES: Final = 32
 MAX_REMEMBERED: Final = 10_000
 """Number of credentials whose password is remembered."""
-
-log = logging.getLogger("minikafka.security")
 
 Credentials = dict[str, dict[str, Credential]]
 """By user and mechanism."""
@@ -74,7 +66,7 @@ class Users:
     """The users of the cluster, as one node knows them."""
 
     def __init__(
-        self, image: Image, first: Credentials, decoy_key: bytes, node_password: str = ""
+        self, image: "Image", first: Credentials, decoy_key: bytes, node_password: str = ""
     ) -> None:
         """Made-up salts come from `decoy_key`, so that nodes with the same key agree on them."""
         self._image, self._first, self._decoy_key = image, first, decoy_key
@@ -83,7 +75,6 @@ class Users:
         self._remembered: dict[Credential, bytes] = {}
         self._hashing = asyncio.Lock()
         self._turns = WeakValueDictionary[str, asyncio.Lock]()
-        self._storing: asyncio.Task[None] | None = None
 
     def credential(self, user: str, mechanism: str) -> Credential | None:
         """Return the user's current credential for a SCRAM mechanism."""
@@ -103,7 +94,8 @@ class Users:
 
     def decoy(self, user: str, mechanism: str) -> Credential:
         """Return a credential that no password fits, with the same salt for the same name."""
-        model = next(iter(self._image.users.values()), {}).get(mechanism)
+        first = next(iter(self._image.users.values()), None)
+        model = first.get(mechanism) if first else None
         size = len(model.salt) if model else SALT_BYTES
         salt = hashlib.shake_256(self._decoy_key + f"{mechanism} {user}".encode()).digest(size)
         key = hmac.digest(self._key, b"decoy", HASHES[mechanism])
@@ -136,34 +128,6 @@ class Users:
         if len(self._remembered) >= MAX_REMEMBERED:
             del self._remembered[next(iter(self._remembered))]
         self._remembered[credential] = digest
-
-    async def store_first(self, controller: Controller, node_id: int) -> None:
-        """Store the first user now, or after a later record, such as this node's election."""
-
-        def try_again(*_: object) -> None:
-            if not self._image.has_had_users and (self._storing is None or self._storing.done()):
-                self._storing = asyncio.create_task(self._store_first(controller, node_id))
-
-        if self._first:
-            await self._store_first(controller, node_id)
-            controller.listeners.append(try_again)
-
-    async def _store_first(self, controller: Controller, node_id: int) -> None:
-        ((user, credentials),) = self._first.items()
-
-        def command(image: Image) -> CommandResult:
-            result = CommandResult(
-                [
-                    UserCredentialChanged(user=user, mechanism=mechanism, **asdict(credential))
-                    for mechanism, credential in credentials.items()
-                    if not image.has_had_users
-                ]
-            )
-            return with_security_format(result, image, node_id, controller.voters)
-
-        with suppress(StorageError):  # The controller reports them.
-            if controller.is_active and (await controller.submit(command)).records:
-                log.info("created the first user, %s", shown(user))
 
 
 def _derive(mechanism: str, password: str, salt: bytes, iterations: int) -> Credential:

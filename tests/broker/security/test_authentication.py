@@ -21,6 +21,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.header import REQUEST_START
 
 from ...waiting import until
+from ..clusters import Cluster
 from ..in_process import batch_of, frame_of, produce_request, run_stepped
 from .secured import MECHANISMS, METADATA, PASSWORD, USER, log_in, say, secured
 
@@ -121,6 +122,24 @@ async def test_changed_and_deleted_users_count_at_once_and_the_first_never_retur
 
 
 @in_loop
+async def test_a_new_cluster_stores_its_first_user(tmp_path):
+    (tmp_path / "user").write_text("admin:password")
+    (tmp_path / "secret").write_text("the secret of this cluster")
+    nodes = Cluster(
+        tmp_path,
+        security_inter_broker_protocol="SASL_PLAINTEXT",
+        sasl_first_user_file=str(tmp_path / "user"),
+        cluster_secret_file=str(tmp_path / "secret"),
+    )
+    await nodes.start(1, 2, 3)
+    try:
+        images = [each._controller.image for each in nodes.nodes.values()]
+        await until(lambda: all(len(each.users.get("admin", ())) == 2 for each in images))
+    finally:
+        await nodes.stop()
+
+
+@in_loop
 async def test_a_sasl_listener_without_users_refuses_to_start(tmp_path):
     with pytest.raises(ConfigError, match=r"sasl\.first\.user\.file"):
         async with secured(tmp_path, {"sasl.first.user.file": ""}):
@@ -150,7 +169,8 @@ async def test_no_other_api_passes_before_authentication(node, caplog):
     for key in APIS.keys() - early:
         client = await node.open("SASL_PLAINTEXT")
         client.send_bytes(framed(REQUEST_START.pack(key, APIS[key].versions[0], 1) + bytes(64)))
-        assert await client.closed_by_peer() == b""
+        with pytest.raises((asyncio.IncompleteReadError, ConnectionError)):
+            await client.receive_frame()
     assert await node.principal_of(await node.open()) is None
     assert node.handled == []
     assert len(caplog.records) == 2  # One for each listener.
@@ -235,8 +255,8 @@ def test_a_repeated_produce_request_does_not_outlive_the_session(tmp_path, cause
                 loop.advance(301)
             else:
                 await client.call(SaslHandshakeRequest(mechanism="PLAIN"))
-            client.send(request, 9)
-            assert await client.closed_by_peer() == b""
+            with pytest.raises((asyncio.IncompleteReadError, ConnectionError)):
+                await client.call(request, 9)
             assert len(await node.records("t")) == 3
 
     run_stepped(test)

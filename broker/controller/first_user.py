@@ -1,0 +1,57 @@
+"""Stores the user of `sasl.first.user.file`, if the cluster has never had a user.
+
+Only the active controller can do so, and only when all nodes know users. So a node tries at its
+start, and again after each record, such as its own election or the registration of another node.
+"""
+
+import asyncio
+import logging
+from contextlib import suppress
+from dataclasses import asdict
+
+from ..log.files import StorageError
+from ..options import shown
+from ..security.users import Credentials
+from .command import CommandResult
+from .controller import Controller
+from .features import with_security_format
+from .image import Image
+from .records import UserCredentialChanged
+
+log = logging.getLogger("minikafka.security")
+
+
+class FirstUser:
+    """The attempts of one node to store the first user."""
+
+    def __init__(self, controller: Controller, node_id: int, first: Credentials) -> None:
+        self._controller, self._node_id = controller, node_id
+        ((self._name, self._credentials),) = first.items()
+        self._attempt: asyncio.Task[None] | None = None
+
+    async def store(self) -> None:
+        """Store the user now if that is possible, and otherwise later."""
+        await self._try()
+        self._controller.listeners.append(self._try_again)
+
+    def _try_again(self, *_: object) -> None:
+        is_trying = self._attempt is not None and not self._attempt.done()
+        if not is_trying and not self._controller.image.has_had_users:
+            self._attempt = asyncio.create_task(self._try())
+
+    async def _try(self) -> None:
+        controller = self._controller
+        with suppress(StorageError):  # The controller reports it.
+            if controller.is_active and (await controller.submit(self._command)).records:
+                log.info("created the first user, %s", shown(self._name))
+
+    def _command(self, image: Image) -> CommandResult:
+        if image.has_had_users:
+            return CommandResult([])
+        result = CommandResult(
+            [
+                UserCredentialChanged(user=self._name, mechanism=mechanism, **asdict(credential))
+                for mechanism, credential in self._credentials.items()
+            ]
+        )
+        return with_security_format(result, image, self._node_id, self._controller.voters)
