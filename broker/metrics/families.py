@@ -195,6 +195,16 @@ BROKER_STATE: Final = _gauge(
 CONNECTIONS: Final = _gauge(
     "server_socketservermetrics_connection_count", "client connections", "listener"
 )
+SUCCESSFUL_AUTHENTICATIONS: Final = _counter(
+    "server_socketservermetrics_successful_authentication",
+    "successful authentications with TLS or SASL",
+    "listener",
+)
+FAILED_AUTHENTICATIONS: Final = _counter(
+    "server_socketservermetrics_failed_authentication",
+    "connections that the node closed because they did not authenticate",
+    "listener",
+)
 IDLE: Final = _gauge(
     "network_socketserver_networkprocessoravgidlepercent",
     "share of the time, from 0 to 1, in which the event loop was idle",
