@@ -155,6 +155,8 @@ class SecureConnection(Connection):
         self._early_requests += 1
         if self._early_requests > MAX_EARLY_REQUESTS:
             raise ProtocolError(f"more than {MAX_EARLY_REQUESTS} requests before authentication")
+        if len(frame) > self._listener.config.sasl_server_max_receive_size:
+            raise ProtocolError("a request during a re-authentication is too large")
         sasl = self.session.authentication
         if sasl is not None and sasl.is_raw and sasl.state is State.STARTED:
             exchange = Exchange(self, cast(Route, find_route(ApiKey.SASL_AUTHENTICATE, 0)), 0)
