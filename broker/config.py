@@ -61,7 +61,6 @@ _LISTENER_OPTION = (
     r"|sasl\.(?:enabled\.mechanisms|jaas\.config|server\.max\.receive\.size))"
 )
 """Groups: listener, mechanism, option. In a variable, SASL_SSL has become "sasl.ssl"."""
-_PEM_ONLY = "the format is recognized by the content, and only PEM can be loaded"
 _TIMESTAMP_TYPES = ("CreateTime", "LogAppendTime")
 _CLEANUP_POLICIES = ("delete", "compact")
 _COMPRESSION_TYPES = ("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd")
@@ -169,14 +168,18 @@ class BrokerConfig:
         "", "PEM file with the node's key and its chain of certificates; renewals are picked up"
     )
     ssl_keystore_key: Secret = option(Secret(), "the node's key in PEM, instead of a file")
-    ssl_keystore_certificate_chain: str = option(
-        "", "the node's chain of certificates in PEM, instead of a file"
+    ssl_keystore_certificate_chain: Secret = option(
+        Secret(), "the node's chain of certificates in PEM, instead of a file"
     )
+    ssl_keystore_type: str = option("PEM", "format of the keystore: only PEM (Kafka: JKS)")
     ssl_key_password: Secret = option(Secret(), "password of the node's key, if it is encrypted")
     ssl_truststore_location: str = option(
         "", "PEM file with the authorities that sign the certificates of clients and other nodes"
     )
-    ssl_truststore_certificates: str = option("", "these authorities in PEM, instead of a file")
+    ssl_truststore_certificates: Secret = option(
+        Secret(), "these authorities in PEM, instead of a file"
+    )
+    ssl_truststore_type: str = option("PEM", "format of the truststore: only PEM (Kafka: JKS)")
     ssl_client_auth: str = option(
         "none",
         "whether clients present a certificate; for SASL_SSL, only with the listener's prefix",
@@ -754,11 +757,9 @@ class BrokerConfig:
     ssl_keystore_password: Secret = option(
         Secret(), "password of the keystore", no_effect="PEM has none, see ssl.key.password"
     )
-    ssl_keystore_type: str = option("PEM", "format of the keystore", no_effect=_PEM_ONLY)
     ssl_truststore_password: Secret = option(
         Secret(), "password of the truststore", no_effect="PEM has none"
     )
-    ssl_truststore_type: str = option("PEM", "format of the truststore", no_effect=_PEM_ONLY)
     listener_options: tuple[ListenerOption, ...] = ()
     """The options with the prefix `listener.name.`."""
     given: frozenset[str] = field(default=frozenset(), repr=False, compare=False)

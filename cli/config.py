@@ -178,8 +178,8 @@ DIFFERENCES: Final = (
     Difference(
         ("listen",),
         "`listeners`; default: all interfaces",
-        "`listeners`, or `listen` for one; default: 127.0.0.1; others need `insecure.listen`",
-        "there is no authentication yet",
+        "`listeners`, or `listen` for one; default: 127.0.0.1",
+        "other addresses need TLS with authentication, or `insecure.listen`",
     ),
     Difference(
         ("advertise",),
@@ -217,6 +217,24 @@ DIFFERENCES: Final = (
         "TLS and SASL",
         "a secret that all nodes share",
         "nodes authenticate each other without certificates",
+    ),
+    Difference(
+        ("ssl.keystore.location", "ssl.truststore.location"),
+        "JKS, PKCS#12 or PEM; renewed through AlterConfigs",
+        "PEM; renewed by replacing the file",
+        "Python loads only PEM",
+    ),
+    Difference(
+        ("sasl.enabled.mechanisms",),
+        "GSSAPI; PLAIN checks only the users in `sasl.jaas.config`",
+        "SCRAM-SHA-256 and SCRAM-SHA-512; PLAIN also checks the users of SCRAM",
+        "one password works with every client",
+    ),
+    Difference(
+        ("sasl.first.user.file",),
+        "`kafka-storage format --add-scram`",
+        "a file with NAME:PASSWORD",
+        "a data directory needs no formatting",
     ),
     Difference(
         ("route",),

@@ -53,6 +53,8 @@ def build_config(
     for variable, value in environment.items():
         _checked(f"environment variable {variable}: ", read_environment({variable: value}))
     merged |= in_milliseconds(read_environment(environment))
+    # An option of a listener has several spellings, and the last one counts.
+    merged = {name: text for name, text in merged.items() if name not in command_line}
     merged |= _checked("", command_line)
     return BrokerConfig.parse(merged)
 

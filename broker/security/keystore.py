@@ -102,8 +102,8 @@ class Keystore:
 def _read(config: BrokerConfig) -> _Texts:
     """Return the blocks from the files and options; raises ValueError."""
     keystore, truststore = config.ssl_keystore_location, config.ssl_truststore_location
-    chain, key = config.ssl_keystore_certificate_chain, config.ssl_keystore_key.text
-    authorities = config.ssl_truststore_certificates
+    chain, key = config.ssl_keystore_certificate_chain.text, config.ssl_keystore_key.text
+    authorities = config.ssl_truststore_certificates.text
     if bool(keystore) == bool(chain or key):
         raise ValueError(
             "TLS needs either ssl.keystore.location, a PEM file with the key and the certificate, "
@@ -116,6 +116,9 @@ def _read(config: BrokerConfig) -> _Texts:
     if truststore or authorities:
         text = pem.read_pem(truststore) if truststore else authorities
         authorities = _certificates(text, truststore or "ssl.truststore.certificates")
+    # Only now, so that the error for a store of Java says how to convert it.
+    if {config.ssl_keystore_type.upper(), config.ssl_truststore_type.upper()} != {"PEM"}:
+        raise ValueError("set ssl.keystore.type and ssl.truststore.type to PEM")
     return _Texts(
         _certificates(chain, keystore or "ssl.keystore.certificate.chain"),
         pem.blocks(key, "PRIVATE KEY", keystore or "ssl.keystore.key"),
