@@ -4,6 +4,7 @@ from functools import partial
 
 import pytest
 
+from minikafka.broker.config import BrokerConfig
 from minikafka.broker.metrics import families, node_metrics
 from minikafka.broker.metrics.node_metrics import EventLoopLoad
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
@@ -85,7 +86,15 @@ async def test_requests_are_counted_and_timed_by_api(tmp_path):
 
 
 async def test_every_metric_has_samples(tmp_path):
-    async with with_acls(tmp_path / "node", metrics="127.0.0.1:0") as guarded:
+    (tmp_path / "user").write_text("alice:password")
+    options = {
+        "metrics": "127.0.0.1:0",
+        "listen": BrokerConfig().listen,
+        "controller_listen": "",
+        "listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
+        "sasl_first_user_file": str(tmp_path / "user"),
+    }
+    async with with_acls(tmp_path / "node", **options) as guarded:
         node, stranger = guarded.served, await guarded.connect("User:stranger")
         await stranger.call(produce_request("orders", batch_of()), 9)
         await node.create("orders")
