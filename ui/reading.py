@@ -381,10 +381,8 @@ class ClusterReader:
         for node_id in self._responsive_first(cluster):
             if self._is_minikafka is not None:
                 break
-            resource = ConfigResource.broker(node_id)
-            found = await _or_nothing(admin.describe_configs([resource]), PART_TIMEOUT_S)
-            if found is not None:
-                self._is_minikafka = CONTROL_LISTENER in found[resource]
+            asking = _has_control_plane(cluster, admin, node_id)
+            self._is_minikafka = await _or_nothing(asking, PART_TIMEOUT_S)
         return self._is_minikafka is True
 
     async def _find_under_replicated(self, partitions: Iterable[Partition]) -> list[Partition]:
@@ -551,6 +549,18 @@ async def _find_group(admin: AdminClient, group_id: str) -> GroupDescription | N
         if error.code is not ErrorCode.GROUP_ID_NOT_FOUND:
             raise
         return None
+
+
+async def _has_control_plane(cluster: Cluster, admin: AdminClient, node_id: int) -> bool:
+    """Return whether a broker is one of minikafka, also for a user who may not read its options."""
+    resource = ConfigResource.broker(node_id)
+    try:
+        return CONTROL_LISTENER in (await admin.describe_configs([resource]))[resource]
+    except KafkaError as error:
+        if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise
+    await cluster.security_report(node_id)  # This needs only DESCRIBE.
+    return True
 
 
 async def _segments_of(partition: Partition) -> list[Fields] | None:

@@ -91,6 +91,7 @@ ANSWER_TIMEOUT_S = 30.0
 """Maximum time for the peer to receive a response."""
 HANDLING_TIMEOUT_S = 30.0
 """Maximum time to handle a node's request; longer than the requests that wait for new data."""
+MAX_SHOWN_ID = 256
 KNOWN: Known = {
     **REQUESTS,
     **NODE_REQUESTS,
@@ -308,7 +309,7 @@ async def handle_frame(
     is_new = type(request) in MAKE_CLUSTERS and "" in (cluster_id, context.cluster_id)
     if cluster_id != context.cluster_id and not is_new:
         await _wait_for_turn(context)
-        return _refuse_cluster(cluster_id, context, connection if is_from_node else None)
+        return _refuse_cluster(cluster_id, context, access, connection if is_from_node else None)
     try:
         if is_from_node:
             return await _handle_node_request(request, cluster_id, context, access, connection)
@@ -355,7 +356,7 @@ async def _wait_for_turn(context: ControlContext) -> None:
 
 
 def _refuse_cluster(
-    cluster_id: str, context: ControlContext, node: asyncio.StreamWriter | None
+    cluster_id: str, context: ControlContext, access: PeerAccess, node: asyncio.StreamWriter | None
 ) -> Refused:
     """Refuse a request for another cluster; log it if a node sent it.
 
@@ -363,10 +364,10 @@ def _refuse_cluster(
     """
     if node is not None:
         own, peer = context.cluster_id, peer_name(node)
-        log.warning(
+        access.warn(
             "rejected node %s: it belongs to cluster %r, but this node to cluster %r",
             peer,
-            cluster_id,
+            cluster_id[:MAX_SHOWN_ID],
             own,
         )
     reason = (

@@ -426,6 +426,7 @@ scenes(
         "offsets": lambda cluster: cluster.offsets([NAME]),
         "events": first_event,
         "node_events": lambda cluster: cluster.node_events(cluster.brokers[0].id),
+        "security_report": lambda cluster: cluster.security_report(cluster.brokers[0].id),
     },
 )(inspect_running)
 scenes(

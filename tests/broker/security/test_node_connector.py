@@ -3,12 +3,14 @@
 import asyncio
 import ssl
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 import trustme
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer
+from minikafka.broker.addresses import check_cluster_options, check_exposure
 from minikafka.broker.config import NODE_USER, BrokerConfig
 from minikafka.broker.node import Node
 from minikafka.broker.options import ConfigError
@@ -184,6 +186,15 @@ async def test_a_node_with_tls_says_that_the_other_has_none(tmp_path, caplog):
 async def test_a_node_that_would_be_open_or_shut_out_does_not_start(tmp_path, options, cause):
     with pytest.raises(ConfigError, match=cause):
         await Nodes(tmp_path, secret_file(tmp_path)).launch(2, options)
+
+
+async def test_a_secured_cluster_needs_no_insecure_listen(tmp_path):
+    options = {"listen": "10.0.0.2:9092", "join": "10.0.0.1:19092"} | secret_file(tmp_path)
+    config = BrokerConfig.parse(options | {"security.inter.broker.protocol": "SASL_SSL"})
+    check_cluster_options(config)
+    check_exposure(config)
+    with pytest.raises(ConfigError):
+        check_exposure(replace(config, controller_listener_names="CONTROLLER"))
 
 
 async def test_the_first_user_cannot_have_the_name_of_the_nodes(tmp_path):
