@@ -24,8 +24,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-from ..waiting import DEADLINE_S, until
-from ..waiting import until as until_blocking
+from ..waiting import DEADLINE_S, block_until, until
 from .clusters import Cluster
 from .in_process import batch_of, fetch_request, records_of, serving
 from .replica.unreliable_files import BROKEN, UnreliableFiles
@@ -284,9 +283,9 @@ def test_a_voter_without_a_quorum_waits_logs_it_and_can_stop(tmp_path):
                 r"still starting after \d+ s: no majority of voters 1, 2, 3 is reachable: .*"
                 rf"cannot connect to the control plane at 127\.0\.0\.1:{second}"
             )
-            until_blocking(lambda: re.search(pattern, node.log) is not None)
+            block_until(lambda: re.search(pattern, node.log) is not None)
             mute_line = rf"still starting .*the control plane at 127\.0\.0\.1:{mute} did not answer"
-            until_blocking(lambda: re.search(mute_line, node.log) is not None)
+            block_until(lambda: re.search(mute_line, node.log) is not None)
             node.send_signal(signal.SIGINT)
             assert node.wait() == 0
             assert "Traceback" not in node.log
