@@ -34,6 +34,7 @@ class AtTheEnd(NamedTuple):
 
 FSYNC = "        self.file.flush()\n        os.fsync(self.file.fileno())\n"
 NO_FSYNC = "        self.file.flush()\n"
+APPEND_WITHOUT_FSYNC = "fsync, os.fsync = os.fsync, id; log.append(batch); os.fsync = fsync"
 START = "import os, socket, sys; open({pid!r}, 'w').write(str(os.getpid()))\n"
 SERVER = "server = socket.create_server(('127.0.0.1', int(sys.argv[1])))\n"
 
@@ -118,13 +119,25 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (1, "read_entries", "len(body) != length", "False", "finds 3 entries"),
     (1, "read_entries", "        yield offset, body\n", "", "in `found = list(module.read_entr"),
     (1, "Log.append", FSYNC, NO_FSYNC, "'apples' is lost."),
+    (1, "Log.append", FSYNC, "", "stay in the program's buffer"),
+    (1, "Log.append", "        self.file.seek(self.size)\n", "", "overwrites an entry"),
     (2, "Log.recover", "self.file.truncate(self.size)", "pass", "does not follow the last"),
     (2, "Log.read", "max(max_bytes, end - start)", "max_bytes", "the whole entry 1"),
+    (2, "Log.read", "not 0 <= offset < self.next_offset", "offset < 0", "has no offset 3"),
+    (2, "Log.read", "not 0 <= offset < self", "offset >= self", "has no offset -1"),
     (3, "encode_record", "varint(offset_delta)", "varint(0)", "have the offsets [0, 0]"),
     (3, "encode_batch", "count=len(records), ", "", "cannot write the field count"),
+    (
+        3,
+        "encode_batch",
+        "time.time_ns() // 1_000_000",
+        "int(time.time())",
+        "milliseconds since 1970",
+    ),
     (3, "is_intact", " and start.checksum == checksum(file.read())", "", "a changed byte"),
     (3, "read_entries", "if not is_intact(body):", "if False:", "a changed byte"),
     (4, "read_frame", "return message if", "return start + message if", "APIS does not have"),
+    (4, "read_frame", " and len(message) == length", "", "only a part has arrived"),
     (4, "api_versions", "NO_ERROR if is_known else UNSUPPORTED_VERSION", "0", "not 35"),
     (4, "metadata", "{topic for topic, _ in logs}", "[t for t, _ in logs]", "'fruit', 'fruit'"),
     (4, "metadata", 'cluster="my-cluster", ', "", "'cluster' (see line "),
@@ -135,6 +148,7 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (5, "append_once", "producer in log.producers", "False", "'apples' is stored twice."),
     (5, "append_once", "producer is not None and ", "", "is not a retry"),
     (6, "fetch", "any(each.entries", "all(each.entries", AtTheEnd("in one partition")),
+    (6, "fetch", "each in found)", "each in found[:1])", AtTheEnd("Look at all")),
     (6, "fetch", "request.max_wait_ms / 1000", "0", "responds before max_wait_ms"),
     (6, "find_offset", "last_time_ms >=", "first_time_ms >=", "returns offset 2, not 0"),
     (7, "committed_offset", "in batches for", "in [*batches][::-1] for", "[1] in the field offset"),
@@ -142,12 +156,14 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (7, "Group.check", "NO_ERROR if generation == self.generation else", "0 and", "error 22"),
     (7, "heartbeat", "error=error or (", "error=(", "error 22"),
     (8, "copy_batches", "  log.append(batch)", "  log.append(batch), log.append(batch)", "lost."),
+    (8, "copy_batches", "  log.append(batch)", f"  {APPEND_WITHOUT_FSYNC}", "before it fetches"),
     (8, "high_watermark", "min([log.next_offset", "max([log.next_offset", "'plums' is lost."),
     (8, "wait_for_replicas", "(log) > offset", "(log) >= offset", "'plums' is lost."),
     (8, "wait_for_replicas", "return changed.wait_for", "return 1 or min", "'plums' is lost."),
     (8, "end_of_epoch", "if each > epoch]", "if each == epoch + 1]", "for epoch 1 are [(1, 4)]"),
     (8, "truncate_to_leader", "while log.epochs:", "while False:", "'melons' is lost."),
     (8, "truncate_to_leader", "end_of_epoch(log, theirs.epoch).end", "log.next_offset", "lost."),
+    (8, "truncate_to_leader", "log.truncate(end)", "return log.truncate(end)", "ask again"),
     (8, "truncate_to_leader", "log.truncate(end)", "log.truncate(0)", "'apples' is lost."),
 ]
 """Chapter, task, a text in it, its replacement, and a part of the problem or the hint."""

@@ -13,12 +13,13 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from ...protocol.batch import validate_batch
+from ...protocol.batch import read_header, validate_batch
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, build_batch, iterate
 from .disk import FLUSH_HINT, cut_power, note_flushes
@@ -155,7 +156,15 @@ def log_appends(module: Any) -> None:
     expect(
         LOG.read_bytes() == b"".join(ENTRIES),
         "The file does not contain the three entries one after the other.",
-        "Write the offset (8 bytes), the length (4 bytes) and the body, then flush the file.",
+        "Write the offset (8 bytes), the length (4 bytes) and the body. Until you flush the file, "
+        "they stay in the program's buffer.",
+    )
+    log.file.seek(0)
+    log.append(BODIES[0])
+    expect(
+        LOG.read_bytes().startswith(b"".join(ENTRIES)),
+        "After the file was read, Log.append overwrites an entry.",
+        "Reading moves the position of the file. A new entry belongs at self.size.",
     )
 
 
@@ -168,7 +177,7 @@ def log_survives_a_power_failure(module: Any) -> None:
         story = (
             f"Log.append returns offset {offset} for 'apples'.",
             "The power fails. What was only in the page cache is gone.",
-            f"The file has {path.stat().st_size} of the {len(ENTRIES[0])} bytes of the entry.",
+            "The entry is not in the file.",
         )
         raise Missing("'apples' is lost.", FLUSH_HINT, story)
 
@@ -215,12 +224,18 @@ def log_finds_offsets(module: Any) -> None:
     _require(module.Log, "read", "It takes an offset and max_bytes, and returns bytes of the file.")
     LOG.write_bytes(b"".join(ENTRIES))
     log = module.Log(LOG)
-    for offset in range(4):
+    for offset in range(3):
         found = bytes(log.read(offset, 1_000_000))
         expect(
             found == b"".join(ENTRIES[offset:]),
             f"Log.read({offset}, 1_000_000) does not return the entries from offset {offset} on.",
             "Look in the index for the last entry that starts at or before the offset.",
+        )
+    for offset in (3, -1):
+        expect(
+            not log.read(offset, 1_000_000),
+            f"Log.read({offset}, 1_000_000) returns bytes, but the log has no offset {offset}.",
+            "A log has the offsets from 0 to next_offset - 1. Return no bytes for others.",
         )
     expect(
         bytes(log.read(1, 1)).startswith(ENTRIES[1]),
@@ -231,12 +246,6 @@ def log_finds_offsets(module: Any) -> None:
         bytes(log.read(0, 1)) == ENTRIES[0],
         "Log.read(0, 1) returns more than entry 0.",
         "Only the first entry may exceed max_bytes.",
-    )
-    log.append(BODIES[0])
-    expect(
-        LOG.read_bytes().startswith(b"".join(ENTRIES)),
-        "After Log.read, Log.append overwrites an entry.",
-        "Reading moves the position of the file. A new entry belongs at self.size.",
     )
 
 
@@ -270,6 +279,13 @@ def batches_are_kafkas(module: Any) -> None:
         offsets == [0, 1],
         f"The two records of a batch have the offsets {offsets}, not [0, 1].",
         "Each record has its offset minus that of the first record.",
+    )
+    header = read_header(memoryview(batch))
+    times_ms = [header.base_timestamp, header.max_timestamp]
+    expect(
+        all(abs(each / 1000 - time.time()) < LIFETIME_S for each in times_ms),
+        f"The fields first_time_ms and last_time_ms of a new batch are {times_ms}.",
+        "Both are the current time, in milliseconds since 1970. time.time() returns seconds.",
     )
     found = [(bytes(key), bytes(value)) for key, value in module.decode_batch(body)]
     expect(

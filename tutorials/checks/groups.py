@@ -33,7 +33,8 @@ TOPIC: Final = "fruit"
 SHORT_SESSION_MS: Final = 200
 JOIN_HINT: Final = (
     "The next generation starts when all current members have joined again, or after the timeout "
-    "of the waiting member. It starts once, and then all waiting requests return."
+    "of the waiting member. It starts once, and then all waiting requests return: start_generation "
+    "empties next_members, so the others have to notice that the generation has changed."
 )
 
 

@@ -55,6 +55,12 @@ def frames_are_read(broker: ReaderBroker) -> None:
             broker.ask(ApiVersionsRequest())  # The broker has time to read the piece alone.
         for _ in range(2):
             connection.receive("Read exactly four bytes, and then as many as they say.")
+        connection.send_bytes(len(frame).to_bytes(4) + frame[4:])  # Four bytes are missing.
+        expect(
+            not connection.is_answered_after_its_end(),
+            "The broker answers a request of which only a part has arrived.",
+            "read_frame returns None if the stream ends before the message does.",
+        )
 
 
 def newer_versions_are_refused(broker: ReaderBroker) -> None:
@@ -138,8 +144,10 @@ def retries_are_stored_once(broker: ReaderBroker) -> None:
     first.write_and_lose_response(broker, "apples")
     first.retry(broker)
     first.write(broker, "figs")
+    story.note("A second producer sends 'pears', with sequence number 0.", "pears")
     second.write(broker, "pears")
     second.next_epoch()
+    story.note("It raises its epoch, and sends 'dates' with sequence number 0.", "dates")
     second.write(broker, "dates")
     first.write_and_lose_response(broker, "plums")
     broker.restart()
@@ -214,7 +222,10 @@ def fetch_ends_its_wait(broker: ReaderBroker) -> None:
             "A consumer that waits at the end of the log does not get the new record.",
             "Read the logs again after the wait.",
         )
-    broker.ask(request, "One partition has a record already, so there is no reason to wait.")
+    hint = "Look at all partitions. One has a record already, so there is no reason to wait."
+    broker.ask(request, hint)
+    request.topics[0].partitions.reverse()
+    broker.ask(request, hint)
 
 
 def offsets_are_found(broker: ReaderBroker) -> None:

@@ -279,6 +279,13 @@ class Connection:
             raise Missing(problem, self._fields_hint())
         return response
 
+    def is_answered_after_its_end(self) -> bool:
+        """Send nothing more, and return whether the broker responds instead of disconnecting."""
+        with contextlib.suppress(OSError):
+            self._socket.shutdown(socket.SHUT_WR)
+            return bool(self._socket.recv(1))
+        return False
+
     def _fields_hint(self) -> str:
         return f"`minikafka api {self._name.split()[0]}` lists the fields of each version."
 

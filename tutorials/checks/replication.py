@@ -41,14 +41,17 @@ from .story import Producer, Story, under_load
 
 TOPIC: Final = "fruit"
 SHORT_TIMEOUT_MS: Final = 100
-COPY_HINT: Final = "Append each complete batch from the leader to the log, and nothing else."
+COPY_HINT: Final = (
+    "Append each complete batch from the leader to the log, and nothing else. The follower must "
+    "have it on the disk before it fetches again."
+)
 WATERMARK_HINT: Final = (
     "The high watermark is the smallest end among the leader's log and all followers in in_sync. A "
     "follower that has not fetched yet has nothing."
 )
 ACKS_HINT: Final = (
-    "wait_for_replicas is true as soon as the batch is below the high watermark. It waits with "
-    "`changed`, for at most timeout_ms, which is in milliseconds."
+    "wait_for_replicas is true as soon as the batch is below the high watermark, not at it. It "
+    "waits with `changed`, for at most timeout_ms, which is in milliseconds."
 )
 TRUNCATION_HINT: Final = (
     "A follower has to delete the batches that its leader does not have before it fetches. An "
@@ -123,8 +126,14 @@ def follower_copies(broker: ReaderBroker) -> None:
             "The follower accepts a record from a producer.",
             "Return error 6 (NOT_LEADER): only the leader appends new records.",
         )
+        # The copy of a later record shows that the follower has fetched again.
+        create(leader, "nuts")
+        produce(leader, "nuts", batch_of("walnuts"))
+        _wait_for_copy(follower, "walnuts", COPY_HINT)
+        story.note("A follower copies the log, and fetches again.")
+        follower.cut_power()
         follower.restart()
-        story.note("A follower copies the log, and starts again as the leader.")
+        story.note("The power fails. The follower starts as the leader.")
         story.expect_all(follower)
 
 
@@ -161,6 +170,12 @@ def acknowledged_records_survive(broker: ReaderBroker) -> None:
     """No record that is acknowledged with acks=all is lost with the leader."""
     with _pair(broker, ACKS_HINT) as pair:
         pair.follow_and_write("apples")
+        # Only at the high watermark itself does a record show a comparison that is off by one.
+        wait_until(
+            lambda: find_offset(pair.leader, TOPIC, LATEST) == 1,
+            "The high watermark does not rise after the follower has copied a record.",
+            WATERMARK_HINT,
+        )
         pair.kill_follower()
         for _ in range(2):  # The retry finds the record in the leader's log.
             request = pair.producer.request("plums", timeout_ms=SHORT_TIMEOUT_MS)
@@ -205,7 +220,11 @@ def old_leader_truncates(broker: ReaderBroker) -> None:
 
 def leaders_that_alternate_agree(broker: ReaderBroker) -> None:
     """Two brokers that have led in turn, each without the other, agree on one log."""
-    with _pair(broker, TRUNCATION_HINT) as pair:
+    hint = (
+        "The follower's log has the epochs [0, 2], and the leader's [1, 3]. After a truncation, a "
+        "log can end with another epoch that the leader lacks, so ask again."
+    )
+    with _pair(broker, hint) as pair:
         _write_while_alone(pair, "plums")
         for value in ("melons", "limes", "figs"):
             pair.fail_over()
@@ -215,7 +234,11 @@ def leaders_that_alternate_agree(broker: ReaderBroker) -> None:
 
 def shorter_epoch_is_completed(broker: ReaderBroker) -> None:
     """A follower truncates where a common epoch ends in its own log, if that comes first."""
-    with _pair(broker, TRUNCATION_HINT) as pair:
+    hint = (
+        "The follower's log has the epochs [0, 1], and the leader's [0, 0]. Epoch 0 ends earlier "
+        "in the follower's own log, and end_of_epoch works for that one, too."
+    )
+    with _pair(broker, hint) as pair:
         pair.follow_and_write("apples")
         pair.kill_follower()
         for value in ("plums", "melons"):
