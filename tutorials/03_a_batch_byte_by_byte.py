@@ -352,7 +352,7 @@ figure.tight_layout()
 # %% [markdown]
 """
 The producer compresses the batch, the broker stores it unchanged, and the consumer decompresses it.
-This costs the broker no processor time.
+So the broker spends no processor time on compression, unless the topic demands another method.
 
 The full broker checks a batch when it arrives, before it writes it to the log
 (`protocol/batch.py::validate_batch`). If the batch is damaged, the producer gets an error code. The

@@ -258,8 +258,9 @@ for topic in client.list_topics(timeout=10).topics.values():
 # %% [markdown]
 """
 In a terminal, `python my_broker.py 9092` starts your broker, and `kcat -L -b 127.0.0.1:9092` lists
-its topics. (kcat is a command-line client for Kafka: `apt install kcat` or `brew install kcat`.) To
-watch a client at work, add `print(header)` to `Connection.handle`.
+its topics. There are none until you ask for one: add `-t fruit`. (kcat is a command-line client for
+Kafka: `apt install kcat` or `brew install kcat`.) To watch a client at work, add
+`print(header)` to `Connection.handle`.
 
 The address that you configure in a client is called the **bootstrap server**. The client uses it
 only for its first questions. Then it connects to the addresses in the Metadata response.

@@ -414,7 +414,8 @@ perhaps the broker stored it, and had no time to respond.
 </details>
 
 **3.** Write the rule of the full broker. `expected` is the number that follows the last stored
-record of a producer, and `sequence_number` is that of the batch that has arrived.
+record of a producer, and `sequence_number` is that of the batch that has arrived. Assume that a
+repeated batch is among the last five; the full broker refuses an older one.
 """
 
 

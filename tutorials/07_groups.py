@@ -95,8 +95,9 @@ show_sequence(
 # %% [markdown]
 """
 1. **JoinGroup.** Each member sends the names of its topics. The coordinator waits until all members
-   have joined again, and then responds to all of them. It makes the first one the **group leader**,
-   here ben, and sends him the list of members.
+   have joined again, and then responds to all of them. It makes one of them the **group leader**,
+   and sends it the list of members. Your broker takes the first that has joined, here ben; the full
+   broker keeps the previous leader if it can.
 2. **SyncGroup.** The group leader assigns the partitions and sends the result to the coordinator.
    The others send a SyncGroup request, too, and the coordinator responds with their partitions.
 
@@ -343,6 +344,9 @@ kcat -b 127.0.0.1:9092 -X auto.offset.reset=earliest -G kitchen orders
 
 `auto.offset.reset` says where a group starts that has not committed an offset yet. By default, this
 is the end of the log, so the group would only read new records.
+
+The numbers may arrive in another order, such as 1, 3, 4, 2, 5. kcat spreads records without a key
+over both partitions, and only the records of one partition keep their order.
 
 ## Members join and fail
 

@@ -114,8 +114,8 @@ use_solution("copy_batches")
 ```
 </details>
 
-This chapter has four steps. After each one, the check gets further. For now, only its first line
-has to be "ok":
+This chapter has four steps. After each one, the check gets further. For now, only the line
+"A follower copies the log" has to be "ok". The story after it is about the next step:
 '''
 
 # %%
@@ -305,6 +305,8 @@ You have saved the plums. The leader did not acknowledge them, so the producer s
 leader. This is the most important sentence of these chapters: **an acknowledged record survives
 because it is acknowledged only when every replica that can become the leader has it.**
 
+The check stops at `end_of_epoch`, which belongs to the last step.
+
 ## Truncation
 
 One loss is left. The old leader still has the plums at offset 3, and the new leader does not. What
@@ -403,7 +405,8 @@ The given `log.truncate(offset)` deletes the batches from an offset on, and upda
 The log may be empty. And if leaders have failed in quick succession, it can end with several epochs
 that the leader lacks, or have fewer records of a common epoch than the leader. Try your idea on
 paper with the epochs `[0, 1]` for the follower and `[0, 0, 2]` for the leader: only the first
-record is the same.
+record is the same. Then try `[0, 2]` and `[1, 3]`, which have no record in common. You may ask the
+leader more than once.
 
 <details><summary>Solution</summary>
 
@@ -581,9 +584,10 @@ axes.spines[["right", "top"]].set_visible(False)
 
 # %% [markdown]
 """
-One record has to wait: after the kill, the follower is still in the list of in-sync replicas. The
-cluster removes it after the session timeout of 1.5 s at the latest, and then acknowledges the
-record. The gap in the picture is this wait. Afterwards, the leader waits for one follower only.
+One record has to wait: after the kill, the follower is still in the list of in-sync replicas. Like
+the members of a group, brokers send heartbeats and have a session timeout, here 1.5 s. The cluster
+removes the follower after this time at the latest, and then the leader acknowledges the record. The
+gap in the picture is this wait. Afterwards, the leader waits for one follower only.
 
 ## Which guarantees you have
 

@@ -85,8 +85,8 @@ committed offsets.)
 
 ## Run an election
 
-The class `broker/raft/raft.py::Raft` has these rules. Like the consumer group of chapter 7, it uses
-no clock, no network and no disk. It receives events and the time, and returns what to do. So a
+The class `broker/raft/raft.py::Raft` has these rules. Like the full broker's `Group`, it uses no
+clock, no network and no disk. It receives events and the time, and returns what to do. So a
 notebook can simulate three voters. The class `Quorum` delivers the messages between them. You do
 not need to read it in detail.
 """
