@@ -11,6 +11,9 @@ A browser sends requests to any address that a website names, including those of
                     website caused it. Only links to pages are allowed, not to `/api/`.
     token           A request that changes something needs the token in the URL that the command
                     prints. The token comes after the `#`, which browsers do not send to any server.
+                    If the UI has credentials, reading `/api/` needs it too: otherwise every user of
+                    this machine could read with them. A browser cannot add a header to a request
+                    for Server-Sent Events, so these have the token in their query.
 """
 
 import hmac
@@ -40,9 +43,12 @@ SECURITY_HEADERS: Final = {
 class Guard:
     """Checks the headers of requests."""
 
-    def __init__(self, token: str, host_names: Collection[str] = ()) -> None:
+    def __init__(
+        self, token: str, host_names: Collection[str] = (), *, has_credentials: bool = False
+    ) -> None:
         """`host_names` are further names of this machine; without them, only `localhost` is one."""
         self._token = token.encode()
+        self._has_credentials = has_credentials
         self._host_names = {LOCALHOST, *(name.lower() for name in host_names)}
 
     def refusal(self, path: str, headers: Mapping[str, str]) -> str | None:
@@ -60,8 +66,16 @@ class Guard:
 
     def may_write(self, headers: Mapping[str, str]) -> bool:
         """Return whether a request has the token, which changes need."""
-        given = headers.get(TOKEN_HEADER, "").encode("utf-8", "surrogateescape")
-        return hmac.compare_digest(given, self._token)  # In constant time.
+        return self._is_token(headers.get(TOKEN_HEADER, ""))
+
+    def may_read(self, path: str, headers: Mapping[str, str], query: Mapping[str, str]) -> bool:
+        """Return whether a request has the token, or needs none to read this path."""
+        if not self._has_credentials or not path.startswith("/api/"):
+            return True
+        return self.may_write(headers) or self._is_token(query.get("token", ""))
+
+    def _is_token(self, text: str) -> bool:
+        return hmac.compare_digest(text.encode("utf-8", "surrogateescape"), self._token)
 
     def _is_own(self, host: str) -> bool:
         name = without_port(host.lower())

@@ -105,7 +105,8 @@ class UiServer:
     """Answers the requests of the page."""
 
     def __init__(self, settings: Settings) -> None:
-        self._guard = Guard(settings.token, settings.host_names)
+        has_credentials = settings.connector != PLAINTEXT  # TLS may have a client certificate.
+        self._guard = Guard(settings.token, settings.host_names, has_credentials=has_credentials)
         self._metrics_address = settings.metrics_address
         self._reader = reader = ClusterReader(settings.bootstrap_servers, settings.connector)
         self._nodes = NodeController(settings.nodes_url)
@@ -163,12 +164,14 @@ class UiServer:
 
     @web.middleware
     async def _check(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Refuse requests of other websites, and changes without the token."""
+        """Refuse requests of other websites, and those that lack the token and need it."""
         refusal = self._guard.refusal(request.path, request.headers)
         if refusal is not None:
             return failure(403, refusal)
         if request.method not in ("GET", "HEAD") and not self._guard.may_write(request.headers):
             return failure(403, "changes need the token: open the URL that the command printed")
+        if not self._guard.may_read(request.path, request.headers, request.query):
+            return failure(403, "reading needs the token: open the URL that the command printed")
         return await handler(request)
 
     async def _index(self, request: web.Request) -> web.StreamResponse:

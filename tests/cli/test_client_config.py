@@ -1,7 +1,6 @@
 """Tests of --client-config: files as providers hand them out, and the commands that take them."""
 
 import json
-import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -167,8 +166,8 @@ def test_the_ui_in_a_child_process_gets_the_settings(write, front):
     properties = read_client_config(write()).properties
     with UiProcess(Listener("127.0.0.1:0", "--ui")) as page:
         url = page.start(front.bootstrap_servers, client_properties=properties)
-        root = re.match(r"http://[^/]+", url)[0]
-        assert httpx.get(f"{root}/api/cluster", timeout=DEADLINE_S).json()["is_reachable"]
+        with_token = url.replace("/#", "/api/cluster?")
+        assert httpx.get(with_token, timeout=DEADLINE_S).json()["is_reachable"]
 
 
 def test_a_throwaway_broker_does_not_get_the_credentials_of_the_variable(write, monkeypatch):

@@ -188,7 +188,7 @@ def test_the_ui_shows_what_its_user_may_see(secure, tmp_path, user):
     with UiProcess(Listener("127.0.0.1:0", "--ui")) as page:
         url = httpx.URL(page.start(config.servers, client_properties=config.properties))
         for path in ("cluster", "groups", "topics", f"topics/{OPEN}", f"topics/{OPEN}/messages"):
-            response = httpx.get(url.join(f"/api/{path}"), timeout=DEADLINE_S)
+            response = httpx.get(url.join(f"/api/{path}?{url.fragment}"), timeout=DEADLINE_S)
             assert response.is_success, (path, response.text)
 
 

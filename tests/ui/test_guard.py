@@ -52,3 +52,13 @@ def test_other_websites_may_link_to_the_page():
 def test_changes_need_the_token(token, may_write):
     assert GUARD.may_write({TOKEN_HEADER: token}) is may_write
     assert GUARD.may_write({}) is False
+
+
+def test_a_ui_with_credentials_shows_data_only_with_the_token():
+    guard = Guard("secret", has_credentials=True)
+    assert not guard.may_read("/api/topics", {}, {})
+    assert not guard.may_read("/api/events", {TOKEN_HEADER: ""}, {"token": "wrong"})
+    assert guard.may_read("/api/topics", {TOKEN_HEADER: "secret"}, {})
+    assert guard.may_read("/api/events", {}, {"token": "secret"})
+    assert guard.may_read("/", {}, {})
+    assert GUARD.may_read("/api/topics", {}, {})

@@ -57,7 +57,9 @@ export function listen(findPath, handlers, onChange = () => {}) {
   const open = () => {
     close();
     if (document.hidden) return;
-    source = new EventSource(findPath());
+    const url = new URL(findPath(), location.href);
+    url.searchParams.set("token", sessionStorage.getItem(TOKEN) ?? "");
+    source = new EventSource(url);
     for (const [name, handler] of Object.entries(handlers)) {
       source.addEventListener(name, (event) => handler(JSON.parse(event.data)));
     }
