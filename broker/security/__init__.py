@@ -10,4 +10,7 @@ node_connector    this node's connections to the secured listeners of other node
 acl_table         the ACLs of the cluster, by resource; part of the image
 authorizer        decides whether a principal may perform an operation
 acl_command       the `minikafka acl add` command that would allow a denied request
+certificates      creates an authority and the certificates of nodes
+directory         the files of `--secure`
+client_settings   the settings of a client, as the usual clients spell them
 """

@@ -42,6 +42,12 @@ def read_first_user(path: str) -> Credentials:
     """Return the credentials of the user in a file, none without a path; raises ConfigError."""
     if not path:
         return {}
+    name, password = read_name_and_password(path)
+    return {name: _new_credentials(password)}
+
+
+def read_name_and_password(path: str) -> tuple[str, str]:
+    """Return the content of the first user's file; raises ConfigError."""
     try:
         text = pem.decode(pem.read_file(path))
     except ValueError as error:
@@ -54,7 +60,7 @@ def read_first_user(path: str) -> Credentials:
         )
     if name == NODE_USER:
         raise ConfigError(f"option 'sasl.first.user.file': the name {name} is reserved for nodes")
-    return {name: _new_credentials(password)}
+    return name, password
 
 
 def _new_credentials(password: str) -> dict[str, Credential]:
