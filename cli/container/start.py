@@ -4,6 +4,7 @@
     KAFKA_A__B=1, KAFKA_A___B=1      a_b=1, a-b=1    two for an underscore, three for a dash
     CLUSTER_ID=4L6g3nShT-eMCtK--X86sw
     KAFKA_CFG_NUM_PARTITIONS=3       Bitnami's name for KAFKA_NUM_PARTITIONS; see BITNAMI_REFUSED
+    KAFKA_SSL_KEYSTORE_FILENAME=…    and the other variables that name files: see security.py
 
 The properties are written to `/opt/kafka/config/server.properties`, after those of a file with this
 name in `/mnt/shared/config`. Without any listener, the container listens on port 9092 and
@@ -17,12 +18,12 @@ import re
 import socket
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from struct import Struct
 from typing import Final
 
-from ...broker import node, node_process
-from ...broker.addresses import client_address
+from ...broker import addresses, node, node_process
 from ...broker.config import BrokerConfig
 from ...broker.kafka_directory import refuse_kafka_directory
 from ...broker.options import ConfigError
@@ -32,6 +33,7 @@ from ..failure import WRONG_USAGE
 from ..kafka_properties import read_properties
 from ..main import run
 from ..node_options import build_config
+from .security import with_secrets
 
 PROPERTIES: Final = "opt/kafka/config/server.properties"
 MOUNTED_PROPERTIES: Final = "mnt/shared/config/server.properties"
@@ -121,11 +123,15 @@ def start(root: Path, environment: Mapping[str, str]) -> int:
     mounted, file = root / MOUNTED_PROPERTIES, root / PROPERTIES
     given = read_properties(mounted.read_text(encoding="utf-8")) if mounted.exists() else {}
     try:
-        properties = with_listeners(given | read_variables(environment))
+        given |= read_variables(environment)
+        properties = with_listeners(with_secrets(given, environment.get("KAFKA_OPTS", ""), root))
     except ConfigError as error:
         print(f"minikafka: {error}", file=sys.stderr)
         return WRONG_USAGE
     lines = [f"{name}={_escape(value)}\n" for name, value in sorted(properties.items())]
+    file.touch()
+    with suppress(PermissionError):  # The file belongs to another user.
+        file.chmod(0o600)  # It may have passwords.
     file.write_text("".join(lines), encoding="utf-8")
     return run(["serve", "--insecure-listen", "--config", str(file)], run_node)
 
@@ -151,15 +157,38 @@ def check_health(root: Path, environment: Mapping[str, str]) -> int:
         print("the node has not started", file=sys.stderr)
         return 1
     config = build_config({}, environment, str(root / PROPERTIES), _ignore)
-    host, port = client_address(config)
-    address = ("127.0.0.1" if host == "0.0.0.0" else host, port)
+    listeners = addresses.client_listeners(config)
+    name, host, port = min(listeners, key=lambda each: _needs_certificate(config, each.name))
     try:
-        with socket.create_connection(address, HEALTH_TIMEOUT_S) as connection:
-            connection.sendall(API_VERSIONS_REQUEST)
+        with _connect(config, name, addresses.local_address((host, port))) as connection:
+            if _needs_certificate(config, name):  # The handshake was the response.
+                return 0
+            connection.sendall(API_VERSIONS_REQUEST)  # SASL allows it before the authentication.
             return 0 if connection.recv(1) else 1
     except OSError as error:
+        if "ALERT" in str(getattr(error, "reason", "")) and _needs_certificate(config, name):
+            return 0  # TLS 1.2 refuses a client within the handshake.
         print(f"no response from {host}:{port}: {error}", file=sys.stderr)
         return 1
+
+
+def _has_tls(config: BrokerConfig, listener: str) -> bool:
+    return addresses.security_protocol(config, listener).endswith("SSL")
+
+
+def _needs_certificate(config: BrokerConfig, listener: str) -> bool:
+    is_required = addresses.listener_config(config, listener).ssl_client_auth == "required"
+    return is_required and _has_tls(config, listener)
+
+
+def _connect(config: BrokerConfig, listener: str, address: tuple[str, int]) -> socket.socket:
+    """Connect without checking the certificate: no secret is sent."""
+    connection = socket.create_connection(address, HEALTH_TIMEOUT_S)
+    if not _has_tls(config, listener):
+        return connection
+    from ...transport.tls import trusting_context
+
+    return trusting_context().wrap_socket(connection)
 
 
 def _ignore(warning: str) -> None:
