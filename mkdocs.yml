@@ -70,6 +70,7 @@ nav:
       - Commands: commands.md
       - Options: configuration.md
       - Operations: operations.md
+      - Security: security.md
       - Web UI: ui.md
       - Metrics: metrics.md
       - Compatibility: compatibility.md

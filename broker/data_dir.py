@@ -5,6 +5,7 @@
     the checkpoints        which records the logs must contain (`log/offset_checkpoints.py`)
     the clean marker       written last at a clean shutdown, deleted before a partition is opened
     the note of the run    the flush mode, boot and release of the last run (`log/last_run.py`)
+    security/              the files of `--secure` (`security/directory.py`)
 
 A node that was started alone writes `meta.properties` when its cluster is created. A node of a
 larger cluster writes its disk's id before its first vote, and adds the cluster's id when it learns
@@ -18,6 +19,7 @@ from contextlib import suppress
 from random import Random
 
 from ..transport.connection import SOFTWARE_VERSION
+from .config import BrokerConfig
 from .kafka_directory import refuse_kafka_directory
 from .log import checkpoints, last_run, unflushed
 from .log.checkpoints import MetaProperties
@@ -26,7 +28,13 @@ from .log.offset_checkpoints import OffsetCheckpoints
 from .raft.peers import ForeignDirectory
 
 LOCK_FILE = ".lock"
+SECURITY_DIRECTORY = "security"
 DIRECTORY_ID_BYTES = 16
+
+
+def data_dir_of(config: BrokerConfig) -> str:
+    """Return the path of a node's data directory."""
+    return config.data_dir or f"minikafka-data/node-{config.node_id}"
 
 
 class CannotLock(Exception):

@@ -51,7 +51,7 @@ from .controller.producer_ids import ProducerIds
 from .controller.records import BrokerConfigsChanged, BrokerState, FormatUpgraded
 from .coordinator.coordinators import Coordinators
 from .coordinator.node_parts import NodeParts
-from .data_dir import CannotLock, DataDir
+from .data_dir import CannotLock, DataDir, data_dir_of
 from .events import DECIDED_BY, RecentEvents
 from .handlers.context import Context
 from .handlers.forwarding import answer_forwarded
@@ -110,7 +110,7 @@ class Node:
         random: Random | None = None,
     ) -> None:
         self.config = config
-        self.data_dir = config.data_dir or f"minikafka-data/node-{config.node_id}"
+        self.data_dir = data_dir_of(config)
         self.ports = Ports(config)
         self._files = files or Files()
         self._clock = clock or WallClock()

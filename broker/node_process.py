@@ -9,7 +9,7 @@ the node fails                       the process ends without further responses 
 import asyncio
 import logging
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
 from .config import BrokerConfig
@@ -17,7 +17,8 @@ from .log.files import StorageError, StorageFailed
 from .node import Node
 from .process import raise_descriptor_limit
 
-OnReady: TypeAlias = Callable[[Node], None]
+OnReady: TypeAlias = Callable[[Node], Iterable[str]]
+"""Runs before the `ready` line, for which scripts wait; returns the lines to print after it."""
 
 log = logging.getLogger("minikafka.node")
 
@@ -48,9 +49,8 @@ async def run_until_stopped(node: Node, on_ready: OnReady | None = None) -> int:
     if not await _start_unless_signalled(node):
         return 0
     where = f"{node.ports.describe()}, data {node.data_dir}"
-    print(f"minikafka node {node.config.node_id} ready: {where}", flush=True)
-    if on_ready is not None:
-        on_ready(node)
+    lines = () if on_ready is None else on_ready(node)
+    print(f"minikafka node {node.config.node_id} ready: {where}", *lines, sep="\n", flush=True)
     failure = await node.stopping
     if failure is not None:
         cause = "the disk failed, " if isinstance(failure, StorageFailed) else ""

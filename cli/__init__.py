@@ -6,6 +6,8 @@ usage              messages for wrong usage
 
 serve              runs a node; node_options merges its options from all sources, and
                    kafka_properties reads those of Apache Kafka
+secure             the files and options of --secure; secure_option is the option itself
+certificate        writes these files for a further node
 cluster            runs several nodes
 run                runs a command beside a throwaway broker
 produce, consume   write and read records; input_lines, text_encoding and record_format convert them

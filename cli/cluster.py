@@ -8,7 +8,7 @@
     node 2 | the node was killed by signal 9
     node 2 | press Enter to restart it
 
-Only the ready line and the URL of the web UI go to stdout, all others to stderr.
+Only the ready line, the URL of the web UI and the settings of --secure go to stdout.
 """
 
 import asyncio
@@ -34,12 +34,13 @@ from ..broker.raft.messages import UnknownRecord
 from ..broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
 from ..protocol.primitives import ProtocolError
 from ..testing import cluster_server
-from ..testing.broker import HOST, Broker, BrokerFailed
+from ..testing.broker import HOST, SECURE, Broker, BrokerFailed
 from ..testing.cluster import Cluster, Ports, voter_count
 from ..transport.shared_port import refuse_shared_port
 from ..ui.process import UiProcess
 from .failure import DONE, FAILED, Failure
 from .node_options import build_config, read_pairs
+from .secure_option import refuse_to_open, secure_option
 from .table import counted
 from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
 
@@ -55,8 +56,7 @@ FIRST_TEMPORARY_PORT: Final = 32_768
 NODES_DIR: Final = Path("minikafka-data")
 """The default directory of `minikafka serve`, and of clusters created by version 0.1.0."""
 CLUSTER_DIR: Final = NODES_DIR / "cluster"
-StartPage: TypeAlias = Callable[[str], str]
-"""Starts the web UI for these bootstrap servers, and returns its URL."""
+OnReady: TypeAlias = Callable[[], None]
 
 
 @click.command()
@@ -89,6 +89,7 @@ StartPage: TypeAlias = Callable[[str], str]
     "-c", "pairs", metavar="KEY=VALUE", multiple=True, help="Set an option of every node."
 )
 @click.option("--restart", is_flag=True, help="Restart a node that exits.")
+@secure_option
 @ui_option
 def cluster(
     count: int,
@@ -96,6 +97,7 @@ def cluster(
     data_dir: Path,
     pairs: tuple[str, ...],
     restart: bool,
+    secure: bool,
     ui: str | None,
 ) -> int:
     """Run a cluster of several nodes on this machine.
@@ -113,6 +115,8 @@ def cluster(
     if data_dir == CLUSTER_DIR:
         data_dir = default_directory(count)
     check_node_count(data_dir, count)
+    if not secure:
+        refuse_to_open(data_dir if count > 1 else data_dir / "node-1")
     voters = voter_count(count)
     if voters:
         count = max(count, last_node(data_dir))
@@ -128,6 +132,7 @@ def cluster(
     log = NodeLog()
     nodes = Cluster(
         *options,
+        *([SECURE] if secure else []),
         nodes=count,
         voters=voters,
         data_dir=data_dir,
@@ -137,18 +142,28 @@ def cluster(
         has_test_port=ui is not None,
         has_metrics=ui is not None and find_spec("prometheus_client") is not None,
     )
+
+    def show_settings() -> None:
+        if secure:
+            from .secure import describe  # Not at the top: it loads the library for certificates.
+
+            click.echo("\n".join(describe(nodes.client_config, nodes.security_files)))
+
     if ui is None:
-        return asyncio.run(_run(nodes, log, restart))
+        return asyncio.run(_run(nodes, log, restart, show_settings, has_page=False))
     properties = client_properties_for_ui()
     with (
         UiProcess(listen_for_ui(ui, "--ui", is_insecure=False)) as page,
         cluster_server.serve(nodes) as url,
     ):
 
-        def start_page(servers: str) -> str:
-            return page.start(servers, nodes_url=url, client_properties=properties(servers))
+        def start_page() -> None:
+            servers = nodes.bootstrap_servers
+            chosen = properties(servers, nodes.client_config if secure else {})
+            click.echo(f"web UI: {page.start(servers, nodes_url=url, client_properties=chosen)}")
+            show_settings()
 
-        return asyncio.run(_run(nodes, log, restart, start_page))
+        return asyncio.run(_run(nodes, log, restart, start_page, has_page=True))
 
 
 def default_directory(count: int) -> Path:
@@ -279,14 +294,16 @@ class EnterKey:
 
 
 async def _run(
-    cluster: Cluster, log: NodeLog, is_restarting: bool, start_page: StartPage | None = None
+    cluster: Cluster, log: NodeLog, is_restarting: bool, on_ready: OnReady, *, has_page: bool
 ) -> int:
     """Run the nodes until a signal; return 1 if a node did not stop cleanly."""
     stopping = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM):
         asyncio.get_running_loop().add_signal_handler(number, stopping.set)
     signal_task = asyncio.create_task(stopping.wait())
-    nodes_task = asyncio.create_task(_run_nodes(cluster, log, is_restarting, start_page))
+    nodes_task = asyncio.create_task(
+        _run_nodes(cluster, log, is_restarting, on_ready, has_page=has_page)
+    )
     await asyncio.wait([signal_task, nodes_task], return_when=asyncio.FIRST_COMPLETED)
     signal_task.cancel()
     if not nodes_task.done():
@@ -303,9 +320,9 @@ async def _run(
 
 
 async def _run_nodes(
-    cluster: Cluster, log: NodeLog, is_restarting: bool, start_page: StartPage | None
+    cluster: Cluster, log: NodeLog, is_restarting: bool, on_ready: OnReady, *, has_page: bool
 ) -> None:
-    """Start the nodes and then the web UI, and return after the last one has exited."""
+    """Start the nodes, call `on_ready`, and return after the last one has exited."""
     cluster.launch()
     await asyncio.to_thread(cluster.wait_until_ready)
     nodes = cluster.brokers.values()
@@ -316,10 +333,9 @@ async def _run_nodes(
         f"{counted(len(nodes), 'node')} ready after {took_s * 1000:,.0f} ms: "
         f"{cluster.bootstrap_servers}"
     )
-    if start_page is not None:
-        click.echo(f"web UI: {start_page(cluster.bootstrap_servers)}")
+    on_ready()
     log.is_brief = False
-    await _watch_all(cluster, is_restarting, has_page=start_page is not None)
+    await _watch_all(cluster, is_restarting, has_page=has_page)
 
 
 async def _stop(cluster: Cluster, log: NodeLog) -> int:

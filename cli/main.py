@@ -34,6 +34,7 @@ COMMANDS: Final = {
     "transaction": "transaction",
     "user": "user",
     "acl": "acl",
+    "certificate": "certificate",
     "cluster-info": "cluster_info",
     "events": "events",
     "ui": "ui",

@@ -22,13 +22,14 @@ from typing import Any, Final, Self
 import click
 
 from ..protocol.errors import KafkaError
-from ..testing.broker import BrokerFailed
+from ..testing.broker import SECURE, BrokerFailed
 from ..testing.cluster import Cluster
 from ..testing.cluster_server import serve
 from ..testing.faults import Redelivery
 from .client_config import VARIABLE
 from .failure import Failure
 from .node_options import build_config, read_pairs
+from .secure_option import secure_option
 
 ADDRESS_VARIABLES: Final = ("KAFKA_BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVERS", "MINIKAFKA_BOOTSTRAP")
 FAULTS_VARIABLE: Final = "MINIKAFKA_FAULTS"
@@ -81,6 +82,7 @@ class CannotRun(Failure):
     metavar="GROUP",
     help="Do so only for this group; repeatable.",
 )
+@secure_option
 @click.argument("command", metavar="COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
 def run(
     nodes: int,
@@ -88,13 +90,15 @@ def run(
     pairs: tuple[str, ...],
     redeliver: bool,
     groups: tuple[str, ...],
+    secure: bool,
     command: tuple[str, ...],
 ) -> int:
     """Run a command beside a throwaway broker.
 
     The command finds the broker's address in the variables KAFKA_BOOTSTRAP_SERVERS,
     BOOTSTRAP_SERVERS and MINIKAFKA_BOOTSTRAP. MINIKAFKA_FAULTS has a URL through which it can make
-    the broker fail on purpose. When the command exits, the broker and its data are removed, and the
+    the broker fail on purpose. With --secure, MINIKAFKA_CLIENT_CONFIG names a file with the
+    settings of a super user. When the command exits, the broker and its data are removed, and the
     exit status is that of the command.
 
     \b
@@ -110,17 +114,19 @@ def run(
         raise click.BadParameter("--redeliver-group takes the name of a consumer group, not ''")
     check_command(command[0])
     redelivered = list(dict.fromkeys(groups)) or ([None] if redeliver else [])
-    options = [part for pair in pairs for part in ("-c", pair)]
+    options = [part for pair in pairs for part in ("-c", pair)] + ([SECURE] if secure else [])
     try:
         with Child() as child, Cluster(*options, nodes=nodes) as cluster:
             for name, count in partitions.items():
                 cluster.create_topic(name, count)
             faults = [cluster.faults.redeliver(group) for group in redelivered]
-            addresses = dict.fromkeys(ADDRESS_VARIABLES, cluster.bootstrap_servers)
+            variables: dict[str, str] = dict.fromkeys(ADDRESS_VARIABLES, cluster.bootstrap_servers)
             # The settings and credentials in this file belong to another cluster.
             inherited = {name: value for name, value in os.environ.items() if name != VARIABLE}
+            if secure:
+                variables[VARIABLE] = str(cluster.security_files.client_properties)
             with serve(cluster) as url:
-                status = child.run(command, {**inherited, **addresses, FAULTS_VARIABLE: url})
+                status = child.run(command, {**inherited, **variables, FAULTS_VARIABLE: url})
             report_exits(cluster)
             report_redeliveries(cluster, faults, status)
             return status

@@ -21,11 +21,13 @@ from ..broker.options import ConfigError
 from .failure import Failure
 from .node_options import build_config, read_pairs
 from .printable import printable
+from .secure_option import refuse_to_open, secure_option
 from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
 
 if TYPE_CHECKING:
     from ..broker.node import Node
     from ..broker.node_process import OnReady
+    from .secure import SecuredNode
 
     RunNode: TypeAlias = Callable[[BrokerConfig, OnReady | None], int]
 
@@ -47,6 +49,7 @@ MAX_LINES_PER_S = 20
     help="Address that the node gives to clients; default: the address they connected to, or in a "
     "cluster, that of --listen.",
 )
+@secure_option
 @click.option(
     "--insecure-listen",
     flag_value="true",
@@ -123,17 +126,19 @@ def serve(
     pairs: tuple[str, ...],
     routes: tuple[str, ...],
     ui: str | None,
+    secure: bool,
     **named: Any,
 ) -> int:
     """Run a broker.
 
-    Every option except --ui can also be set by an environment variable, such as MINIKAFKA_DATA_DIR,
-    or in the file of --config. The command line takes precedence over the environment, and the
-    environment over the file. `minikafka config list` shows all options.
+    Every option except --secure and --ui can also be set by an environment variable, such as
+    MINIKAFKA_DATA_DIR, or in the file of --config. The command line takes precedence over the
+    environment, and the environment over the file. `minikafka config list` shows all options.
 
     \b
     Examples:
       minikafka serve
+      minikafka serve --secure
       minikafka serve --listen 127.0.0.1:0 --data-dir /var/lib/minikafka -c num.partitions=3
       minikafka serve --node-id 4 --listen 127.0.0.1:9095 --join 127.0.0.1:19092
     """
@@ -148,32 +153,45 @@ def serve(
     set_up_logging(config.log_format, config.log_level)
     for warning in warnings:
         logging.getLogger("minikafka.node").warning("%s", warning)
-    from ..broker import node, node_process  # Not at the top: a wrong option is reported sooner.
+    # Not at the top: a wrong option is reported sooner.
+    from ..broker import data_dir, node, node_process
 
     run_node = run_node or node_process.run
     try:
+        secured = None
+        if secure:
+            from .secure import SecuredNode
+
+            secured = SecuredNode(config)
+            config = secured.config
+        else:
+            refuse_to_open(data_dir.data_dir_of(config))
         if ui is None:
-            return run_node(config, None)
-        return _run_with_ui(run_node, config, ui)
+            return run_node(config, secured and secured.publish)
+        return _run_with_ui(run_node, config, ui, secured)
     except ConfigError as error:
         raise click.UsageError(str(error)) from error
     except node.NodeError as error:
         raise Failure(str(error)) from error
 
 
-def _run_with_ui(run_node: "RunNode", config: BrokerConfig, ui: str) -> int:
+def _run_with_ui(
+    run_node: "RunNode", config: BrokerConfig, ui: str, secured: "SecuredNode | None"
+) -> int:
     """Run a node, and beside it the web UI on this address."""
     from ..ui.process import UiProcess
 
     properties = client_properties_for_ui()
 
-    def start(node: "Node") -> None:
+    def start(node: "Node") -> list[str]:
         clients, metrics = (
             format_address(*local_address(each))
             for each in (node.client_address, node.ports.metrics)
         )
-        url = page.start(clients, metrics if config.metrics else "", "", properties(clients))
-        click.echo(f"web UI: {url}")
+        own = secured.settings(node) if secured else {}
+        clients = own.get("bootstrap.servers", clients)
+        url = page.start(clients, metrics if config.metrics else "", "", properties(clients, own))
+        return [f"web UI: {url}", *(secured.publish(node) if secured else ())]
 
     with UiProcess(listen_for_ui(ui, "--ui", is_insecure=config.insecure_listen)) as page:
         return run_node(config, start)

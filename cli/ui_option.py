@@ -1,7 +1,7 @@
 """The option --ui of `minikafka serve` and `minikafka cluster`, which starts the web UI."""
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 
 import click
 
@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from ..ui.listener import Listener
 
 Command = TypeVar("Command", bound=Callable[..., Any])
+Properties: TypeAlias = Mapping[str, str]
 
 DEFAULT_ADDRESS: Final = "127.0.0.1:8080"
 
@@ -28,16 +29,17 @@ def ui_option(command: Command) -> Command:
     )(client_config_option(text=text)(command))
 
 
-def client_properties_for_ui() -> Callable[[str], Mapping[str, str]]:
-    """Read --client-config now; return a function from the cluster's address to its properties.
+def client_properties_for_ui() -> Callable[[str, Properties], Properties]:
+    """Read --client-config now; return a function that chooses the properties of the web UI.
 
-    The file of the variable is left out if it names another cluster. Raises click.UsageError.
+    It gets the cluster's address and the properties of --secure, if any. These replace the file of
+    the variable, which is also left out if it names another cluster. Raises click.UsageError.
     """
     config = config_of(click.get_current_context())
 
-    def properties(servers: str) -> Mapping[str, str]:
-        if config is None:
-            return {}
+    def properties(servers: str, own: Properties) -> Properties:
+        if config is None or (own and config.is_from_variable):
+            return own
         is_foreign = config.is_from_variable and config.servers and not config.is_for(servers)
         return {} if is_foreign else config.properties
 

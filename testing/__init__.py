@@ -12,6 +12,7 @@ kafka           the methods that Broker and Cluster share: topics and records
 client          the client behind them
 broker          one broker: started, paused, stopped or killed; child is its process
 cluster         several brokers that know each other
+security        the certificates and settings of brokers with --secure
 external        a cluster that was not started by the tests
 fork_server     starts brokers quickly; forked_process is the parent's side
 directories     temporary directories, which are removed even if the tests are killed

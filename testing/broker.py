@@ -35,6 +35,7 @@ STOP_TIMEOUT_S: Final = 60.0
 LOG_TAIL_CHARACTERS: Final = 2000
 CHILD: Final = Path(__file__).with_name("child.py")
 TEST_PORT_LINE: Final = compile(r"minikafka test port: (\S+)")
+SECURE: Final = "--secure"
 READY_LINE: Final = compile(r"minikafka node \d+ ready: clients \S+:(\d+)")
 
 OnLine: TypeAlias = Callable[[int, str], None]
@@ -87,6 +88,8 @@ class Broker(ControlledKafka):
         self.is_paused = False
         self._program = ["-m", f"{__package__}.node"] if has_test_port else [str(CHILD)]
         self._unreachable: list[int] = []
+        self.before_launch: Callable[[], None] = lambda: None
+        """Called before each start; a cluster provides the files of --secure with it."""
         self._is_ready = False
         self._on_line = on_line
         self._launched_s = 0.0
@@ -116,6 +119,15 @@ class Broker(ControlledKafka):
     def bootstrap_servers(self) -> str:
         """HOST:PORT for clients."""
         return f"{HOST}:{self.port}"
+
+    @property
+    def client_config(self) -> dict[str, str]:
+        """The address and the settings of --secure, for confluent-kafka and `from_config`."""
+        if SECURE not in self.options:
+            return super().client_config
+        from .security import read_settings  # Imported on use, for a fast start.
+
+        return read_settings([self.data_dir]) | super().client_config
 
     @property
     def metrics_address(self) -> str:
@@ -193,6 +205,7 @@ class Broker(ControlledKafka):
 
     def _launch(self) -> None:
         self.wait()
+        self.before_launch()
         self._launched_s = monotonic_s()
         self.log_file.parent.mkdir(parents=True, exist_ok=True)
         if self._on_line is None:

@@ -17,6 +17,7 @@ from ..client.network.network import Network, NetworkSettings
 from ..client.network.outcome import raise_first
 from ..client.producer import Producer
 from ..client.record import RecordMetadata
+from ..client.security import connector_of
 from ..protocol.api import api_versions, metadata, produce
 from ..protocol.api.create_topics import BROKER_DEFAULT
 from ..protocol.codec import encoder_of
@@ -32,7 +33,8 @@ DELIVERY_TIMEOUT_MS: Final = 20_000
 class Client:
     """Blocks like the classes of `minikafka.sync`, and is connected at the first record."""
 
-    def __init__(self, bootstrap_servers: str) -> None:
+    def __init__(self, bootstrap_servers: str, security: Mapping[str, Any]) -> None:
+        self.connector = connector_of(security)
         self._bootstrap_servers = bootstrap_servers
         self._producers: dict[BackgroundLoop, Producer] = {}
         """At most one for each process: a fork gets a background loop of its own."""
@@ -58,7 +60,8 @@ class Client:
                 background_loop().run(producer.close(timeout=0))
 
     async def _create_topic(self, topic: NewTopic) -> None:
-        network = Network(NetworkSettings(parse_servers(self._bootstrap_servers)), Random())
+        servers = parse_servers(self._bootstrap_servers)
+        network = Network(NetworkSettings(servers, connector=self.connector), Random())
         await network.start()
         try:
             outcomes = await create_topics(network, [topic], CREATION_TIMEOUT_MS, False)
@@ -76,6 +79,7 @@ class Client:
         if producer is None:
             producer = Producer(
                 bootstrap_servers=self._bootstrap_servers,
+                connector=self.connector,
                 linger_ms=0,
                 enable_idempotence=False,
                 request_timeout_ms=REQUEST_TIMEOUT_MS,

@@ -8,16 +8,22 @@ The first five of five or more nodes vote in controller elections, otherwise the
 """
 
 import asyncio
+import shutil
 import signal
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Final, Self, TypeAlias
+from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
-from .broker import Broker, OnLine
+from .broker import SECURE, Broker, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
+from .directories import new_directory
 from .faults import Fault, Faults
 from .ports import HOST, ReservedPorts
 from .state import ControlledKafka
+
+if TYPE_CHECKING:
+    from ..broker.security.directory import SecurityDirectory
 
 Ports: TypeAlias = tuple[int, int]
 """A broker's port for clients and its controller port."""
@@ -66,6 +72,9 @@ class Cluster(ControlledKafka):
         self._ports = dict(enumerate(ports or (self._free_pair() for _ in range(nodes)), 1))
         voters = voter_count(len(self._ports)) if voters is None else voters
         self._voters = list(self._ports)[:voters]
+        self._authority_dir = None
+        if SECURE in options and self._voters:
+            self._authority_dir = data_dir or new_directory()
         self.brokers = {node_id: self._broker(node_id) for node_id in self._ports}
 
     def __enter__(self) -> Self:
@@ -88,6 +97,23 @@ class Cluster(ControlledKafka):
     def bootstrap_servers(self) -> str:
         """HOST:PORT of every broker, for clients."""
         return ",".join(each.bootstrap_servers for each in self.brokers.values())
+
+    @property
+    def client_config(self) -> dict[str, str]:
+        """The address and the settings of --secure, for confluent-kafka and `from_config`."""
+        if SECURE not in self._options:
+            return super().client_config
+        from .security import read_settings  # Imported on use, for a fast start.
+
+        node_dirs = [each.data_dir for each in self.brokers.values()]
+        return read_settings(node_dirs) | super().client_config
+
+    @property
+    def security_files(self) -> "SecurityDirectory":
+        """The files of --secure: the authority, and the settings for clients once all are ready."""
+        from .security import files_in
+
+        return files_in(self._authority_dir or self.brokers[1].data_dir)
 
     @property
     def log(self) -> str:
@@ -162,6 +188,8 @@ class Cluster(ControlledKafka):
         """Return when all launched brokers accept clients. Raises BrokerFailed."""
         for broker in self.brokers.values():
             broker.wait_until_ready()
+        if self._authority_dir:
+            self.security_files.write_settings(self.client_config)
         return self
 
     def join(self) -> Broker:
@@ -219,6 +247,8 @@ class Cluster(ControlledKafka):
         self.kill()
         for broker in self.brokers.values():
             broker.close()
+        if self._authority_dir and not self._data_dir:
+            shutil.rmtree(self._authority_dir, ignore_errors=True)
 
     def _send_signal(self, number: signal.Signals) -> None:
         for broker in self.brokers.values():
@@ -233,7 +263,7 @@ class Cluster(ControlledKafka):
 
     def _broker(self, node_id: int) -> Broker:
         port, controller_port = self._ports[node_id]
-        return Broker(
+        broker = Broker(
             *self._membership(node_id),
             *self._options,
             data_dir=self._data_dir and self._data_dir / f"node-{node_id}",
@@ -245,6 +275,11 @@ class Cluster(ControlledKafka):
             has_test_port=self._has_test_port,
             has_metrics=self._has_metrics,
         )
+        if self._authority_dir:
+            from .security import equip
+
+            broker.before_launch = partial(equip, self._authority_dir, broker.data_dir)
+        return broker
 
     def _membership(self, node_id: int) -> Iterable[str]:
         """The options that tell a node where the others are."""

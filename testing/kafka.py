@@ -13,8 +13,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from time import sleep
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
+from ..client.security_options import security_options_of
 from ..client.work.real_time import monotonic_s
 from .forked_process import fork_server
 
@@ -37,6 +38,18 @@ class Kafka(ABC):
     @abstractmethod
     def bootstrap_servers(self) -> str:
         """HOST:PORT,... for clients."""
+
+    @property
+    def client_config(self) -> dict[str, str]:
+        """The address and the settings of --secure, for confluent-kafka and `from_config`."""
+        return {"bootstrap.servers": self.bootstrap_servers}
+
+    @property
+    def client_options(self) -> dict[str, Any]:
+        """The same as keyword arguments, for minikafka's clients and kafka-python."""
+        return security_options_of(self.client_config) | {
+            "bootstrap_servers": self.bootstrap_servers
+        }
 
     def create_topic(
         self,
@@ -118,6 +131,7 @@ class Kafka(ABC):
         timeout_ms = int(min(max(end_s - monotonic_s(), MIN_REQUEST_S), READ_TIMEOUT_S) * 1000)
         with Consumer(
             bootstrap_servers=self.bootstrap_servers,
+            connector=self._client.connector,
             auto_offset_reset="earliest",
             allow_auto_create_topics=False,
             isolation_level=isolation_level,
@@ -152,7 +166,7 @@ class Kafka(ABC):
         """Kept for all records, because a connection takes longer than a record."""
         from .client import Client
 
-        return Client(self.bootstrap_servers)
+        return Client(self.bootstrap_servers, security_options_of(self.client_config))
 
     @staticmethod
     def _load_client() -> None:

@@ -102,16 +102,17 @@ class ControlledKafka(Kafka):
     def reset(self) -> None:
         """Delete all topics, records, offsets and groups, and set the clock to the real time.
 
-        Dynamic options get their defaults. Producers and consumers stay connected, and see the same
-        as after the deletion of their topics. Open transactions are aborted; transactional ids
-        stay, so that their producers can continue.
+        Dynamic options get their defaults. ACLs and users are deleted, except the first user of
+        --secure. Producers and consumers stay connected, and see the same as after the deletion of
+        their topics. Open transactions are aborted; transactional ids stay, so that their producers
+        can continue.
         """
         self._change("/reset")
         self._set_other_clocks(0.0)
         self.disconnect()  # A new producer needs less time than one that knows deleted topics.
 
     def snapshot(self) -> Snapshot:
-        """Return a snapshot of all topics, records, offsets and groups."""
+        """Return a snapshot of all topics, records, offsets, groups, users and ACLs."""
         self._check_all_run("take a snapshot")
         with self._held(replicated=True):
             first, *others = self._nodes

@@ -72,6 +72,11 @@ def check_node(directory: str) -> None:
     assert node.returncode == 0
 
 
+def check_security() -> None:
+    """cryptography."""
+    assert "admin" in run(f"run --secure -- {MINIKAFKA} user list")
+
+
 def check_drawing(directory: str) -> None:
     """matplotlib, and rich, which needs a terminal."""
     history, picture = Path(directory, "history.jsonl"), Path(directory, "found.png")
@@ -93,5 +98,6 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as scratch:
         check_command_line()
         check_node(f"{scratch}/data")
+        check_security()
         check_drawing(scratch)
     print("minikafka works with the lowest versions")

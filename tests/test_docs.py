@@ -55,18 +55,21 @@ from minikafka.cli.config import DIFFERENCES
 from minikafka.protocol.api import request_class
 from minikafka.protocol.codec import source
 from minikafka.testing.broker import Broker
+from minikafka.testing.cluster import Cluster
 from minikafka.tutorials.checks import programs
 
 from .cli.conftest import read_output
 from .record_path import fetch_path, produce_path
 from .state_diagrams import diagram
-from .waiting import DEADLINE_S
+from .waiting import DEADLINE_S, time_limit
 
 ROOT = Path(__file__).parent.parent
 DOCUMENTS = (*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")))
 EXAMPLES = (*DOCUMENTS, ROOT / "tutorials/README.md", ROOT / "benchmarks/README.md")
 CLIENT = ROOT / "docs/client.md"
 """Its programs are run by tests/client/test_client_docs.py."""
+SECURITY = ROOT / "docs/security.md"
+"""Its examples run in the order of the page, with a secured cluster."""
 DEFAULT_ADDRESS = "127.0.0.1:9092"
 ADDRESS = re.compile(r"(127\.0\.0\.1|localhost):9092")
 RUNS_FOREVER = ".run_forever()"
@@ -272,7 +275,9 @@ def pages_with(pattern: re.Pattern[str]) -> list[Any]:
     ]
 
 
-@pytest.mark.parametrize("page", pages_with(SESSION))
+@pytest.mark.parametrize(
+    "page", [each for each in pages_with(SESSION) if SECURITY not in each.values]
+)
 def test_what_a_page_types_works(
     page: Path,
     broker: Broker,
@@ -288,15 +293,37 @@ def test_what_a_page_types_works(
         for command, expected in COMMAND.findall(session):
             if "kcat " in command and not shutil.which("kcat"):
                 continue
-            command = command.replace(DEFAULT_ADDRESS, broker.bootstrap_servers)
-            match shlex.split(command):
-                case ["minikafka", *arguments] if "|" not in arguments:  # It needs no shell.
-                    read_output(capfd)
-                    assert main.run(arguments) == 0, command
-                    printed = "".join(read_output(capfd)).splitlines()
-                case _:
-                    printed = typed(command)
-            assert sorted(printed) == sorted(expected.splitlines()), command
+            check_typed(command.replace(DEFAULT_ADDRESS, broker.bootstrap_servers), expected, capfd)
+
+
+def test_the_page_about_security_works(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+):
+    monkeypatch.chdir(tmp_path)
+    with Cluster("--secure", "--flush=os", nodes=2, data_dir=tmp_path / "minikafka-data/cluster"):
+        for block in re.finditer(
+            f"{SESSION.pattern}|{PROGRAM.pattern}", SECURITY.read_text(), re.S
+        ):
+            if block[2]:
+                with time_limit():
+                    assert output_of(block[2]) == "b'apples'\n"
+            for command, expected in COMMAND.findall(block[1] or ""):
+                if command.startswith("export "):
+                    monkeypatch.setenv(*command.removeprefix("export ").split("="))
+                else:
+                    check_typed(command, expected, capfd)
+
+
+def check_typed(command: str, expected: str, capfd: pytest.CaptureFixture[str]) -> None:
+    """The command succeeds and prints these lines, in any order."""
+    match shlex.split(command):
+        case ["minikafka", *arguments] if "|" not in arguments:  # It needs no shell.
+            read_output(capfd)
+            assert main.run(arguments) == 0, command
+            printed = "".join(read_output(capfd)).splitlines()
+        case _:
+            printed = typed(command)
+    assert sorted(printed) == sorted(expected.splitlines()), command
 
 
 def typed(command: str) -> list[str]:
@@ -317,7 +344,7 @@ def typed(command: str) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    "page", [each for each in pages_with(PROGRAM) if CLIENT not in each.values]
+    "page", [each for each in pages_with(PROGRAM) if not {CLIENT, SECURITY} & {*each.values}]
 )
 def test_the_programs_of_a_page_run(
     page: Path, orders: Broker, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

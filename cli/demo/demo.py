@@ -20,20 +20,24 @@ import shutil
 import tempfile
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import AsyncExitStack
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 
 from ...client.consumer import Consumer
 from ...protocol.topic_partition import TopicPartition
+from ...testing.broker import SECURE
 from ...testing.cluster import Cluster
 from ...testing.ledger import FAULT_KINDS, Ledger
 from ...testing.replica_files import differing_partitions
 from .. import command
 from ..failure import DONE, FAILED
 from ..progress_reporter import ProgressReporter, progress_reporter
+from ..secure_option import secure_option
 from .scenes import PARTITIONS, SingleNode, ThreeNodes
+from .users import OPERATIONS, add_user
 from .writer import TOPIC, Writer
 
 MIN_RECORDS: Final = 1000
@@ -59,7 +63,8 @@ TIMEOUT_MS: Final = 10_000
     help="Number of nodes.",
 )
 @click.option("--keep", is_flag=True, help="Keep the data directories, and print their location.")
-def demo(records: int, nodes: str, keep: bool) -> int:
+@secure_option
+def demo(records: int, nodes: str, keep: bool, secure: bool) -> int:
     """Kill nodes under load, and count the records lost.
 
     Three nodes keep three copies of each record. While a producer writes a million records, the
@@ -77,7 +82,8 @@ def demo(records: int, nodes: str, keep: bool) -> int:
     try:
         with progress_reporter() as reporter:
             is_good = command.run_until_terminated(
-                Demo(directory, int(nodes), records, reporter).run(), ends_by_signal=False
+                Demo(directory, int(nodes), records, reporter, is_secure=secure).run(),
+                ends_by_signal=False,
             )
     finally:
         if keep:
@@ -91,10 +97,17 @@ class Demo:
     """One run: the nodes, the writer, the events, and the check at the end."""
 
     def __init__(
-        self, directory: Path, node_count: int, record_count: int, reporter: ProgressReporter
+        self,
+        directory: Path,
+        node_count: int,
+        record_count: int,
+        reporter: ProgressReporter,
+        *,
+        is_secure: bool = False,
     ) -> None:
         self._reporter = reporter
-        options = ("--flush", "fsync", "-c", f"num.partitions={PARTITIONS}")
+        self._is_secure = is_secure
+        options = ("--flush", "fsync", *([SECURE] if is_secure else []))
         self._nodes = Cluster(
             *options, nodes=node_count, data_dir=directory, environment=os.environ
         )
@@ -102,19 +115,21 @@ class Demo:
         self._ledger = Ledger(text=lambda number: lines[number % len(lines)])
         self._record_count = record_count
         self._writer = Writer(self._ledger, record_count, reporter)
-        scenes = SingleNode if node_count == 1 else ThreeNodes
-        self._scenes = scenes(self._nodes, self._writer, reporter)
+        self._scenes: SingleNode | ThreeNodes
 
     async def run(self) -> bool:
         """Run all steps, and return whether the check succeeded; the nodes are always stopped."""
-        try:
+        async with AsyncExitStack() as stack:
+            stack.push_async_callback(asyncio.to_thread, self._nodes.kill)
             await self._start()
-            await self._write()
-            await self._read()
+            scenes = SingleNode if len(self._nodes.brokers) == 1 else ThreeNodes
+            self._scenes = scenes(self._nodes, self._writer, self._reporter)
+            stack.push_async_callback(self._scenes.close)
+            await self._scenes.prepare()
+            writer, reader = await self._options_of("writer"), await self._options_of("reader")
+            await self._write(writer)
+            await self._read(reader)
             await self._scenes.finish()
-        finally:
-            await self._scenes.close()
-            await asyncio.to_thread(self._nodes.kill)
         return self._check()
 
     async def _start(self) -> None:
@@ -124,9 +139,17 @@ class Demo:
                 f"Node {node.node_id} is ready at {node.bootstrap_servers} after "
                 f"{node.ready_after_s * 1000:.0f} ms."
             )
-        await self._scenes.prepare()
 
-    async def _write(self) -> None:
+    async def _options_of(self, user: str) -> dict[str, Any]:
+        """Return the options of the writer or the reader; with --secure, add it as a user."""
+        if not self._is_secure:
+            return self._nodes.client_options
+        self._reporter.say(
+            f"The {user} uses TLS and SCRAM; an ACL lets it only {OPERATIONS[user]} {TOPIC}."
+        )
+        return await add_user(self._nodes, user)
+
+    async def _write(self, options: dict[str, Any]) -> None:
         """Write all records while the events take place."""
         loop, count = asyncio.get_running_loop(), self._record_count
         condition = "it is on disk"
@@ -139,7 +162,7 @@ class Demo:
         start_s = loop.time()
         tasks = [
             asyncio.create_task(self._scenes.play()),
-            asyncio.create_task(self._writer.run(self._nodes.bootstrap_servers)),
+            asyncio.create_task(self._writer.run(options)),
         ]
         try:
             await asyncio.gather(*tasks)
@@ -149,15 +172,13 @@ class Demo:
             await asyncio.gather(*tasks, return_exceptions=True)
         self._say_rate("Wrote", self._ledger.acknowledged_count, loop.time() - start_s)
 
-    async def _read(self) -> None:
+    async def _read(self, options: dict[str, Any]) -> None:
         """Read all records of the topic into the ledger."""
         loop, ledger = asyncio.get_running_loop(), self._ledger
         self._reporter.say("Reading all records.")
         start_s = loop.time()
         names = [TopicPartition(TOPIC, index) for index in range(PARTITIONS)]
-        async with Consumer(
-            TOPIC, bootstrap_servers=self._nodes.bootstrap_servers, auto_offset_reset="earliest"
-        ) as consumer:
+        async with Consumer(TOPIC, **options, auto_offset_reset="earliest") as consumer:
             total = sum((await consumer.end_offsets(names)).values())
             while ledger.read_count < total:
                 batches = await consumer.getmany(TIMEOUT_MS, READ_RECORDS)

@@ -50,7 +50,8 @@ class SingleNode:
         self._reporter = reporter
 
     async def prepare(self) -> None:
-        """Do nothing: the first record creates the topic."""
+        """Create the topic."""
+        await asyncio.to_thread(self._node.create_topic, TOPIC, PARTITIONS)
 
     async def play(self) -> None:
         """Kill the node while records are in flight, and restart it."""
@@ -76,9 +77,8 @@ class ThreeNodes:
         self._nodes = nodes.brokers
         self._writer = writer
         self._reporter = reporter
-        bootstrap, timeout_ms = nodes.bootstrap_servers, REQUEST_TIMEOUT_MS
-        self._cluster = Cluster(bootstrap_servers=bootstrap, request_timeout_ms=timeout_ms)
-        self._admin = AdminClient(bootstrap_servers=bootstrap, request_timeout_ms=timeout_ms)
+        self._cluster = Cluster(**nodes.client_options, request_timeout_ms=REQUEST_TIMEOUT_MS)
+        self._admin = AdminClient(**nodes.client_options, request_timeout_ms=REQUEST_TIMEOUT_MS)
         self._watch = ClusterWatch(self._cluster, self._admin, [TOPIC])
 
     async def prepare(self) -> None:

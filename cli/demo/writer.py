@@ -5,7 +5,8 @@ records are in flight during each event.
 """
 
 import asyncio
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 from ...client.producer import Producer
 from ...testing.ledger import Ledger
@@ -42,11 +43,11 @@ class Writer:
         """The number of records without a response at this moment."""
         return self._in_flight.unanswered_count
 
-    async def run(self, bootstrap: str) -> None:
-        """Send all records and wait for their acknowledgements; raises Failure if one failed."""
+    async def run(self, options: Mapping[str, Any]) -> None:
+        """Send all records with a producer that has these options; raises Failure if one failed."""
         ledger = self._ledger
         window = min(MAX_IN_FLIGHT, self._record_count // IN_FLIGHT_SHARE)
-        async with Producer(bootstrap_servers=bootstrap) as producer:
+        async with Producer(**options) as producer:
             for _ in range(self._record_count):
                 number = ledger.add()
                 self._in_flight.add(await producer.send(TOPIC, ledger.value(number)))

@@ -8,6 +8,7 @@ advance  advances that clock, and does the work that becomes due
 
 snapshots        reset the broker, or restore its topics, records and groups
 saved_logs       the logs in a snapshot
+users            the users and ACLs in a reset and in a snapshot
 transactions     the open transactions, which a reset aborts
 temporary_files  the files of a broker whose data is removed with it
 

@@ -1,6 +1,6 @@
 """Reset, snapshots and restore of a tested broker.
 
-    reset      delete all topics, also `__consumer_offsets`, and the dynamic options
+    reset      delete all topics, also `__consumer_offsets`, the dynamic options, users and ACLs
     snapshot   copy the logs, and describe the topics in `snapshot.json`
     restore    reset, then create the topics again with their ids, from the copied logs
 
@@ -38,19 +38,23 @@ from typing import Any, Final
 
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command
+from ...broker.controller.features import with_security_format
 from ...broker.controller.image import Image
 from ...broker.controller.records import (
     BrokerConfigsChanged,
     PartitionCreated,
+    SecurityRecord,
     TopicCreated,
     TopicDeleted,
+    decode,
 )
 from ...broker.coordinator.registry import TRANSACTIONS_TOPIC
 from ...broker.group.kind import Identity
 from ...broker.log.offset_checkpoints import directory_name
-from ...broker.raft.records import MetadataRecord, from_map
+from ...broker.raft.records import MetadataRecord, encode, from_map
 from ...protocol.errors import ErrorCode
 from ..json_server import BadInput, NotFound
+from . import users
 from .clock import stamp_records, wait_for_writes, wait_until
 from .node import TestedNode
 from .saved_logs import DESCRIPTION, DIRECTORY, describe_offsets, save_log
@@ -59,7 +63,8 @@ from .transactions import abort_open, list_open
 ID: Final = re.compile(r"\w{1,100}", re.ASCII)
 OWN_OPTIONS: Final = frozenset(
     {"advertise", "controller.listen", "data.dir", "join", "listen", "log.format", "log.level"}
-    | {"route", "voters"}
+    | {"route", "voters", "cluster.secret.file", "sasl.first.user.file"}
+    | {"ssl.keystore.location", "ssl.truststore.location"}
 )
 """Options that may differ between a snapshot and the broker that restores it."""
 
@@ -101,7 +106,7 @@ async def reset(node: TestedNode, body: dict[str, Any]) -> dict[str, int]:
     """Delete all topics, groups and dynamic options, and set the clock to the real time."""
     await abort_open(node, {})
     async with held(node):
-        offset = await _submit(node, _delete_all)
+        offset = await _submit(node, partial(_delete_all, node))
         node.timers.set_ahead(0.0)
     return {"offset": offset}
 
@@ -131,12 +136,12 @@ async def restore(node: TestedNode, body: dict[str, Any], name: str) -> dict[str
     node.has_restored_groups = True
     has_transactions = any(topic["name"] == TRANSACTIONS_TOPIC for topic in saved["topics"])
     async with held(node):
-        await _submit(node, partial(_delete_all, keeps_transactions=not has_transactions))
+        await _submit(node, partial(_delete_all, node, keeps_transactions=not has_transactions))
         stamp_records(node.server.context.replicas, node.clock)
         node.timers.set_ahead(saved["ahead_s"])
         epoch = node.server.context.controller.end_offset  # Larger than any leader epoch so far.
         records = list(_restored_records(saved, name, epoch))
-        offset = await _submit(node, lambda _: CommandResult(records))
+        offset = await _submit(node, partial(_restore, node, records))
     return {"offset": offset}
 
 
@@ -156,8 +161,10 @@ async def _submit(node: TestedNode, command: Command) -> int:
     return node.server.context.controller.committed_offset
 
 
-def _delete_all(image: Image, *, keeps_transactions: bool = True) -> CommandResult:
-    """Delete all topics and dynamic options."""
+def _delete_all(
+    node: TestedNode, image: Image, *, keeps_transactions: bool = True
+) -> CommandResult:
+    """Delete all topics, dynamic options, users and ACLs."""
     records: list[MetadataRecord] = [
         TopicDeleted(topic_id=topic_id, reset=True)
         for topic_id, name in image.topic_names.items()
@@ -167,11 +174,21 @@ def _delete_all(image: Image, *, keeps_transactions: bool = True) -> CommandResu
         if texts:
             changes = dict.fromkeys(texts)
             records.append(BrokerConfigsChanged(broker=broker, changes=changes))
-    return CommandResult(records)
+    return CommandResult([*records, *users.removing_records(image, node.config)])
+
+
+def _restore(node: TestedNode, records: list[MetadataRecord], image: Image) -> CommandResult:
+    """Return the records of a snapshot, which may be from a broker with a later storage format."""
+    result = CommandResult(records)
+    if not any(isinstance(each, SecurityRecord) for each in records):
+        return result
+    voters = node.server.context.controller.voters
+    return with_security_format(result, image, node.config.node_id, voters)
 
 
 def _restored_records(saved: dict[str, Any], name: str, epoch: int) -> Iterator[MetadataRecord]:
-    """Yield the records that create the topics and options of a snapshot."""
+    """Yield the records that create the topics, options, users and ACLs of a snapshot."""
+    yield from (decode(bytes.fromhex(each)) for each in saved.get("users", ()))
     for broker, changes in saved["broker_configs"].items():
         yield BrokerConfigsChanged(broker=broker, changes=changes)
     for topic in saved["topics"]:
@@ -191,6 +208,7 @@ def _describe(node: TestedNode, has_transactions: bool) -> dict[str, Any]:
         "options": _options(node),
         "ahead_s": node.clock.ahead_s,
         "broker_configs": image.broker_configs,
+        "users": [encode(each).hex() for each in users.creating_records(image, node.config)],
         "topics": [
             {
                 "name": topic.name,

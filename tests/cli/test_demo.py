@@ -77,7 +77,9 @@ async def test_a_cluster_may_create_the_topic_slowly(
     broker: Broker, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(scenes, "REPLICAS", 1)
-    nodes = SimpleNamespace(brokers={1: broker}, bootstrap_servers=broker.bootstrap_servers)
+    nodes = SimpleNamespace(
+        brokers={1: broker}, client_options={"bootstrap_servers": broker.bootstrap_servers}
+    )
     events = scenes.ThreeNodes(nodes, Mock(), Mock())
     with broker.faults.delay("CreateTopics", scenes.REQUEST_TIMEOUT_MS + 200):
         await events.prepare()
@@ -98,3 +100,11 @@ def test_a_signal_stops_the_demo_and_its_nodes(
     assert address is not None
     assert minikafka("topic", "list", "-b", address[1].decode()).status == 3
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_secured_cluster_loses_no_record(tmp_path: Path) -> None:
+    outcome = run_process("demo", "--secure", "--records", "5000", TMPDIR=str(tmp_path))
+    assert (outcome.status, outcome.err) == (0, "")
+    assert "an ACL lets it only write demo" in outcome.out
+    assert re.search(r"demo-0 +\d  1,2,3 +(\d[\d,]*) +\1 +\1\n", outcome.out)
+    assert "Of 5,000 acknowledged records: 0 lost, 0 duplicated, 0 out of order" in outcome.out

@@ -18,6 +18,7 @@ from .conftest import Command, run_process
 
 FORBIDDEN_AT_START = (
     "minikafka.client",
+    "cryptography",
     "rich",
     "tomllib",
     "hypothesis",
