@@ -8,6 +8,7 @@
     python -m benchmarks.queues   minikafka as a work queue, beside Celery and Dramatiq on Redis
     python -m benchmarks.delayed_jobs  a job due in 3 s, behind 100,000 that are due tomorrow
     python -m benchmarks.transactions  transactions on minikafka and on Apache Kafka
+    python -m benchmarks.security  TLS on minikafka and on Apache Kafka, and the cost of ACLs
     python -m benchmarks.cluster  three nodes: failover, replication, 1,000 partitions
     python -m benchmarks.throwaway  how long tests wait for a broker
     python -m benchmarks.ui       the web UI: first view, frames, cost for the brokers

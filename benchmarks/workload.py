@@ -44,6 +44,8 @@ class Assignment:
     port: int
     broker_pid: int | None = None
     client_cpu: int | None = None
+    settings: dict[str, str] = field(default_factory=dict[str, str])
+    """Further settings of librdkafka; they may name another listener of the broker."""
 
     @property
     def address(self) -> Address:
@@ -74,7 +76,7 @@ def main() -> int:
     assignment = Assignment(**values)
     process.pin(0, assignment.client_cpu)
     try:
-        outcome = _work(assignment)
+        outcome = work(assignment)
     except (WorkloadError, BrokerError, KafkaException, OSError) as error:
         print(error, file=sys.stderr)
         return 1
@@ -82,7 +84,7 @@ def main() -> int:
     return 0
 
 
-def _work(assignment: Assignment) -> Outcome:
+def work(assignment: Assignment) -> Outcome:
     """Run the job on a new topic, and delete the topic."""
     topic = f"bench-{uuid.uuid4().hex}"
     connection = Connection(assignment.address)
@@ -207,6 +209,7 @@ def _producer(assignment: Assignment, **more: Any) -> Producer:
         "bootstrap.servers": str(assignment.address),
         "acks": assignment.job.acks,
         "linger.ms": 0,
+        **assignment.settings,
         **more,
     }
     return Producer(settings)
@@ -241,6 +244,7 @@ def _consumer(assignment: Assignment) -> Consumer:
             "queued.min.messages": 2_000_000,
             "queued.max.messages.kbytes": 2_000_000,
             "fetch.queue.backoff.ms": 1,
+            **assignment.settings,
         }
     )
 

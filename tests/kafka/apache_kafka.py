@@ -60,6 +60,7 @@ class ApacheKafka:
         java: Sequence[str] = JAVA,
         *,
         is_secure: bool = False,
+        more_listeners: Sequence[str] = (),
         **settings: str,
     ) -> None:
         """`settings` are added to its server.properties, with underscores for dots.
@@ -74,6 +75,7 @@ class ApacheKafka:
         self._properties = directory / "server.properties"
         self.data_dir.mkdir(parents=True)
         listeners = [f"PLAINTEXT://{self.bootstrap_servers}", f"CONTROLLER://{controller}"]
+        listeners += more_listeners
         if is_secure:
             self.secure = SecureListeners(directory)
             listeners += self.secure.listeners()
