@@ -45,6 +45,7 @@ WHOLE_TRANSACTIONS = "tests/broker/transaction/test_whole_transactions.py"
 GROUP_TRANSACTIONS = "tests/broker/group/test_transactions.py"
 GATE = "tests/broker/handlers/test_gate.py"
 PERMISSIONS = "tests/broker/handlers/test_permissions.py"
+CONTROL_SECURITY = "tests/broker/network/test_control_security.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
 SASL = "tests/broker/security/test_authentication.py"
 TLS = "tests/broker/security/test_tls.py"
@@ -840,6 +841,105 @@ MUTATIONS = (
         '_SPECIAL.sub(r"\\\\\\g<0>", text)',
         "text",
         PRINCIPALS,
+    ),
+    _mutation(
+        "nodes: a guarded node without a secret takes anyone for a node",
+        "broker/network/control_security.py",
+        "self._needs_proof |= security.is_guarded",
+        "pass",
+        f"{CONTROL_SECURITY}::test_without_a_secret_a_guarded_node_takes_no_stranger_for_a_node",
+    ),
+    _mutation(
+        "nodes: an authorizer alone does not guard the control port",
+        "broker/addresses.py",
+        "return bool(config.authorizer_class_name) or any(",
+        "return any(",
+        f"{CONTROL_SECURITY}::test_without_a_secret_a_guarded_node_takes_no_stranger_for_a_node",
+    ),
+    _mutation(
+        "nodes: an anonymous super user is a node",
+        "broker/network/control_security.py",
+        " or self._principal == ANONYMOUS:",
+        ":",
+        f"{CONTROL_SECURITY}::test_without_a_secret_a_guarded_node_takes_no_stranger_for_a_node",
+    ),
+    _mutation(
+        "nodes: any proof of the secret is correct",
+        "broker/network/control_access.py",
+        "if not self._secret.is_proof(proof.proof, CLIENT_ROLE, handshake):",
+        "if False:",
+        "tests/broker/network/test_cluster_secret.py::test_a_recorded_proof_is_useless",
+    ),
+    _mutation(
+        "nodes: every user is a node",
+        "broker/network/control_security.py",
+        "if self._principal in self._security.super_users:",
+        "if True:",
+        f"{CONTROL_SECURITY}::test_a_node_proves_the_secret_inside_tls",
+    ),
+    _mutation(
+        "nodes: the control port serves plaintext beside TLS",
+        "broker/addresses.py",
+        " if config.controller_accept_plaintext else []",
+        "",
+        f"{CONTROL_SECURITY}::test_a_node_proves_the_secret_inside_tls",
+    ),
+    _mutation(
+        "nodes: the proof is not bound to the connection",
+        "broker/raft/cluster_secret.py",
+        "if handshake.binding else []",
+        "if False else []",
+        f"{CONTROL_SECURITY}::test_a_proof_that_is_not_bound_to_the_connection_is_refused",
+    ),
+    _mutation(
+        "nodes: old ACLs make a node during a start",
+        "broker/network/control_security.py",
+        "if self._security.has_metadata and not self._permissions",
+        "if not self._permissions",
+        f"{CONTROL_SECURITY}::test_a_certificate_makes_a_node_only_while_it_has_cluster_action",
+    ),
+    _mutation(
+        "nodes: a cluster without ACLs makes everyone a node",
+        "broker/network/control_security.py",
+        "self._authorizer, self._only_by_acls,",
+        "self._authorizer, self._authorizer,",
+        f"{CONTROL_SECURITY}::test_a_certificate_makes_a_node_only_while_it_has_cluster_action",
+    ),
+    _mutation(
+        "nodes: the control port serves anonymous clients that no listener serves",
+        "broker/addresses.py",
+        "return is_open and not",
+        "return not",
+        f"{CONTROL_SECURITY}::test_a_plaintext_control_port_is_not_open_if_no_listener_is",
+    ),
+    _mutation(
+        "nodes: the control port asks for no permission",
+        "broker/network/control_security.py",
+        "if error := self._permissions.refuse(DESCRIBE, kind, name):",
+        "if error := None:",
+        f"{CONTROL_SECURITY}::test_a_client_needs_describe_on_the_cluster_or_on_the_topic",
+    ),
+    _mutation(
+        "nodes: every SASL user is a node",
+        "broker/security/authentication.py",
+        "is_node=user == NODE_USER",
+        "is_node=True",
+        f"{CONTROL_SECURITY}::test_only_the_secret_gives_the_name_of_the_nodes",
+    ),
+    _mutation(
+        "nodes: a client creates the user of the nodes",
+        "broker/controller/users.py",
+        "if name == NODE_USER:",
+        "if False:",
+        f"{CONTROL_SECURITY}::test_only_the_secret_gives_the_name_of_the_nodes",
+    ),
+    _mutation(
+        "nodes: a secret that is optional passes for a guard",
+        "broker/addresses.py",
+        "    if config.cluster_secret_optional:\n        raise",
+        "    if False:\n        raise",
+        "tests/broker/security/test_node_connector.py"
+        "::test_a_node_that_would_be_open_or_shut_out_does_not_start",
     ),
 )
 

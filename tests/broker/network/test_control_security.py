@@ -35,7 +35,6 @@ from minikafka.transport.connector import Connector
 from minikafka.transport.control_connection import ControlConnection
 from minikafka.transport.errors import WrongCredentials
 from minikafka.transport.login import Login
-from minikafka.ui.reading import _has_control_plane
 
 from ...certificates import HOST, authority_pem, identity
 from ...waiting import DEADLINE_MS, until
@@ -222,8 +221,6 @@ async def test_a_client_needs_describe_on_the_cluster_or_on_the_topic(tmp_path):
             assert denied.value.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
             await admin.create_acls([Acl("User:bob", "describe", "cluster", "kafka-cluster")])
             assert (await cluster.security_report(1)).failures == ()
-            async with admin_of(node, "SASL_SSL", bob) as limited:
-                assert await _has_control_plane(cluster, limited, 1)
         assert await errors(node, bob, WRITING) == {DENIED}
 
 

@@ -184,8 +184,13 @@ async def test_a_node_with_tls_says_that_the_other_has_none(tmp_path, caplog):
     ],
 )
 async def test_a_node_that_would_be_open_or_shut_out_does_not_start(tmp_path, options, cause):
-    with pytest.raises(ConfigError, match=cause):
-        await Nodes(tmp_path, secret_file(tmp_path)).launch(2, options)
+    nodes = Nodes(tmp_path, secret_file(tmp_path))
+    start = nodes.launch(2, options)
+    await until(lambda: start.done() or nodes.nodes[2]._has_parts)
+    start.cancel()  # It would wait for node 1.
+    (error,) = await asyncio.gather(start, return_exceptions=True)
+    assert isinstance(error, ConfigError)
+    assert cause in str(error)
 
 
 async def test_a_secured_cluster_needs_no_insecure_listen(tmp_path):
