@@ -6,8 +6,8 @@
     on     no                           the authorizer decides             the authorizer decides
     on     yes                          a super user, or an ACL allows it  the authorizer decides
 
-CLUSTER_ACTION is stricter than in Kafka, because a client that acts as a follower or a coordinator
-can make the cluster lose records (CVE-2018-1288).
+CLUSTER_ACTION is stricter than in Kafka, because a client that acts as a follower can make the
+cluster lose records (CVE-2018-1288).
 """
 
 import asyncio

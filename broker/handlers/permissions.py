@@ -36,7 +36,6 @@ class Condition:
     holds: Callable[[Any], bool]
 
 
-AS_FOLLOWER = Condition("as a follower", lambda request: request.replica_id >= 0)
 FROM_BROKER = Condition("from version 4", lambda request: bool(request.transactions))
 FOR_GROUPS = Condition("for a group", lambda request: request.key_type == 0)
 FOR_TRANSACTIONS = Condition("for a transaction", lambda request: request.key_type == 1)

@@ -26,7 +26,6 @@ from .permissions import (
     ALTER,
     ALTER_CONFIGS,
     ANYONE,
-    AS_FOLLOWER,
     CLUSTER,
     CLUSTER_ACTION,
     CONFIG_RESOURCE,
@@ -56,7 +55,7 @@ _ROWS = (
     Api("fetch",                           (4, 18), AT_ONCE,   LOCAL,      5,
         in_handler(READ, TOPIC) + in_handler(CLUSTER_ACTION, CLUSTER, "instead, as a follower")),
     Api("list_offsets",                    (1, 11), IN_TURN,   LOCAL,      6,
-        needs(DESCRIBE, TOPIC, "topics") + needs(CLUSTER_ACTION, CLUSTER, when=AS_FOLLOWER)),
+        needs(DESCRIBE, TOPIC, "topics")),
     Api("metadata",                        (0, 13), IN_TURN,   LOCAL,      4,
         in_handler(DESCRIBE, TOPIC) + in_handler(CREATE, TOPIC, "or cluster, to create it")),
     Api("offset_commit",                   (2, 10), IN_TURN,   LOCAL,      6,
@@ -95,8 +94,7 @@ _ROWS = (
         needs(WRITE, TRANSACTIONAL_ID, "transactional_id")
         + in_handler(WRITE, TOPIC, "without that id: any topic, or idempotent-write cluster")),
     Api("offset_for_leader_epoch",         (2, 4),  IN_TURN,   LOCAL,      8,
-        needs(DESCRIBE, TOPIC, "topics", unless=CLUSTER_ACTION)
-        + needs(CLUSTER_ACTION, CLUSTER, when=AS_FOLLOWER)),
+        needs(DESCRIBE, TOPIC, "topics", unless=CLUSTER_ACTION)),
     Api("add_partitions_to_txn",           (0, 5),  PIPELINED, LOCAL,     12,
         needs(WRITE, TRANSACTIONAL_ID, "v3_and_below_transactional_id")
         + in_handler(WRITE, TOPIC) + needs(CLUSTER_ACTION, CLUSTER, when=FROM_BROKER)),
@@ -105,7 +103,7 @@ _ROWS = (
     Api("end_txn",                         (0, 5),  AT_ONCE,   LOCAL,     12,
         needs(WRITE, TRANSACTIONAL_ID, "transactional_id")),
     Api("write_txn_markers",               (1, 2),  PIPELINED, LOCAL,     12,
-        needs(CLUSTER_ACTION, CLUSTER)),
+        needs(ALTER, CLUSTER, unless=CLUSTER_ACTION)),
     Api("txn_offset_commit",               (0, 6),  AT_ONCE,   LOCAL,     12,
         needs(WRITE, TRANSACTIONAL_ID, "transactional_id") + needs(READ, GROUP, "group_id")
         + needs(READ, TOPIC, "topics")),

@@ -14,9 +14,6 @@ from ..waiting import DEADLINE_S
 from .secure_listeners import PASSWORDS, STRANGER
 
 STRICTER = {
-    "list_offsets follower": "only nodes are followers; Kafka asks only for DESCRIBE",
-    "offset_for_leader_epoch follower": "the same",
-    "write_txn_markers": "only nodes write markers; Kafka also accepts ALTER on the cluster",
     "delete_topics": "Kafka tells a client that may only describe a topic that it is missing",
     "offset_delete": "Kafka reports a missing group in place of the denied topics",
     "describe_log_dirs": "before version 3, Kafka returns an empty list without an error",
