@@ -19,6 +19,7 @@ the codec. For requests with one record it saves more than half of the broker's 
 
 from dataclasses import replace
 from struct import Struct
+from struct import error as struct_error
 from typing import Any
 
 from ...protocol.api.produce import (
@@ -27,7 +28,7 @@ from ...protocol.api.produce import (
     ProduceResponsePartition,
     ProduceResponseTopic,
 )
-from ...protocol.batch import HEADER_BYTES, TRANSACTIONAL_BIT
+from ...protocol.batch import TRANSACTIONAL_BIT
 from ...protocol.codec import encode
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import (
@@ -223,20 +224,18 @@ def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | 
     A transactional batch gets None too: the ordinary path refuses it without a transactional id.
     """
     end = len(frame)
-    if end - position < HEADER_BYTES:
-        return None
     try:
         if not is_flexible:
             length, position = decode_length(frame, position)
         else:
             length, position = decode_compact_length(frame, position)
             end -= len(_TAGS)
-    except ProtocolError:
+            if bytes(frame[end:]) != _TAGS:
+                return None
+        if length != end - position or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT:
+            return None
+    except (ProtocolError, struct_error, IndexError):
         return None  # The ordinary path reports the error.
-    if is_flexible and bytes(frame[end:]) != _TAGS:
-        return None
-    if length != end - position or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT:
-        return None
     return frame[position:end]
 
 

@@ -93,6 +93,22 @@ async def test_a_different_request_takes_the_normal_path(
     assert shortcuts_of(node).find(memoryview(client.frame(again, 10))[4:]) is None
 
 
+@pytest.mark.parametrize("version", [7, 9])
+async def test_a_request_or_a_batch_that_is_cut_short_is_refused(
+    node: ServedNode, version: int
+) -> None:
+    await node.create("orders")
+    client, batch = await node.connect(), bytes(batch_of())
+    await client.call(produce_request("orders", batch), version)
+    frame = memoryview(client.frame(produce_request("orders", batch), version))[4:]
+    assert not any(shortcuts_of(node).find(frame[:end]) for end in range(len(frame)))
+    for end in range(len(batch)):
+        await client.call(produce_request("orders", batch), version)
+        response = await client.call(produce_request("orders", batch[:end]), version)
+        assert response.responses[0].partition_responses[0].error_code
+    assert len(await node.records("orders")) == 1 + len(batch)
+
+
 async def test_a_topic_created_again_is_looked_up_again(node: ServedNode) -> None:
     await node.create("orders")
     client = await node.connect()
