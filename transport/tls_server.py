@@ -101,7 +101,9 @@ class TlsServer(asyncio.BufferedProtocol, asyncio.Transport):
             except ssl.SSLError as error:
                 self._fail(error)
                 return
-            if count:
+            if self._outgoing.pending and self._tls.version() == "TLSv1.2":
+                self._end("renegotiation is not supported")  # Else its refusals would pile up.
+            elif count:
                 self._protocol.buffer_updated(count)
             elif self._has_rest:  # The client has ended TLS.
                 self.close()
@@ -126,9 +128,12 @@ class TlsServer(asyncio.BufferedProtocol, asyncio.Transport):
             self._socket.write(self._outgoing.read())
 
     def _fail(self, error: ssl.SSLError) -> None:
-        self._flush()  # The alert tells the client the reason.
         reason = getattr(error, "verify_message", None) or error.reason or "unknown error"
-        self._on_error(reason.lower().replace("_", " "))
+        self._end(reason.lower().replace("_", " "))
+
+    def _end(self, reason: str) -> None:
+        self._flush()  # The alert tells the client the reason.
+        self._on_error(reason)
         self._socket.abort()
 
     # The transport of the protocol

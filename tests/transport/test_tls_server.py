@@ -1,8 +1,10 @@
 """The server's side of TLS, against the client of asyncio."""
 
 import asyncio
+import shutil
 import ssl
 from random import Random
+from subprocess import PIPE
 
 import pytest
 import uvloop
@@ -72,3 +74,36 @@ def test_all_bytes_arrive_in_order_whatever_the_buffers_and_pauses(new_loop, ver
 
     with asyncio.Runner(loop_factory=new_loop) as runner:
         runner.run(test())
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="Python's ssl can send neither message")
+@pytest.mark.parametrize(("version", "command"), [("-tls1_3", b"K\n"), ("-tls1_2", b"R\n")])
+async def test_a_key_update_works_and_a_renegotiation_ends_the_connection(version, command):
+    echo, errors = MoodyEcho(Random(1)), []
+    callbacks = {"on_handshake": lambda _: None, "on_error": errors.append}
+    context = server_context()
+    context.options |= ssl.OP_NO_RENEGOTIATION
+    server = await asyncio.get_running_loop().create_server(
+        lambda: TlsServer(echo, context, memoryview(bytearray(4096)), **callbacks), HOST, 0
+    )
+    address = "{}:{}".format(*server.sockets[0].getsockname())
+    client = await asyncio.create_subprocess_exec(
+        "openssl", "s_client", version, "-connect", address, stdin=PIPE, stdout=PIPE, stderr=PIPE
+    )
+    try:
+        async with server, asyncio.timeout(DEADLINE_S):
+            client.stdin.write(b"before\n")
+            await client.stdout.readuntil(b"before\n")
+            client.stdin.write(command)
+            if command == b"K\n":
+                await client.stderr.readuntil(b"KEYUPDATE")
+                client.stdin.write(b"after\n")
+                await client.stdout.readuntil(b"after\n")
+                client.stdin.close()
+            await echo.lost
+            await client.wait()
+    finally:
+        if client.returncode is None:
+            client.kill()
+        await client.communicate()
+    assert len(errors) == (command == b"R\n")
