@@ -437,8 +437,26 @@ def check_listeners(config: BrokerConfig) -> None:
     for each in config.listener_options:
         if not any(each.is_for(name, each.mechanism) for name in names):
             log.warning("option %s has no effect: there is no such listener", each.full_name)
+    _warn_of_unused_security(config, {security_protocol(config, name) for name in names})
     inter_broker_listener(config)
     advertised_addresses(config)
+
+
+def _warn_of_unused_security(config: BrokerConfig, protocols: set[str]) -> None:
+    """A listener without a protocol is PLAINTEXT, so one missing or mistyped name opens it."""
+    for option, is_set, part in (
+        ("ssl.keystore.location", config.ssl_keystore_location, "SSL"),
+        ("ssl.keystore.key", config.ssl_keystore_key.text, "SSL"),
+        ("sasl.first.user.file", config.sasl_first_user_file, "SASL"),
+        ("sasl.jaas.config", config.sasl_jaas_config.text, "SASL"),
+    ):
+        if is_set and not any(part in each for each in protocols):
+            log.warning(
+                "INSECURE: option %s has no effect, because no listener uses %s: "
+                "check listeners and listener.security.protocol.map",
+                option,
+                part,
+            )
 
 
 def check_exposure(config: BrokerConfig) -> None:

@@ -114,6 +114,14 @@ def test_an_option_for_an_unknown_listener_gets_a_warning(caplog):
     assert "listener.name.typo.ssl.client.auth" in caplog.text
 
 
+@pytest.mark.parametrize("option", ["ssl.keystore.location", "sasl.first.user.file"])
+@pytest.mark.parametrize(("mapped", "warnings"), [("CLIENT", 0), ("CLIENTS", 1)])
+def test_security_that_no_listener_uses_gets_a_warning(option, mapped, warnings, caplog):
+    options = {"listeners": "CLIENT://:1", "listener.security.protocol.map": f"{mapped}:SASL_SSL"}
+    check_listeners(BrokerConfig.parse(options | {option: "file"}))
+    assert caplog.text.count(option) == warnings
+
+
 def test_the_only_listener_takes_the_protocol_between_brokers():
     assert secure_listeners(BrokerConfig(security_inter_broker_protocol="SSL")) == ["SSL"]
 
