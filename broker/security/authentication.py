@@ -14,7 +14,7 @@ from typing import Final, NoReturn, Protocol
 
 from ...protocol.errors import ErrorCode
 from ...protocol.sasl import PLAIN, Refused, SaslError, read_plain_message
-from ...protocol.scram import HASHES, ScramServer, WrongProof
+from ...protocol.scram import HASHES, Credential, ScramServer, WrongProof
 from ..config import NODE_USER
 from ..options import shown
 from .listeners import ListenerSecurity
@@ -64,6 +64,7 @@ class Authentication:
         self._mechanism = ""
         self._scram: ScramServer | None = None
         self._claimed_user = ""
+        self._credential: Credential | None = None
         self._proven_user: str | None = None
 
     def start(self, mechanism: str, *, is_raw: bool) -> None:
@@ -107,12 +108,17 @@ class Authentication:
     def _answer_scram(self, message: bytes) -> bytes:
         if self._scram is not None:
             signature = self._scram.verify(message)
+            current = self._users.credential(self._claimed_user, self._mechanism)
+            # A re-authentication has no time limit, so its challenge may be long out of date.
+            if self._proven_user and current != self._credential:
+                self._refuse_password(self._claimed_user)
             self._succeed(self._claimed_user)
             return signature
         self._scram = ScramServer(self._mechanism, secrets.token_hex(NONCE_BYTES))
         self._claimed_user = user = self._scram.read_first(message)
         decoy = self._users.decoy(user, self._mechanism)
-        return self._scram.challenge(self._users.credential(user, self._mechanism) or decoy)
+        self._credential = self._users.credential(user, self._mechanism)
+        return self._scram.challenge(self._credential or decoy)
 
     def _succeed(self, user: str) -> None:
         if self._proven_user not in (None, user):

@@ -243,6 +243,18 @@ async def test_a_second_authentication_must_have_the_same_user_and_mechanism(nod
     assert (await log_in(await node.logged_in("PLAIN"), "SCRAM-SHA-256")).error_code == FAILED
 
 
+@in_loop
+async def test_a_re_authentication_that_was_begun_does_not_outlive_the_password(node):
+    mechanism = "SCRAM-SHA-256"
+    client, own = await node.logged_in(mechanism), scram.ScramClient(mechanism, USER, "n")
+    await client.call(SaslHandshakeRequest(mechanism=mechanism))
+    salting = own.read_challenge(bytes((await say(client, own.first())).auth_bytes))
+    async with AdminClient(bootstrap_servers=node.bootstrap) as admin:
+        await admin.set_user(USER, "new")
+    proof = own.final(scram.salt_password(mechanism, PASSWORD, *salting))
+    assert (await say(client, proof)).error_code == FAILED
+
+
 @pytest.mark.parametrize("cause", ["expiry", "handshake"])
 def test_a_repeated_produce_request_does_not_outlive_the_session(tmp_path, cause):
     async def test(loop):
