@@ -273,8 +273,13 @@ async def test_the_controller_checks_a_forwarded_request(node, principal, is_cre
     assert ("new" in server.context.controller.image.topics) == is_created
 
 
+def cluster_with_acls(directory, **options) -> Cluster:
+    (directory / "secret").write_text("the secret of this cluster")
+    return Cluster(directory, **WITH_ACLS | options, cluster_secret_file=str(directory / "secret"))
+
+
 async def test_a_broker_forwards_the_allowed_part_with_the_principal(tmp_path):
-    cluster = Cluster(tmp_path, **WITH_ACLS)
+    cluster = cluster_with_acls(tmp_path)
     await cluster.start(1, 2, 3)
     leader = await cluster.leader()
     broker = next(each for each in cluster.nodes.values() if each is not leader)
@@ -302,9 +307,7 @@ async def test_a_broker_forwards_the_allowed_part_with_the_principal(tmp_path):
 
 
 async def test_a_node_that_starts_serves_nothing_with_the_acls_of_its_last_run(tmp_path):
-    cluster = Cluster(
-        tmp_path, **WITH_ACLS | {"super_users": ""}, allow_everyone_if_no_acl_found=True
-    )
+    cluster = cluster_with_acls(tmp_path, super_users="", allow_everyone_if_no_acl_found=True)
     await cluster.start(1, 2, 3)
     address = cluster.nodes[3].client_address
 
