@@ -99,11 +99,17 @@ class Users:
         return any(mechanism in each for each in users.values())
 
     def decoy(self, user: str, mechanism: str) -> Credential:
-        """Return a credential that no password fits, with the same salt for the same name."""
-        first = next(iter(self._image.users.values()), None)
-        model = first.get(mechanism) if first else None
+        """Return a credential that no password fits, with the same salt for the same name.
+
+        Anyone can ask for the salt. So it also depends on a stored key: else a stranger could
+        test guesses of the cluster secret against it.
+        """
+        first = next(iter(self._image.users.values()), None) or {}
+        model = first.get(mechanism)
+        stored = next((each.server_key for each in first.values()), self._key)
         size = len(model.salt) if model else SALT_BYTES
-        salt = hashlib.shake_256(self._decoy_key + f"{mechanism} {user}".encode()).digest(size)
+        seed = self._decoy_key + stored + f"{mechanism} {user}".encode()
+        salt = hashlib.shake_256(seed).digest(size)
         key = hmac.digest(self._key, b"decoy", HASHES[mechanism])
         return Credential(salt, model.iterations if model else MIN_ITERATIONS, key, key)
 

@@ -82,6 +82,18 @@ async def test_an_unknown_user_has_a_stable_salt_like_a_real_one(node):
 
 
 @in_loop
+async def test_a_made_up_salt_does_not_let_a_stranger_test_guesses_of_the_cluster_secret(tmp_path):
+    (tmp_path / "secret").write_text("the secret of this cluster")
+    salts = []
+    for cluster in ("one", "one", "with the guessed secret"):
+        (tmp_path / cluster).mkdir(exist_ok=True)
+        options = {"cluster.secret.file": str(tmp_path / "secret")}
+        async with secured(tmp_path / cluster, options) as node:
+            salts.append(node.server.admission.users.decoy("x", "SCRAM-SHA-256").salt)
+    assert salts[0] == salts[1] != salts[2]
+
+
+@in_loop
 async def test_plain_hashes_a_correct_password_once_and_all_wrong_ones_alike(node, monkeypatch):
     hashed = []
     derive = users._derive
