@@ -9,6 +9,7 @@ import pytest
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer
 from minikafka.cli import completion
+from minikafka.cli.command import Bootstrap
 from minikafka.cli.failure import Failure
 from minikafka.cli.main import cli
 from minikafka.cli.printable import printable
@@ -79,7 +80,7 @@ def test_json_has_the_exact_name(minikafka: Command, used_broker: Broker):
 
 def test_completion_leaves_out_such_names(used_broker: Broker):
     context = cli.make_context("minikafka", ["group"])
-    context.params["bootstrap"] = used_broker.bootstrap_servers
+    context.params["bootstrap"] = Bootstrap(used_broker.bootstrap_servers)
     assert completion.topics(context, cli.params[0], "o") == ["orders"]
     assert completion.groups(context, cli.params[0], "") == []
 

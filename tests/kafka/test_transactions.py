@@ -16,6 +16,7 @@ from confluent_kafka import Producer
 
 from minikafka import ConfigChange, ConfigResource, NewTopic, TopicPartition, sync
 from minikafka.cli import completion, main
+from minikafka.cli.command import Bootstrap
 from minikafka.cli.transaction import describe
 
 from ..agreement import create_topics
@@ -151,7 +152,7 @@ def test_transactional_ids_are_completed(
 ) -> None:
     monkeypatch.setattr(completion, "TIMEOUT_MS", 30_000)
     context = click.Context(describe)
-    context.params["bootstrap"] = apache_kafka.bootstrap_servers
+    context.params["bootstrap"] = Bootstrap(apache_kafka.bootstrap_servers)
     assert completion.transactional_ids(context, describe.params[0], "o") == ["open"]
 
 
