@@ -41,6 +41,9 @@ def with_secrets(properties: Mapping[str, str], java_options: str, root: Path) -
         stores = dict(_stores(result, root / SECRETS))
         result |= stores
     sasl = [name for name, protocol in protocols.items() if protocol.startswith("SASL")]
+    for name, entry in properties.items():
+        if sasl and name.endswith("sasl.jaas.config") and entry.strip():
+            _mechanisms_of(entry, name)
     if jaas_file and sasl:
         result |= dict(_jaas_configs(result, sasl, Path(jaas_file)))
     return result
@@ -92,15 +95,20 @@ def _jaas_configs(
     for listener in map(str.lower, listeners):
         own = sections.get(f"{listener}.{SERVER_SECTION}")
         for entry in own or sections.get(SERVER_SECTION, ()):
-            module = entry.split()[0]
-            if module not in MECHANISMS_OF_MODULES:
-                raise ConfigError(
-                    f"{file} has a login module that is not supported: use only "
-                    + " and ".join(MECHANISMS_OF_MODULES)
-                )
-            for mechanism in MECHANISMS_OF_MODULES[module]:
+            for mechanism in _mechanisms_of(entry, str(file)):
                 if not config.of_listener(listener, mechanism).sasl_jaas_config.text:
                     yield f"listener.name.{listener}.{mechanism}.sasl.jaas.config", entry
+
+
+def _mechanisms_of(entry: str, source: str) -> tuple[str, ...]:
+    """Raises ConfigError for another login module, whose checks of users would be left out."""
+    module = entry.split()[0]
+    if module not in MECHANISMS_OF_MODULES:
+        raise ConfigError(
+            f"{source} has a login module that is not supported: use only "
+            + " and ".join(MECHANISMS_OF_MODULES)
+        )
+    return MECHANISMS_OF_MODULES[module]
 
 
 def read_jaas_file(text: str, file: Path) -> dict[str, list[str]]:

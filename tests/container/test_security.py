@@ -144,6 +144,7 @@ def test_a_property_precedes_the_listeners_section_which_precedes_the_general_on
         ({}, JAAS),
         ({"listeners": "EXTERNAL://:1"}, JAAS),
         ({"listeners": "SSL://:1", "ssl.key.credentials": "c0ffee"}, JAAS),
+        ({"listeners": "SASL_SSL://:1", "sasl.jaas.config": 'Ldap required a="c0ffee";'}, JAAS),
         ({"listeners": "SASL_SSL://:1"}, 'KafkaServer { Krb5LoginModule required a="c0ffee"; };'),
         ({"listeners": "SASL_SSL://:1"}, f'KafkaServer {{ {PLAIN} user_a="c0ffee; }};'),
     ],
