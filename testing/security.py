@@ -1,7 +1,8 @@
 """The files and the settings of brokers with the option --secure.
 
-A single broker has its own authority. A cluster has one for all, and gives each broker its files
-before each start, as `minikafka certificate` does for other machines.
+A single broker has its own authority. A cluster has one for all, and runs `minikafka certificate`
+for a broker before each start. That is another process because a test may freeze the time of this
+one: the dates would be wrong, and `cryptography` would keep freezegun's class for good.
 """
 
 import os
@@ -9,39 +10,34 @@ import tempfile
 import threading
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Final
 
 from ..broker.data_dir import SECURITY_DIRECTORY
-from ..broker.options import ConfigError
-from ..broker.process import WallClock
 from ..broker.security.directory import SecurityDirectory
-from .forked_process import BrokerFailed
+from .forked_process import BrokerFailed, ForkedProcess
 from .ports import HOST
 
+TIMEOUT_S: Final = 60.0
 _lock = threading.Lock()
-
-
-class _FileClock(WallClock):
-    """The time of the file system, which is that of the brokers even if a test freezes its own."""
-
-    def now_ms(self) -> int:
-        with tempfile.TemporaryFile() as file:
-            return os.fstat(file.fileno()).st_mtime_ns // 1_000_000
+"""Only one command may create the authority."""
 
 
 def files_in(data_dir: Path) -> SecurityDirectory:
     """Return the files of the broker or the cluster with this directory."""
-    return SecurityDirectory(data_dir / SECURITY_DIRECTORY, _FileClock())
+    return SecurityDirectory(data_dir / SECURITY_DIRECTORY)
 
 
 def equip(cluster_dir: Path, node_dir: Path) -> None:
     """Give a broker its files from the authority of its cluster; raises BrokerFailed."""
-    authority = files_in(cluster_dir)
-    try:
-        with _lock:
-            authority.create()
-            authority.equip(files_in(node_dir), [HOST])
-    except ConfigError as error:
-        raise BrokerFailed(str(error)) from error
+    options = f"--authority={files_in(cluster_dir).path}", f"--to={files_in(node_dir).path}"
+    with (
+        _lock,
+        tempfile.TemporaryFile("w+", errors="replace") as errors,
+        ForkedProcess(["certificate", HOST, *options], os.environ, errors.fileno()) as command,
+    ):
+        if command.wait(TIMEOUT_S):
+            errors.seek(0)
+            raise BrokerFailed(errors.read().strip().removeprefix("minikafka: "))
 
 
 def read_settings(node_dirs: Sequence[Path]) -> dict[str, str]:

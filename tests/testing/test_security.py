@@ -9,7 +9,7 @@ from freezegun import freeze_time
 from minikafka.client.errors import AuthenticationFailed, KafkaError
 from minikafka.protocol.acls import Acl
 from minikafka.sync import AdminClient
-from minikafka.testing import Broker, Cluster
+from minikafka.testing import Broker, BrokerFailed, Cluster
 
 from ..waiting import block_until
 
@@ -69,3 +69,9 @@ def test_a_new_node_and_a_new_disk_get_their_files(kafka: Cluster):
     shutil.rmtree(added.data_dir / "security")
     added.start().produce("orders", b"apples")
     assert not (added.data_dir / "security/ca.key").exists()
+    added.kill()
+    secret = added.data_dir / "security/cluster.secret"
+    secret.write_text("of another cluster")
+    with pytest.raises(BrokerFailed, match="another cluster"):
+        added.start()
+    secret.unlink()
