@@ -268,8 +268,8 @@ class Node:
             self._dir.checkpoints.find(METADATA_LOG),
             self._quorum_config(),
             on_failure=self.fail,
+            before_request=self._start_broker_lifecycle,
         )
-        controller.before_request = self._start_broker_lifecycle
         controller.listeners.append(self._reload_options)
         self._producer_ids = ProducerIds(controller, node_id)
         self._replicas = replicas = ReplicaManager(files, self._loop, self.fail)

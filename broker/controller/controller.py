@@ -88,6 +88,7 @@ class Controller:
         quorum: RaftDriver,
         log: MetadataLog,
         random: Random,
+        before_request: Callable[[], None],
     ) -> None:
         """Create a controller from its parts. Other code calls `open`, which loads them."""
         self.image = Image()
@@ -109,7 +110,7 @@ class Controller:
         """Called when this node must exit: its disk failed, or its log contradicts the leader's."""
         self.request_handlers: dict[type, RequestHandler] = {}
         """The handlers of the active controller, by the class of the request."""
-        self.before_request: Callable[[], None] = lambda: None
+        self._before_request = before_request
         """Called before each request, so that the request handlers can be created when needed."""
         self.is_active = False
         """Whether this node is the active controller, which executes commands."""
@@ -141,6 +142,7 @@ class Controller:
         config: QuorumConfig | None = None,
         *,
         on_failure: Callable[[Exception], None] = _raise,
+        before_request: Callable[[], None] = lambda: None,
     ) -> "Controller":
         """Open the metadata log, and apply the records that are known to be committed.
 
@@ -152,7 +154,7 @@ class Controller:
         quorum = RaftDriver(
             ReplicaKey(config.node_id, config.directory_id), files, data_dir, log, random
         )
-        controller = Controller(config, quorum, log, random)
+        controller = Controller(config, quorum, log, random, before_request)
         controller._replay(log.end_offset if config.is_only_voter else confirmed.high_watermark)
         try:
             config.check_initial_voters(log.initial_voters())
@@ -284,7 +286,7 @@ class Controller:
 
     async def handle_request(self, request: Any, connection: Any) -> Any:
         """Return the response to another node's request, which came over `connection`."""
-        self.before_request()
+        self._before_request()
         match request:
             case WhoVotes():
                 voters = self._config.voters if self._peers is None else self._peers.voters

@@ -19,6 +19,8 @@ from .conftest import Command, run_process
 FORBIDDEN_AT_START = (
     "minikafka.client",
     "cryptography",
+    "minikafka.protocol.api.describe_configs",
+    "minikafka.protocol.api.incremental_alter_configs",
     "rich",
     "tomllib",
     "hypothesis",
