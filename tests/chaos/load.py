@@ -32,11 +32,14 @@ class Load:
         self._is_idempotent = is_idempotent
         self._stop = threading.Event()
         self._crashes: list[str] = []
-        self._threads: list[threading.Thread] = []
+        self._threads: dict[threading.Thread, float] = {}
+        """Each thread, with the time that it gets to end."""
         for name, produce in producers.items():
             self.begin(produce, topic, self.ledgers[name], is_idempotent)
 
-    def begin(self, work: Callable[..., None], *arguments: object) -> None:
+    def begin(
+        self, work: Callable[..., None], *arguments: object, limit_s: float = DEADLINE_S
+    ) -> None:
         """Run `work(bootstrap, *arguments, stop)` in a thread; a Progress argument is watched."""
 
         def run() -> None:
@@ -47,8 +50,9 @@ class Load:
 
         self._workers |= {each.name: each for each in arguments if isinstance(each, Progress)}
         # librdkafka may never return from a call; the process has to end nevertheless.
-        self._threads.append(threading.Thread(target=run, daemon=True))
-        self._threads[-1].start()
+        thread = threading.Thread(target=run, daemon=True)
+        self._threads[thread] = limit_s
+        thread.start()
 
     def acknowledged(self) -> int:
         """Return how many records of all producers were acknowledged."""
@@ -77,10 +81,12 @@ class Load:
             time.sleep(look_every_s)
 
     def stop(self) -> None:
-        """End all threads, after the producers have sent everything."""
+        """End all threads, after the producers have sent everything; waits only once."""
+        if self._stop.is_set():
+            return
         self._stop.set()
-        for thread in self._threads:
-            thread.join(DEADLINE_S)
+        for thread, limit_s in self._threads.items():
+            thread.join(limit_s)
         gc.collect()
 
     def faults(self) -> list[Fault]:

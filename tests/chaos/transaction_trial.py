@@ -12,6 +12,7 @@ from .progress import Progress
 from .transactions import (
     COPIERS,
     COPIES,
+    TIMEOUT_S,
     TRANSACTIONS,
     WRITERS,
     Transactions,
@@ -32,10 +33,10 @@ class TransactionTrial(ClusterTrial):
         super().__init__(directory, *options, environment=environment)
         self.transactions = [Transactions(name) for name in WRITERS]
         self.copied = Progress("copiers")
-        """Of the whole group, because one member may make no progress for 30 s.
+        """Of the whole group, because one member may make no progress.
 
         If the group's coordinator was missing in the metadata for a moment, librdkafka 2.10 to 2.16
-        waits for its closed connection in send_offsets_to_transaction, until the timeout
+        waits for its closed connection in send_offsets_to_transaction, even beyond the timeout
         (https://github.com/confluentinc/librdkafka/issues/5511).
         """
 
@@ -53,7 +54,7 @@ class TransactionTrial(ClusterTrial):
         for transactions in self.transactions:
             self.load.begin(write_transactions, WRITERS[transactions.name], transactions)
         for name, copy in COPIERS.items():
-            self.load.begin(copy, name, self.copied)
+            self.load.begin(copy, name, self.copied, limit_s=TIMEOUT_S)
 
     def _faults(self) -> Sequence[object]:
         faults = transaction_faults(self.cluster.bootstrap_servers, self.transactions)
