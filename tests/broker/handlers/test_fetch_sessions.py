@@ -476,16 +476,20 @@ async def test_a_fetch_without_a_session_leaves_no_garbage(node: ServedNode) -> 
     await node.create("orders", partitions=2)
     session = Session(await node.connect())
     session.epoch = -1
+
+    def count() -> int:
+        return sum(type(each) is SessionPartition for each in gc.get_objects())
+
     gc.collect()
     gc.disable()
     try:
+        of_other_tests = count()
         for max_wait_ms in (0, 1):
             request = session.request(asking({("orders", 0): 0, ("orders", 1): 0}), max_wait_ms)
             await session.client.call(request, 12)
-        left = [each for each in gc.get_objects() if isinstance(each, SessionPartition)]
+        assert count() <= of_other_tests
     finally:
         gc.enable()
-    assert left == []
 
 
 @pytest.mark.parametrize("version", [*range(7, 13)])

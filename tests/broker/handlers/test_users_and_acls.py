@@ -119,7 +119,8 @@ async def test_a_request_changes_a_limited_number_of_acls(tmp_path: Path, monkey
 
 
 async def test_any_broker_changes_users_and_acls_and_then_knows_them(tmp_path: Path) -> None:
-    cluster = Cluster(tmp_path, **WITH_ACLS)
+    (tmp_path / "secret").write_text("the secret of this cluster")
+    cluster = Cluster(tmp_path, **WITH_ACLS, cluster_secret_file=str(tmp_path / "secret"))
     await cluster.start(1, 2, 3)
     try:
         leader = await cluster.leader()
