@@ -318,8 +318,8 @@ class Connection(asyncio.BufferedProtocol):
         flexible = has_flexible_request_header(request_class, version)
         chunks = encode_request(encode(request, version), start, self._client_id, flexible)
         self._next_correlation_id = (correlation_id + 1) & _MAX_CORRELATION_ID
-        if self._log_in is not None and start.api_key not in _SASL_KEYS:
-            if not self._held and self._loop.time() >= self._renew_at_s:
+        if (self._log_in or self._held) and start.api_key not in _SASL_KEYS:
+            if self._log_in and not self._held and self._loop.time() >= self._renew_at_s:
                 self._renewal = self._loop.create_task(self._renew(self._log_in, timeout_ms))
                 self._renewal.add_done_callback(self._send_held)
             if self._renewal is not None:

@@ -1,5 +1,6 @@
 """Tests of connections with TLS and SASL: each way to fail has its own error."""
 
+import asyncio
 import ssl
 
 import pytest
@@ -7,6 +8,8 @@ import trustme
 
 import minikafka
 from minikafka import AdminClient
+from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
+from minikafka.transport.connector import PLAINTEXT
 
 from ..certificates import identity
 from .scripted_broker import API_VERSIONS, HANG_UP, ScriptedBroker
@@ -92,3 +95,27 @@ async def test_a_listener_may_require_a_client_certificate(shared_broker, versio
                 assert type(await error_of(**options)) is minikafka.ClientCertificateRejected
             error = await error_of(bootstrap_servers=front.bootstrap_servers)
             assert type(error) is minikafka.WrongSecurityProtocol
+
+
+async def test_a_renewal_that_ends_the_lifetime_keeps_the_order_of_requests(shared_broker):
+    host, port = shared_broker.bootstrap_servers.split(":")
+    connection = await PLAINTEXT.connect(host, int(port))
+    answers, order = [], []
+
+    def send(name: str) -> None:
+        answers.append(connection.submit(MetadataRequest(topics=[]), MetadataResponse, FOR_EVER_MS))
+        answers[-1].add_done_callback(lambda _: order.append(name))
+
+    async def log_in(*_) -> int:
+        if not answers:
+            return FOR_EVER_MS
+        asyncio.get_running_loop().call_soon(send, "second")
+        return 0
+
+    await connection.authenticate(log_in, FOR_EVER_MS)
+    connection._renew_at_s = 0
+    send("first")
+    await answers[0]
+    await answers[1]
+    connection.abort("the test has ended")
+    assert order == ["first", "second"]
