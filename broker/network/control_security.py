@@ -47,6 +47,9 @@ TLS_HANDSHAKE: Final = 0x16
 READ_BYTES: Final = 64 << 10
 _ALL_BUFFERED: Final = 1 << 30
 _UNFINISHED: Final = "it did not finish the TLS handshake; it may not trust this node's certificate"
+_NEEDS_CERTIFICATE: Final = (
+    "users need a client certificate too; the control port asks for it only with ssl.client.auth"
+)
 _NEEDS_TLS: Final = (
     "this control port needs TLS; while a running cluster changes to TLS, its nodes need "
     "controller.accept.plaintext=true"
@@ -126,6 +129,7 @@ class SecureAccess(PeerAccess):
         self._entrance: Entrance | None = None
         self._transport: asyncio.WriteTransport
         self._sasl: Authentication | None = None
+        self._has_certificate = False
         self._principal = ANONYMOUS
         self._permissions: Access | None = None
         """None until the peer is accepted."""
@@ -161,7 +165,7 @@ class SecureAccess(PeerAccess):
         self, entrance: Entrance, certificate: bytes | None, streams: "_StreamProtocol"
     ) -> None:
         """Accept the peer by its certificate, or without a name, if the entrance allows that."""
-        tls = entrance.tls
+        tls, self._has_certificate = entrance.tls, certificate is not None
         if tls is not None:
             self.failure = ""
             self._binding = channel_binding(streams.writer.get_extra_info("ssl_object"))
@@ -178,6 +182,10 @@ class SecureAccess(PeerAccess):
         listener = self._entrance and self._entrance.sasl
         if listener is None:
             return await super().authenticate(request)
+        needs_certificate = listener.keystore and listener.config.ssl_client_auth == "required"
+        if needs_certificate and not self._has_certificate:
+            self.reject(f"it has no certificate, which the listener {listener.name} requires")
+            return Refused("SASL_AUTHENTICATION_FAILED", _NEEDS_CERTIFICATE)
         if self._sasl is None:
             self._sasl = Authentication(listener, self._security.users, self, self._host)
         try:

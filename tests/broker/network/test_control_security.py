@@ -182,6 +182,18 @@ async def test_clients_authenticate_as_on_their_listener(tmp_path, caplog):
         assert caplog.text.count("wrong password") == 1
 
 
+async def test_a_user_needs_the_certificate_that_its_listener_requires(tmp_path):
+    options = listeners("SSL", "SASL_SSL") | {
+        "listener.name.ssl.ssl.client.auth": "requested",
+        "listener.name.sasl_ssl.ssl.client.auth": "required",
+    }
+    async with secured(tmp_path, options) as node:
+        with pytest.raises(WrongCredentials):
+            await errors(node, sasl_ssl(), OF_CLUSTER)
+        with_certificate = Connector(client_context(identity()), Login("PLAIN", USER, PASSWORD))
+        assert await errors(node, with_certificate, OF_CLUSTER) == {""}
+
+
 async def test_a_plaintext_control_port_is_not_open_if_no_listener_is(tmp_path):
     options = listeners("SASL_SSL") | {"controller.listener.names": "CONTROLLER"}
     async with secured(tmp_path, options) as node:
