@@ -83,16 +83,21 @@ def _login(options: Mapping[str, Any]) -> "Login":
 def _context(options: Mapping[str, Any]) -> "SSLContext":
     import ssl
 
+    from ..transport.tls import version_range
+
     if (context := options.get("ssl_context")) is not None:
         if not isinstance(context, ssl.SSLContext):
             raise TypeError(f"ssl_context must be an ssl.SSLContext, not {type(context).__name__}")
         return context
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # TLS 1.2 or newer
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # As in Java, the certificate of an intermediate authority is enough to trust it.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     checks_certificate = options.get("ssl_check_certificate", True)
     context.check_hostname = checks_certificate and options.get("ssl_check_hostname", True)
     context.verify_mode = ssl.CERT_REQUIRED if checks_certificate else ssl.CERT_NONE
+    # Debian's Python sets no lowest version, and leaves it to the system's settings.
+    names = options.get("ssl_enabled_protocols") or "TLSv1.2,TLSv1.3"
+    context.minimum_version, context.maximum_version = version_range(names)
     _load_authorities(context, options)
     _load_identity(context, options)
     if path := options.get("ssl_crlfile"):

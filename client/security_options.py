@@ -31,6 +31,7 @@ class SecurityOptions(TypedDict, total=False):
     ssl_password: str | bytes | None
     ssl_crlfile: "File | None"
     ssl_ciphers: str | None
+    ssl_enabled_protocols: str | None
     ssl_check_hostname: bool
     ssl_check_certificate: bool
     sasl_mechanism: str | None
@@ -58,6 +59,7 @@ SECURITY_NAMES: Final = {
     "ssl.key.password": "ssl_password",
     "ssl.crl.location": "ssl_crlfile",
     "ssl.cipher.suites": "ssl_ciphers",
+    "ssl.enabled.protocols": "ssl_enabled_protocols",
     "ssl.endpoint.identification.algorithm": "ssl_check_hostname",
     "enable.ssl.certificate.verification": "ssl_check_certificate",
     "sasl.mechanism": "sasl_mechanism",
@@ -73,10 +75,9 @@ NEEDLESS_NAMES: Final = (
     "ssl.truststore.password",
     "ssl.keystore.password",
     "ssl.protocol",
-    "ssl.enabled.protocols",
 )
 """Accepted without effect: the content of a store shows its type, one in PEM has no password, and
-a connection uses the newest version of TLS that both sides know, at least 1.2."""
+a connection uses the newest version of TLS that both sides have enabled."""
 
 _SWITCHES: Final = {
     "ssl_check_hostname": {"https": True, "none": False, "": False},

@@ -1,4 +1,4 @@
-"""The client's side of TLS: what a failed handshake means. Imported only if TLS is used."""
+"""The client's side of TLS: its versions, and what a failed handshake means. Imported on use."""
 
 import ssl
 from typing import Final
@@ -11,6 +11,8 @@ from .errors import (
     WrongHostName,
 )
 
+_VERSIONS: Final = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3}
+
 # OpenSSL's X509_V_ERR codes
 _EXPIRED: Final = {9: "is not valid yet", 10: "has expired"}
 _NO_AUTHORITY: Final = (2, 7, 18, 19, 20, 21)
@@ -18,6 +20,15 @@ _OTHER_HOST: Final = (62, 64)
 
 _CERTIFICATE_ALERTS: Final = ("CERTIFICATE", "UNKNOWN_CA", "DECRYPT_ERROR", "ACCESS_DENIED")
 _NO_AGREEMENT: Final = ("HANDSHAKE_FAILURE", "PROTOCOL_VERSION", "UNSUPPORTED_PROTOCOL")
+
+
+def version_range(names: str) -> tuple[ssl.TLSVersion, ssl.TLSVersion]:
+    """Return the lowest and highest version in `ssl.enabled.protocols`; raises ValueError."""
+    enabled = {name.strip() for name in names.split(",")}
+    versions = [version for name, version in _VERSIONS.items() if name in enabled]
+    if not versions:
+        raise ValueError(f"ssl.enabled.protocols must contain {' or '.join(_VERSIONS)}")
+    return versions[0], versions[-1]
 
 
 def refusal_of(error: BaseException | None, host: str, port: int) -> AuthenticationFailed | None:

@@ -13,13 +13,13 @@ from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
 from ...transport import pem
-from ..config import BrokerConfig, split_list
+from ...transport.tls import version_range
+from ..config import BrokerConfig
 from ..options import ConfigError
 from ..process import WallClock, stopwatch_s
 from .x509 import read_certificate
 
 RENEWAL_INTERVAL_S: Final = 1.0
-_VERSIONS: Final = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3}
 _VERIFY_MODES: Final = {
     "none": ssl.CERT_NONE,
     "requested": ssl.CERT_OPTIONAL,
@@ -134,11 +134,7 @@ def _certificates(text: str, source: str) -> str:
 
 def _context(side: int, texts: _Texts, config: BrokerConfig) -> ssl.SSLContext:
     context = ssl.SSLContext(side)
-    names = split_list(config.ssl_enabled_protocols)
-    versions = [version for name, version in _VERSIONS.items() if name in names]
-    if not versions:
-        raise ValueError(f"ssl.enabled.protocols must contain {' or '.join(_VERSIONS)}")
-    context.minimum_version, context.maximum_version = versions[0], versions[-1]
+    context.minimum_version, context.maximum_version = version_range(config.ssl_enabled_protocols)
     context.options |= ssl.OP_NO_RENEGOTIATION | ssl.OP_NO_TICKET
     source = config.ssl_keystore_location or "ssl.keystore.key"
     pem.load_identity(context, texts.chain, texts.key, config.ssl_key_password.text, source)

@@ -67,6 +67,7 @@ def test_each_client_takes_the_options_and_their_names_in_other_libraries(client
         TLS | {"ssl_cafile": "missing.pem"},
         TLS | {"ssl_crlfile": "missing.pem"},
         TLS | {"ssl_ciphers": "none of them"},
+        TLS | {"ssl_enabled_protocols": "TLSv1.1"},
         TLS | {"ssl_cadata": KEY},
         TLS | {"ssl_cadata": authority_pem().replace("MII", "AAA", 1)},
         TLS | {"ssl_keydata": KEY},
@@ -137,6 +138,21 @@ def test_a_wrong_config_is_refused_without_showing_a_secret(config):
     with pytest.raises(ValueError, match=r"ssl\.|sasl\.") as caught:
         Producer.from_config(config)
     assert SECRET not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("names", "lowest", "highest"),
+    [
+        (None, "TLSv1_2", "TLSv1_3"),
+        ("TLSv1.3", "TLSv1_3", "TLSv1_3"),
+        ("TLSv1.3, TLSv1.2", "TLSv1_2", "TLSv1_3"),
+        ("TLSv1.2,TLSv1.1,TLSv1", "TLSv1_2", "TLSv1_2"),
+    ],
+)
+def test_only_the_enabled_versions_of_tls_are_used(names, lowest, highest):
+    config = {"security.protocol": "SSL", "ssl.enabled.protocols": names}
+    tls = Producer.from_config(config | {"ssl.ca.pem": authority_pem()}).connector.tls
+    assert (tls.minimum_version.name, tls.maximum_version.name) == (lowest, highest)
 
 
 async def test_a_context_of_the_program_is_used(shared_broker):
