@@ -9,10 +9,13 @@ because a thread or a handler has caught it, the test fails and asks for the mar
 import multiprocessing.util
 import os
 import sys
+import warnings
 from collections.abc import Generator
 from typing import Any
 
 import pytest
+
+from minikafka.testing import directories
 
 from . import effort
 
@@ -44,12 +47,15 @@ class QuickRun:
         effort.is_quick = True
         # A test that is left out has no chance to close what it has opened.
         config.addinivalue_line("filterwarnings", "ignore::ResourceWarning")
+        # In memory if possible: a disk is slow to flush and to delete the files of all tests.
+        self._patches.setenv("PYTEST_DEBUG_TEMPROOT", str(directories.process_directory()))
         sys.addaudithook(self._audit)
         # Before Python 3.14, multiprocessing raises no audit event.
         self._patches.setattr(multiprocessing.util, "spawnv_passfds", self._refuse)
 
     def pytest_unconfigure(self) -> None:
         self._patches.undo()
+        warnings.simplefilter("ignore", ResourceWarning)  # pytest collects the garbage after this.
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
