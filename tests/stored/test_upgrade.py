@@ -122,9 +122,12 @@ def test_a_release_refuses_a_standalone_node_with_a_user_and_changes_nothing(rel
 
 
 async def test_users_and_acls_are_refused_while_the_controller_runs_a_release(release, tmp_path):
-    new = Cluster(tmp_path, **WITH_ACLS)
+    secret = tmp_path / "secret"
+    secret.write_text("the secret of this cluster")
+    new = Cluster(tmp_path, **WITH_ACLS, cluster_secret_file=str(secret))
     port = int(new.control(1).rpartition(":")[2])
-    old = Broker("--voters", new.voters(1), controller_port=port, environment=release)
+    options = ("--voters", new.voters(1), "--cluster-secret-file", str(secret))
+    old = Broker(*options, controller_port=port, environment=release)
     try:
         await asyncio.to_thread(old.start)
         await new.start(2, join=new.control(1))

@@ -73,6 +73,10 @@ class SecureFront:
         return self
 
     async def __aexit__(self, *_) -> None:
+        # asyncio leaks a socket that it has accepted if the server closes in the same iteration.
+        for listener in self._server.sockets:
+            asyncio.get_running_loop().remove_reader(listener)
+        await asyncio.sleep(0)
         self._server.close()
         await self.hang_up()
 
@@ -83,6 +87,9 @@ class SecureFront:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def _accept(self, reader, writer) -> None:
+        if not self._server.is_serving():  # The handshake has outlasted it.
+            writer.transport.abort()
+            return
         task = asyncio.create_task(self._serve(reader, writer))
         self._tasks.add(task)
         task.add_done_callback(lambda _: (self._tasks.discard(task), writer.transport.abort()))

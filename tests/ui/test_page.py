@@ -161,11 +161,11 @@ def test_the_number_of_records_left_out_stays(ui):
         f'event: messages\ndata: {{"messages": [], "skipped": {count}}}\n\n' for count in (2800, 0)
     )
     page.route(
-        "**/orders/tail",
+        "**/orders/tail?*",
         lambda route: route.fulfill(content_type="text/event-stream", body=body),
         times=1,
     )
-    with page.expect_response("**/orders/tail"):
+    with page.expect_response("**/orders/tail?*"):
         page.get_by_label("Show").select_option("New ones as they arrive")
     expect(page.get_by_text("2,800 records left out")).to_be_visible()
 
@@ -402,10 +402,10 @@ def test_a_paused_view_shows_its_events_later(ui, cluster):
 
 def test_events_appear_when_the_cluster_starts_later(ui):
     page = ui.open()
-    page.route("**/api/events", lambda route: route.fulfill(status=503))
+    page.route("**/api/events?*", lambda route: route.fulfill(status=503))
     ui.go(page, "events")
     expect(page.get_by_text("the connection is lost")).to_be_visible()
-    page.unroute("**/api/events")
+    page.unroute("**/api/events?*")
     expect(page.locator(".events li").first).to_be_visible()
     expect(page.get_by_text("the connection is lost")).to_have_count(0)
 
@@ -418,7 +418,7 @@ def test_hidden_tabs_leave_the_connections_to_others(ui):
         expect(tab.locator(".events li").first).to_be_visible()
         tab.evaluate(HIDE, True)
     ui.go(context.new_page(), "overview")
-    with tabs[0].expect_response("**/api/events"):
+    with tabs[0].expect_response("**/api/events?*"):
         tabs[0].evaluate(HIDE, False)
 
 
@@ -515,9 +515,9 @@ def test_back_in_the_live_picture_selects_the_previous_partition(ui, cluster):
     ui.go(page, "live/spread/0")
     partition = page.get_by_label("Partition")
     for index in ("1", "2"):
-        with page.expect_response(f"**/spread/partitions/{index}/live"):
+        with page.expect_response(f"**/spread/partitions/{index}/live?*"):
             partition.select_option(index)
-    with page.expect_response("**/spread/partitions/1/live"):
+    with page.expect_response("**/spread/partitions/1/live?*"):
         page.go_back()
     expect(partition).to_have_value("1")
 
@@ -618,7 +618,7 @@ def test_a_group_whose_members_are_unknown_has_its_lag(ui):
 def test_the_page_of_a_failed_node_shows_its_state(ui, cluster):
     cluster.recover()
     page = ui.open("nodes/1")
-    expect(page.get_by_text("running")).to_be_visible()
+    expect(page.get_by_text("●running")).to_be_visible()
 
     def answer(route):
         cluster = route.fetch().json()
@@ -833,7 +833,7 @@ def test_the_caption_of_the_high_watermark_stays_inside_the_picture(ui):
 def test_an_old_answer_does_not_replace_the_steps_of_a_new_connection(ui):
     page = ui.open()
     held = []
-    page.route("**/partitions/0/live", lambda route: route.fulfill(status=503), times=1)
+    page.route("**/partitions/0/live?*", lambda route: route.fulfill(status=503), times=1)
     page.route("**/api/topics/orders", held.append, times=1)
     ui.go(page, "live/orders/0")
     expect(page.locator(".sentence > p")).to_contain_text("This is the partition now.")
@@ -863,7 +863,7 @@ def test_records_written_while_the_tab_is_hidden_appear_later(ui, cluster):
     cluster.recover()
     cluster.create_topic("followed", 1, replicas=1)
     page = ui.open("topics/followed")
-    with page.expect_response("**/followed/tail"):
+    with page.expect_response("**/followed/tail?*"):
         page.get_by_label("Show").select_option("New ones as they arrive")
     rows = page.locator(".records li")
     with Producer(bootstrap_servers=cluster.bootstrap_servers) as producer:
