@@ -106,7 +106,9 @@ def main() -> int:
         for index in range(rounds):
             _say(f"round {index + 1} of {rounds}")
             with running(options.bootstrap) as server:
-                for row, (column, python) in itertools.product(rows, pythons.items()):
+                # The first job finds a cold broker, so every other round takes the reverse order.
+                columns = list(pythons.items())[:: -1 if index % 2 else 1]
+                for row, (column, python) in itertools.product(rows, columns):
                     client = "minikafka" if column == BASELINE else column
                     if client in row.clients:
                         _say(f"  {row.name}: {column}")
