@@ -123,6 +123,8 @@ class ScriptedBroker:
         flexible = has_flexible_request_header(cls, version)
         _, position = decode_client_id(frame, flexible)
         request, _ = decode(cls, frame, version, position)
+        if getattr(request, "client_software_name", "") == "confluent-kafka-python":
+            return HANG_UP  # The client of another test, whose broker has had this port.
         self.requests.append((key, version, request))
         handler = self.handlers.get(key)
         if handler is None and key == API_VERSIONS:
