@@ -28,6 +28,7 @@ import logging
 import time
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from random import Random
 from types import TracebackType
 from typing import Any, Final, Literal, Self, Unpack
@@ -570,8 +571,8 @@ class _Running:
         "accumulator",
         "append",
         "delay_topics",
-        "loop",
         "network",
+        "now_ms",
         "sender",
         "topics",
         "waiting",
@@ -584,16 +585,17 @@ class _Running:
         self.topics: dict[str, TopicInfo] = network.metadata.topics
         self.append = accumulator.append
         self.waiting = sender.waiting
-        self.loop = network.loop
+        self.now_ms = partial(_now_in_loop_ms, network)
         self.delay_topics = DelayTopics(network)
 
-    def now_ms(self) -> int:
-        """Return the time for a new batch; raises ClientNotRunning in another event loop.
 
-        A check for each record would take a large part of the time of `send`.
-        """
-        require_loop(self.loop)
-        return self.network.now_ms()
+def _now_in_loop_ms(network: Network) -> int:
+    """Return the time for a new batch; raises ClientNotRunning in another event loop.
+
+    A check for each record would take a large part of the time of `send`.
+    """
+    require_loop(network.loop)
+    return network.now_ms()
 
 
 def _last_error(running: _Running) -> str:
