@@ -1,4 +1,4 @@
-"""SASL on a real node: who gets in, as whom, and what passes before that."""
+"""SASL on a real node: authentication, principals, and the requests allowed before it."""
 
 import asyncio
 import logging
