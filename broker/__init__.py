@@ -6,6 +6,7 @@ handlers/     one module per Kafka API
 replica/      partitions: appending, replication, retention, and waiting requests
 log/          the files of a partition: segments, indexes, recovery, compaction
 group/        consumer groups and their committed offsets
+share/        share groups: the delivery of single records, and its durable state
 transaction/  transactional producers
 coordinator/  the registry of coordinators; loads and stores their state
 controller/   the cluster's metadata: topics, brokers, leaders, options
