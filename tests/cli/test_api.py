@@ -3,7 +3,6 @@
 import json
 
 from minikafka.broker.handlers.routes import APIS
-from minikafka.protocol.api import declared_apis
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from minikafka.protocol.codec import source
 
@@ -46,8 +45,8 @@ def test_json_contains_the_path_of_a_field(minikafka: Command) -> None:
     } in map(json.loads, lines)
 
 
-def test_every_declared_api_can_be_shown(minikafka: Command) -> None:
-    for key in declared_apis():
+def test_every_served_api_can_be_shown(minikafka: Command) -> None:
+    for key in APIS:
         assert minikafka("api", str(key)).status == 0
         for line in minikafka("api", str(key), "-o", "json").out.splitlines():
             assert json.loads(line)["versions"]
