@@ -20,7 +20,8 @@ data_dir, checkpointer                 its lock, identity and markers, and its c
 replica_host, cluster_member           apply metadata changes, and connect the node to its cluster
 leaderless                             reports log ends, so that the longest log can be elected
 quorum_recovery                        continues a cluster that has lost most of its voters
-config, options, unsupported_options   the options, and how they are read
+config, group_config                   the options of brokers and topics, and those of groups
+options, unsupported_options           how options are read, and why some are refused
 process                                file descriptors, clocks and memory
 kafka_directory                        refuses a data directory of Apache Kafka
 installation                           the command that installs an optional package

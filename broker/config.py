@@ -72,6 +72,19 @@ _REASSIGNED = "throttling applies only to replicas that a reassignment adds"
 _THROTTLED_REPLICAS = Form(
     r"(\*|\d{1,10}:\d{1,10}(,\d{1,10}:\d{1,10})*)?", "* or a list of PARTITION:BROKER"
 )
+GROUP_LIMITS = {
+    f"group.{kind}.{name}": (f"group.{kind}.min.{name}", f"group.{kind}.max.{name}")
+    for kind, name in (
+        ("consumer", "heartbeat.interval.ms"),
+        ("consumer", "session.timeout.ms"),
+        ("share", "heartbeat.interval.ms"),
+        ("share", "session.timeout.ms"),
+        ("share", "delivery.count.limit"),
+        ("share", "partition.max.record.locks"),
+        ("share", "record.lock.duration.ms"),
+    )
+}
+"""Broker option that groups can override -> (option with its minimum, option with its maximum)."""
 
 
 class ListenerOption(NamedTuple):
@@ -508,13 +521,153 @@ class BrokerConfig:
         minimum=0,
     )
     group_max_session_timeout_ms: int = option(
-        1_800_000, "maximum session timeout that a group member may request", minimum=1
+        1_800_000, "maximum session timeout that a member of a classic group may request", minimum=1
     )
     group_max_size: int = option(
-        MAX_INT32, "maximum number of members in a group", minimum=1, maximum=MAX_INT32
+        MAX_INT32, "maximum number of members in a classic group", minimum=1, maximum=MAX_INT32
     )
     group_min_session_timeout_ms: int = option(
-        6_000, "minimum session timeout that a group member may request", minimum=1
+        6_000, "minimum session timeout that a member of a classic group may request", minimum=1
+    )
+    group_consumer_assignors: str = option(
+        "uniform,range",
+        "assignors that members of a consumer group may choose; the first is the default",
+        is_list=True,
+        form=Form("(uniform|range)(,(uniform|range))?", "a list of uniform, range"),
+    )
+    group_consumer_max_size: int = option(
+        MAX_INT32, "maximum number of members in a consumer group", minimum=1, maximum=MAX_INT32
+    )
+    group_consumer_migration_policy: str = option(
+        "bidirectional",
+        "whether a classic group with members may become a consumer group (upgrade), and the "
+        "reverse (downgrade)",
+        choices=("bidirectional", "upgrade", "downgrade", "disabled"),
+        ignores_case=True,
+    )
+    group_consumer_heartbeat_interval_ms: int = option(
+        5_000,
+        "interval between heartbeats in a stable consumer group",
+        minimum=1,
+        maximum=MAX_INT32,
+    )
+    group_consumer_min_heartbeat_interval_ms: int = option(
+        5_000, "minimum of consumer.heartbeat.interval.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_consumer_max_heartbeat_interval_ms: int = option(
+        15_000, "maximum of consumer.heartbeat.interval.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_consumer_session_timeout_ms: int = option(
+        45_000,
+        "time without a heartbeat after which a member is removed from a consumer group",
+        minimum=1,
+        maximum=MAX_INT32,
+    )
+    group_consumer_min_session_timeout_ms: int = option(
+        45_000, "minimum of consumer.session.timeout.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_consumer_max_session_timeout_ms: int = option(
+        60_000, "maximum of consumer.session.timeout.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_share_max_size: int = option(
+        200, "maximum number of members in a share group", minimum=1, maximum=1000
+    )
+    group_share_max_share_sessions: int = option(
+        2000, "maximum number of share sessions on a broker", minimum=1, maximum=MAX_INT32
+    )
+    group_share_heartbeat_interval_ms: int = option(
+        5_000, "interval between heartbeats in a stable share group", minimum=1, maximum=MAX_INT32
+    )
+    group_share_min_heartbeat_interval_ms: int = option(
+        5_000, "minimum of share.heartbeat.interval.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_share_max_heartbeat_interval_ms: int = option(
+        15_000, "maximum of share.heartbeat.interval.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_share_session_timeout_ms: int = option(
+        45_000,
+        "time without a heartbeat after which a member is removed from a share group",
+        minimum=1,
+        maximum=MAX_INT32,
+    )
+    group_share_min_session_timeout_ms: int = option(
+        45_000, "minimum of share.session.timeout.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_share_max_session_timeout_ms: int = option(
+        60_000, "maximum of share.session.timeout.ms", minimum=1, maximum=MAX_INT32
+    )
+    group_share_delivery_count_limit: int = option(
+        5, "number of deliveries after which a share group gives up a record", minimum=2, maximum=10
+    )
+    group_share_min_delivery_count_limit: int = option(
+        2, "minimum of share.delivery.count.limit", minimum=2, maximum=5
+    )
+    group_share_max_delivery_count_limit: int = option(
+        10, "maximum of share.delivery.count.limit", minimum=5, maximum=25
+    )
+    group_share_partition_max_record_locks: int = option(
+        2000,
+        "number of offsets from the oldest unfinished record within which a share group "
+        "acquires records",
+        minimum=100,
+        maximum=10_000,
+    )
+    group_share_min_partition_max_record_locks: int = option(
+        100, "minimum of share.partition.max.record.locks", minimum=100, maximum=2000
+    )
+    group_share_max_partition_max_record_locks: int = option(
+        4000, "maximum of share.partition.max.record.locks", minimum=2000, maximum=10_000
+    )
+    group_share_record_lock_duration_ms: int = option(
+        30_000,
+        "time after which a record that a member has not acknowledged is delivered again",
+        minimum=1000,
+        maximum=HOUR_MS,
+    )
+    group_share_min_record_lock_duration_ms: int = option(
+        15_000, "minimum of share.record.lock.duration.ms", minimum=1000, maximum=30_000
+    )
+    group_share_max_record_lock_duration_ms: int = option(
+        60_000, "maximum of share.record.lock.duration.ms", minimum=30_000, maximum=HOUR_MS
+    )
+    errors_deadletterqueue_auto_create_topics_enable: bool = option(
+        False, "create the dead letter topic of a share group if it does not exist", is_dynamic=True
+    )
+    errors_deadletterqueue_topic_name_prefix: str = option(
+        "dlq.", "required start of the name of a share group's dead letter topic", is_dynamic=True
+    )
+    share_coordinator_state_topic_num_partitions: int = option(
+        8,
+        "number of partitions of __share_group_state when it is created (Kafka: 50)",
+        minimum=1,
+        maximum=MAX_INT32,
+    )
+    share_coordinator_state_topic_replication_factor: int = option(
+        -1,
+        "replication factor of __share_group_state when it is created, limited to the number of "
+        "nodes; -1: as default.replication.factor (Kafka: 3)",
+        minimum=-1,
+        maximum=MAX_INT16,
+    )
+    share_coordinator_state_topic_min_isr: int = option(
+        -1,
+        "min.insync.replicas of __share_group_state when it is created; -1: as for other new "
+        "topics (Kafka: 2)",
+        minimum=-1,
+        maximum=MAX_INT16,
+    )
+    share_coordinator_state_topic_segment_bytes: int = option(
+        16 * MEBIBYTE,
+        "segment size of __share_group_state; a starting broker reads the active "
+        "segment (Kafka: 100 MiB)",
+        minimum=14,
+        maximum=MAX_INT32,
+    )
+    share_coordinator_snapshot_update_records_per_snapshot: int = option(
+        500,
+        "number of updates of a share partition between two snapshots of its state",
+        minimum=0,
+        maximum=500,
     )
     offset_metadata_max_bytes: int = option(
         4096, "maximum length of offset commit metadata", minimum=0
@@ -795,6 +948,28 @@ class BrokerConfig:
             if name in self.given or text != defaults[name]
         }
 
+    def check_group_limits(self, of_group: Mapping[str, Any]) -> None:
+        """Raise ConfigError if the options of a group that sets these values are out of range.
+
+        `of_group` has values by the name of the broker option that they override.
+        """
+
+        def value(name: str) -> int:
+            return of_group.get(name, getattr(self, field_name(name)))
+
+        def text(name: str) -> str:
+            return f"{name.removeprefix('group.') if name in of_group else name}={value(name)}"
+
+        for name, (least, most) in GROUP_LIMITS.items():
+            if value(name) < value(least):
+                raise ConfigError(f"{text(name)} is smaller than {text(least)}")
+            if value(name) > value(most):
+                raise ConfigError(f"{text(name)} is larger than {text(most)}")
+        for kind in ("group.consumer", "group.share"):
+            interval, timeout = f"{kind}.heartbeat.interval.ms", f"{kind}.session.timeout.ms"
+            if value(interval) >= value(timeout):
+                raise ConfigError(f"{text(interval)} is not smaller than {text(timeout)}")
+
     def contradictions(self) -> Iterator[str]:
         """Yield a warning for each pair of options that contradict each other."""
         if self.message_max_bytes > self.socket_request_max_bytes:
@@ -865,9 +1040,7 @@ class TopicConfig:
     compression_zstd_level: int = inherited(BrokerConfig, "compression.zstd.level")
     delete_retention_ms: int = inherited(BrokerConfig, "log.cleaner.delete.retention.ms")
     errors_deadletterqueue_group_enable: bool = option(
-        False,
-        "allow share groups to use the topic as a dead letter queue",
-        no_effect="share groups are not supported",
+        False, "allow share groups to write their dead letters to the topic"
     )
     file_delete_delay_ms: int = inherited(BrokerConfig, "log.segment.delete.delay.ms")
     flush_messages: int = inherited(BrokerConfig, "log.flush.interval.messages")
@@ -935,8 +1108,7 @@ class TopicConfig:
     @staticmethod
     def over(broker: BrokerConfig, arguments: Mapping[str, Any]) -> "TopicConfig":
         """Create a topic's options like `of`, from its own values by field name."""
-        values = {field: getattr(broker, source) for field, source in _inherited_fields()}
-        return TopicConfig(**values | dict(arguments))
+        return TopicConfig(**inherited_values(TopicConfig, broker) | dict(arguments))
 
     @property
     def is_compacted(self) -> bool:
@@ -1067,10 +1239,15 @@ def default_texts() -> Mapping[str, str]:
     return option_texts(BrokerConfig())
 
 
+def inherited_values(config_class: type, broker: BrokerConfig) -> dict[str, Any]:
+    """Return the values that the options of a topic or group inherit, by field name."""
+    return {field: getattr(broker, source) for field, source in _inherited_fields(config_class)}
+
+
 @cache
-def _inherited_fields() -> tuple[tuple[str, str], ...]:
-    """Return (field of a topic option, field of the broker option that it inherits) for each."""
-    rules = option_rules(TopicConfig).items()
+def _inherited_fields(config_class: type) -> tuple[tuple[str, str], ...]:
+    """Return (field of an option, field of the broker option that it inherits) for each."""
+    rules = option_rules(config_class).items()
     return tuple(
         (field_name(name), field_name(rule.inherits)) for name, rule in rules if rule.inherits
     )

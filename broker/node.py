@@ -308,6 +308,7 @@ class Node:
             connector=self._connector,
             config=self.config,
             image=self._controller.image,
+            group_config=self._live.of_group,
             replicas=self._replicas,
             clock=self._clock,
             expiration_clock=self._expiration_clock,

@@ -59,7 +59,7 @@ class OptionRule:
     is_dynamic: bool = False
     """Whether a broker option can be changed while the node runs."""
     inherits: str = ""
-    """The broker option from which a topic option takes its value unless the topic sets its own."""
+    """The broker option whose value applies unless the topic or group sets its own."""
     no_effect: str = ""
     """Why the option has no effect. It is accepted because Kafka has it."""
     only_default: str = ""
@@ -68,6 +68,8 @@ class OptionRule:
     """The required format of a text or a list without `choices`."""
     floor: int | None = None
     """Values below this number are raised to it."""
+    ignores_case: bool = False
+    """Whether the text is converted to lower case."""
 
 
 def option(
@@ -83,6 +85,7 @@ def option(
     only_default: str = "",
     form: Form | None = None,
     floor: int | None = None,
+    ignores_case: bool = False,
 ) -> Any:
     """Declare an option as a dataclass field; `minimum` and `maximum` are inclusive."""
     rule = OptionRule(
@@ -97,12 +100,13 @@ def option(
         only_default=only_default,
         form=form,
         floor=floor,
+        ignores_case=ignores_case,
     )
     return dataclasses.field(default=default, metadata={"option": rule})
 
 
 def inherited(config_class: type, name: str) -> Any:
-    """Declare a topic option that has the value of the broker option `name` unless it is set."""
+    """Declare an option of a topic or group whose default is the broker option `name`."""
     rule = dataclasses.replace(option_rules(config_class)[name], inherits=name)
     return dataclasses.field(default=rule.default, metadata={"option": rule})
 
@@ -202,6 +206,7 @@ def shown(text: str) -> str:
 def _read(name: str, text: str | None, rule: OptionRule) -> Any:
     if text is None:
         raise ConfigError(f"option {name!r} has no value")
+    text = text.lower() if rule.ignores_case else text
     value: Any = text
     kind = type(rule.default)
     if kind is bool:

@@ -1,4 +1,4 @@
-"""The options of a node and of its topics that are in force. PURE.
+"""The options of a node, its topics and its groups that are in force. PURE.
 
 `LiveConfig` combines the dynamic options, which `alterations` changes, with those from the
 configuration file and the command line.
@@ -6,7 +6,8 @@ configuration file and the command line.
 
 import dataclasses
 from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..config import (
     MAX_INT32,
@@ -22,6 +23,10 @@ from ..options import (
 )
 from .image import ALL_BROKERS, Image, TopicImage
 
+if TYPE_CHECKING:
+    from ..group_config import GroupConfig
+
+_CACHED_GROUP_CONFIGS = 1024
 _MAX_BATCH = "max.message.bytes"
 REQUEST_OVERHEAD_BYTES = MEBIBYTE
 """Space in a produce request besides its largest batch: names, and small batches of other
@@ -38,7 +43,7 @@ class ConfigLayers(NamedTuple):
 
 
 class LiveConfig:
-    """The current options of this node and of all topics.
+    """The current options of this node, and of all topics and groups.
 
     Call `reload` after each BrokerConfigsChanged.
     """
@@ -62,6 +67,7 @@ class LiveConfig:
         own, of_all = self._dynamic()
         self.config = dataclasses.replace(self._static, **of_all | own)
         self._inherited = TopicConfig.over(self.config, {})
+        self._of_group = lru_cache(_CACHED_GROUP_CONFIGS)(self._read_group)
 
     def of_topic(self, topic: TopicImage) -> TopicConfig:
         """Return the current options of a topic.
@@ -73,6 +79,14 @@ class LiveConfig:
             if topic.configs
             else self._inherited
         )
+
+    def of_group(self, group_id: str) -> "GroupConfig":
+        """Return the current options of a group, which need not exist.
+
+        Groups with the same options share one object, so this is cheap enough for each request.
+        """
+        texts = self._image.group_configs.get(group_id)
+        return self._of_group(tuple(texts.items()) if texts else ())
 
     def max_request_bytes(self) -> int:
         """Return the maximum size of a request, which allows for the largest batch of any topic.
@@ -96,6 +110,11 @@ class LiveConfig:
         for name, topic in self._image.topics.items():
             for error in read_valid_options(TopicConfig, topic.configs)[1]:
                 yield f"topic {name}: {error}"
+
+    def _read_group(self, texts: tuple[tuple[str, str], ...]) -> "GroupConfig":
+        from ..group_config import GroupConfig  # Imported on use, for a fast start.
+
+        return GroupConfig.over(self.config, read_valid_options(GroupConfig, dict(texts))[0])
 
     def _dynamic(self) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the dynamic options of this broker, and those of all brokers, by field name."""

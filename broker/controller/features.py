@@ -5,6 +5,10 @@ metadata stores them. A feature is *finalized* with the highest version that all
 support. So a rolling upgrade finalizes it as soon as the last broker is new, and a broker of an
 earlier release that joins later takes it back.
 
+    group.version         0: only classic groups
+                          1: consumer groups (KIP-848)
+    share.version         0: no share groups
+                          2: share groups (KIP-932) with dead letters (KIP-1191)
     transaction.version   0: no transactions
                           2: each transaction has an epoch of its own (KIP-890)
 
@@ -21,12 +25,12 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from ...protocol.errors import ErrorCode
-from ..coordinator.registry import TRANSACTION_VERSION
+from ..coordinator.registry import GROUP_VERSION, SHARE_VERSION, TRANSACTION_VERSION
 from .command import CommandResult
 from .image import LATEST_FORMAT, Image
 from .records import FormatUpgraded
 
-SUPPORTED_FEATURES: Mapping[str, int] = {TRANSACTION_VERSION: 2}
+SUPPORTED_FEATURES: Mapping[str, int] = {GROUP_VERSION: 1, SHARE_VERSION: 2, TRANSACTION_VERSION: 2}
 """The highest version of each feature that this release supports."""
 STORAGE_FORMAT = "storage.format"
 ANNOUNCED_FEATURES: Mapping[str, int] = {**SUPPORTED_FEATURES, STORAGE_FORMAT: LATEST_FORMAT}
@@ -37,12 +41,13 @@ FORMAT_WITH_SECURITY = 3
 
 def finalized_features(image: Image) -> dict[str, int]:
     """Return the version in use of each feature, without those in version 0."""
-    brokers = image.brokers.values()
-    versions = {
-        name: min((broker.features.get(name, 0) for broker in brokers), default=0)
-        for name in SUPPORTED_FEATURES
-    }
+    versions = {name: finalized_version(image, name) for name in SUPPORTED_FEATURES}
     return {name: version for name, version in versions.items() if version}
+
+
+def finalized_version(image: Image, name: str) -> int:
+    """Return the version in use of a feature; 0 if a broker does not support it."""
+    return min((broker.features.get(name, 0) for broker in image.brokers.values()), default=0)
 
 
 def upgrade_format(image: Image, voter_ids: Collection[int]) -> CommandResult:

@@ -132,6 +132,8 @@ class Image:
     brokers: dict[int, BrokerImage] = field(default_factory=dict[int, BrokerImage])
     broker_configs: dict[str, dict[str, str]] = field(default_factory=dict[str, dict[str, str]])
     """Dynamic options by broker id as text; ALL_BROKERS for those of all brokers."""
+    group_configs: dict[str, dict[str, str]] = field(default_factory=dict[str, dict[str, str]])
+    """The options of each group that has any, by group id."""
     topics: dict[str, TopicImage] = field(default_factory=dict[str, TopicImage])
     topic_names: dict[bytes, str] = field(default_factory=dict[bytes, str])
     deleted_names: set[str] = field(default_factory=set[str])

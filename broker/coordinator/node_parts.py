@@ -16,6 +16,7 @@ from ..replica.manager import ReplicaManager
 
 if TYPE_CHECKING:
     from ..controller.image import Image
+    from ..group_config import GroupConfig
     from .brokers import Brokers
 
 
@@ -26,6 +27,8 @@ class NodeParts:
     config: BrokerConfig
     image: "Image"
     """The cluster's metadata, which is always up to date."""
+    group_config: Callable[[str], "GroupConfig"]
+    """Returns the current options of a group by its id."""
     replicas: ReplicaManager
     clock: WallClock
     expiration_clock: ExpirationClock

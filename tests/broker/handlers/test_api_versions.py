@@ -25,14 +25,16 @@ async def test_every_version_lists_the_served_apis(node: ServedNode, version: in
 
 
 @pytest.mark.parametrize("version", [3, 4, 5])
-async def test_transactions_are_a_feature_of_the_cluster(node: ServedNode, version: int) -> None:
+async def test_a_feature_is_finalized_if_all_brokers_have_it(
+    node: ServedNode, version: int
+) -> None:
     answer = await node.call(SOFTWARE, version)
     supported = [
         (each.name, each.min_version, each.max_version) for each in answer.supported_features
     ]
-    assert supported == ([] if version < 4 else [("transaction.version", 0, 2)])
-    (finalized,) = answer.finalized_features
-    assert (finalized.name, finalized.max_version_level) == ("transaction.version", 2)
+    levels = {"group.version": 1, "share.version": 2, "transaction.version": 2}
+    assert supported == [(name, 0, level) for name, level in levels.items() if version >= 4]
+    assert {each.name: each.max_version_level for each in answer.finalized_features} == levels
     assert answer.finalized_features_epoch > 0
     register(node, OTHER, features={})
     answer = await node.call(SOFTWARE, version)
