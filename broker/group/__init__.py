@@ -4,6 +4,10 @@ coordinator      the groups that this node coordinates; gives requests to one of
 classic          the classic protocol: performs the effects of a group's state machine
 offset_manager   commits, deletes and expires the offsets of groups of any kind
 group            the state machine of one classic group: joins, the assignment strategy, timeouts
+modern           the shell that consumer groups (KIP-848) and share groups share
+modern_group     their common state machine: members, epochs, sessions, the target assignment
+modern_records   their common records
+timers           one timer for each group
 kind             what every kind of group offers: checks of commits, and its description
 shard            the groups of one partition of `__consumer_offsets`: loading and writing
 offsets          the committed offsets of one group, and those of open transactions

@@ -27,19 +27,11 @@ from .group import (
 )
 from .kind import Identity, loggable
 from .shard import FindShard, GroupShard, GroupState
+from .timers import GroupTimers
 
 MEMBER_ID_BYTES = 16
-MAX_LATE_MS = 100
-"""A timer that runs later than this shows that the process stood still."""
-CATCH_UP_S = 0.2
-"""Time after a standstill in which members can still show that they are alive."""
-MIN_SLEEP_MS = 5000
-"""A timer that runs later than this shows that the machine was asleep, probably with the members.
-
-On macOS, the clock of uvloop includes the time asleep.
-"""
 WAKE_UP_S = 4.0
-"""Replaces CATCH_UP_S after a sleep: most clients send a heartbeat every three seconds."""
+"""Time for a heartbeat after the machine was asleep: most clients send one every three seconds."""
 log = logging.getLogger("minikafka.group")
 
 
@@ -65,7 +57,7 @@ class ClassicGroups:
         self._limits = GroupLimits(config.group_max_size, config.group_initial_rebalance_delay_ms)
         self._clock = parts.clock
         self._random = parts.random
-        self._loop = parts.group_loop
+        self._timers = GroupTimers(parts.group_loop, WAKE_UP_S)
         self._shard_of = shard_of
 
     def new_group(self, group_id: str) -> Group:
@@ -82,7 +74,7 @@ class ClassicGroups:
         elif (found := _as_classic(shard, shard.state_of(group_id))) is None:
             join.handle(Joined(join.handle, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, join.member_id))
         else:
-            self._perform(found, found.group.join(join, self._now_ms()))
+            self._perform(found, found.group.join(join, self._timers.now_ms()))
 
     def sync(self, group_id: str, sync: Sync) -> None:
         """Request a member's assignment; `sync.handle` is called with the resulting `Synced`."""
@@ -90,14 +82,14 @@ class ClassicGroups:
         if isinstance(found, ErrorCode):
             sync.handle(Synced(sync.handle, found))
             return
-        self._perform(found, found.group.sync(sync, self._now_ms()))
+        self._perform(found, found.group.sync(sync, self._timers.now_ms()))
 
     def heartbeat(self, group_id: str, identity: Identity) -> ErrorCode:
         """Extend a member's session; the error code says whether it must join again."""
         found = self._find_joined(group_id)
         if isinstance(found, ErrorCode):
             return found
-        return found.group.heartbeat(identity, self._now_ms())
+        return found.group.heartbeat(identity, self._timers.now_ms())
 
     def leave(self, group_id: str, leaving: Sequence[Identity]) -> ErrorCode | list[ErrorCode]:
         """Remove members from a group.
@@ -111,7 +103,7 @@ class ClassicGroups:
             return found
         errors: list[ErrorCode] = []
         for identity in leaving:
-            error, effects = found.group.leave(identity, self._now_ms())
+            error, effects = found.group.leave(identity, self._timers.now_ms())
             self._perform(found, effects)
             errors.append(error)
         return errors
@@ -120,7 +112,7 @@ class ClassicGroups:
         """Report that the client of the waiting join with this `handle` has disconnected."""
         found = self._find_joined(group_id)
         if not isinstance(found, ErrorCode):
-            found.group.connection_lost(handle, self._now_ms())
+            found.group.connection_lost(handle, self._timers.now_ms())
             self._schedule_tick(found)
 
     def loaded(self, shard: GroupShard) -> None:
@@ -143,10 +135,6 @@ class ClassicGroups:
         if isinstance(shard, ErrorCode):
             return shard
         return _as_classic(shard, shard.groups.get(group_id)) or ErrorCode.UNKNOWN_MEMBER_ID
-
-    def _now_ms(self) -> int:
-        """Return the current monotonic time, by which members and rebalances time out."""
-        return int(self._loop.time() * 1000)
 
     def _new_id(self, prefix: str) -> str:
         number = self._random.getrandbits(8 * MEMBER_ID_BYTES).to_bytes(MEMBER_ID_BYTES, "big")
@@ -174,7 +162,7 @@ class ClassicGroups:
 
         def appended(error: ErrorCode) -> None:
             state.writes -= 1
-            self._perform(found, save.then(error, self._now_ms()))
+            self._perform(found, save.then(error, self._timers.now_ms()))
 
         if log.isEnabledFor(logging.DEBUG):
             for member in save.group.members:
@@ -190,26 +178,7 @@ class ClassicGroups:
         found.shard.append([(key, records.encode_group(save.group, now_ms))], appended)
 
     def _schedule_tick(self, found: _Found) -> None:
-        """Set a timer for the group's next timeout. An earlier timer stays: it calls this again."""
-        state, deadline_ms = found.state, found.group.deadline_ms()
-        if deadline_ms is None or found.shard.is_resigned:
-            return
-        if state.timer is not None:
-            if state.timer_ms <= deadline_ms:
-                return
-            state.timer.cancel()
-        when_s = deadline_ms / 1000
-        state.timer = self._loop.call_at(when_s, self._tick, found, deadline_ms)
-        state.timer_ms = deadline_ms
+        def tick(now_ms: int) -> None:
+            self._perform(found, found.group.tick(now_ms))
 
-    def _tick(self, found: _Found, deadline_ms: int, is_postponed: bool = False) -> None:
-        state, late_ms = found.state, self._now_ms() - deadline_ms
-        if not is_postponed and late_ms > MAX_LATE_MS:
-            # This process stood still. First read the heartbeats that have arrived meanwhile.
-            delay_s = WAKE_UP_S if late_ms > MIN_SLEEP_MS else CATCH_UP_S
-            state.timer = self._loop.call_later(delay_s, self._tick, found, deadline_ms, True)
-            return
-        state.timer = None
-        # After rounding, the clock may be just short of the deadline that has triggered this call.
-        now_ms = max(self._now_ms(), deadline_ms)
-        self._perform(found, found.group.tick(now_ms))
+        self._timers.schedule(found.shard, found.state, found.group.deadline_ms(), tick)

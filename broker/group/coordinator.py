@@ -1,8 +1,8 @@
 """The coordinator of the consumer groups that this node is responsible for.
 
 `GroupCoordinator` has the groups, in one shard for each partition of `__consumer_offsets` that this
-node leads. Requests go to one of its parts: `classic` for the members of classic groups, `offsets`
-for the committed offsets of all groups.
+node leads. Requests go to one of its parts: `classic` for the members of classic groups, `modern`
+for those of consumer groups and share groups, `offsets` for the committed offsets of all groups.
 
 When this node stops leading a partition of `__consumer_offsets`, the waiting requests of its groups
 are answered with NOT_COORDINATOR, which makes clients look for the new coordinator. Unfinished
@@ -10,6 +10,8 @@ operations count only if their records are in the log, which the next coordinato
 """
 
 from collections.abc import Iterator
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.coordinator import Coordinator
@@ -17,7 +19,14 @@ from ..coordinator.node_parts import NodeParts
 from ..replica.partition import Partition
 from .classic import ClassicGroups
 from .offset_manager import OffsetManager
+from .records import GROUP_TYPES, ModernKey
 from .shard import GroupShard, GroupState
+
+if TYPE_CHECKING:
+    from .modern import ModernGroups
+
+MODERN_KINDS: dict[str, str] = {}
+"""The module and the subclass of `ModernGroups` for each type of group."""
 
 
 class GroupCoordinator(Coordinator[GroupShard]):
@@ -30,6 +39,19 @@ class GroupCoordinator(Coordinator[GroupShard]):
         self.offsets = OffsetManager(parts, self._shard_of)
         self._expiration_clock = parts.expiration_clock
         self._retention_ms = parts.config.offsets_retention_minutes * 60_000
+        self._parts = parts
+        self._modern: dict[str, ModernGroups[Any]] = {}
+
+    def modern(self, group_type: str) -> Any:
+        """Return the `ModernGroups` of a type; the first use imports them.
+
+        The caller knows the class, which cannot be named here without importing it.
+        """
+        if group_type not in self._modern:
+            module, name = MODERN_KINDS[group_type].split(":")
+            create = getattr(import_module(module, __package__), name)
+            self._modern[group_type] = create(self._parts, self._shard_of)
+        return self._modern[group_type]
 
     def log_of(self, group_id: str) -> Partition | ErrorCode:
         """Return the partition of `__consumer_offsets` that stores a group, or an error."""
@@ -71,13 +93,19 @@ class GroupCoordinator(Coordinator[GroupShard]):
             self.offsets.forget_deleted_topics(shard)  # Again, if a full disk has prevented it.
 
     def _new_shard(self, partition: Partition) -> GroupShard:
-        new_group = self.classic.new_group
-        shard = GroupShard(partition, self._replicas, self._clock, self._loop, new_group)
+        new_group, restore = self.classic.new_group, self._restore_modern
+        shard = GroupShard(partition, self._replicas, self._clock, self._loop, new_group, restore)
         partition.on_transaction_end = shard.end_transaction
         return shard
 
+    def _restore_modern(self, state: GroupState, key: ModernKey, value: bytes) -> None:
+        if (group_type := GROUP_TYPES[key.record_type]) in MODERN_KINDS:
+            self.modern(group_type).restore(state, key, value)
+
     def _loaded(self, shard: GroupShard) -> None:
         self.classic.loaded(shard)
+        for groups in list(self._modern.values()):
+            groups.loaded(shard)
         self.offsets.forget_deleted_topics(shard)
 
     def _resigned(self, shard: GroupShard) -> None:

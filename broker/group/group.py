@@ -47,15 +47,21 @@ from ...protocol.consumer_protocol import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from .kind import NO_GENERATION, GroupDescription, Identity, MemberDescription, loggable
+from .kind import (
+    MAX_REASONS,
+    NO_GENERATION,
+    GroupDescription,
+    GroupSummary,
+    Identity,
+    MemberDescription,
+    loggable,
+)
 from .offsets import Change
-from .records import GroupMetadataValue, MemberMetadata
+from .records import GroupMetadataValue, MemberMetadata, group_key
 
 NEW_MEMBER_TIMEOUT_MS = 300_000
 """How long a member may wait for its first response before the group removes it."""
 GROUP_TYPE = "classic"
-MAX_REASONS = 3
-"""Maximum number of reasons for a rebalance that the log names."""
 RANDOM_PART = re.compile(r"-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$")
 """The end of a member id, which the log omits: the rest identifies the member."""
 
@@ -338,6 +344,15 @@ class Group:
                 return None
             topics |= wanted
         return topics
+
+    def summarize(self) -> GroupSummary:
+        """Return the type and the state."""
+        protocol_type, count = self.roster.protocol_type or "", len(self.roster.members)
+        return GroupSummary(self.group_id, GROUP_TYPE, self.state.value, protocol_type, count)
+
+    def stored_keys(self) -> list[bytes]:
+        """Return the key of the group's only record."""
+        return [group_key(self.group_id)]
 
     def describe(self) -> GroupDescription:
         """Return the state and the members."""

@@ -11,6 +11,8 @@ from ...protocol.errors import ErrorCode
 from .offsets import Change
 
 NO_GENERATION = -1
+MAX_REASONS = 3
+"""Maximum number of reasons for a rebalance that the log names."""
 
 
 class Identity(NamedTuple):
@@ -30,6 +32,16 @@ class MemberDescription(NamedTuple):
     client_host: str
     subscription: bytes
     assignment: bytes
+
+
+class GroupSummary(NamedTuple):
+    """A group without its members; type and state have Kafka's names."""
+
+    group_id: str
+    group_type: str
+    state: str
+    protocol_type: str
+    member_count: int
 
 
 class GroupDescription(NamedTuple):
@@ -73,6 +85,14 @@ class AnyGroup(Protocol):
 
     def subscribed_topics(self) -> set[str] | None:
         """Return the topics that the members subscribe to; None if the protocol hides them."""
+        ...
+
+    def summarize(self) -> GroupSummary:
+        """Return the type and the state."""
+        ...
+
+    def stored_keys(self) -> list[bytes]:
+        """Return the keys of the records that store the group, without those of its offsets."""
         ...
 
     def describe(self) -> GroupDescription:

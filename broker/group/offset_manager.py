@@ -176,7 +176,7 @@ class OffsetManager:
             for partition, committed, _ in changes
         ]  # fmt: skip
         if is_end and state.is_saved:
-            entries.append((records.group_key(group_id), None))
+            entries += ((key, None) for key in state.group.stored_keys())
         state.writes += 1
         for change in changes:
             state.offsets.begin(change)

@@ -9,14 +9,15 @@ Each key and value starts with its version. A null value is a tombstone: the off
 deleted. The topic is compacted by key, so only the newest record of each key counts.
 
 This module writes the versions that Kafka 2.1 to 4.0 write, and reads older and newer ones.
-`decode_key` returns None for other kinds of keys (transactions, the KIP-848 protocol); the log
-keeps their records unchanged.
+The keys of consumer groups and share groups are here too; see `modern_records.py`. `decode_key`
+returns None for other kinds of keys; the log keeps their records unchanged.
 """
 
 from dataclasses import replace
 from struct import Struct
+from typing import NamedTuple
 
-from ...protocol.codec import array, decode, field, message, struct
+from ...protocol.codec import array, decode, encode, field, message, struct
 from ...protocol.consumer_protocol import decode_versioned, encode_versioned
 from ...protocol.primitives import BYTES, INT32, INT64, STRING, ProtocolError
 from .offsets import CommittedOffset
@@ -26,6 +27,9 @@ _NO_KEY = -1
 _OFFSET_KEYS = (0, 1)
 _GROUP_KEY = 2
 _VALUE_VERSION = 3
+GROUP_TYPES = dict.fromkeys((3, 5, 6, 7, 8, 16), "consumer") | dict.fromkeys(range(10, 16), "share")
+"""The kind of group to which each further record type belongs."""
+_NAMED_KEYS = (5, 7, 8, 10, 13, 14, 16)
 
 
 @message(key=_NO_KEY, versions="0-1", flexible="none")
@@ -84,6 +88,29 @@ class GroupMetadataValue:
     members: list[MemberMetadata] = field(array(MemberMetadata))
 
 
+class ModernKey(NamedTuple):
+    """The key of a record of a consumer group or share group."""
+
+    record_type: int
+    group: str
+    name: str | None
+    """A member id or a regular expression; None in a record about the whole group."""
+
+
+@message(key=_NO_KEY, versions="0-1", flexible="none")
+class _ModernKeyFields:
+    """The fields of a `ModernKey` after the record type; version 1 stands for those with a name."""
+
+    group: str = field(STRING)
+    name: str = field(STRING, "1+", default="")
+
+
+def modern_key(record_type: int, group_id: str, name: str | None = None) -> bytes:
+    """Encode a `ModernKey`."""
+    fields = _ModernKeyFields(group=group_id, name=name or "")
+    return _VERSION.pack(record_type) + b"".join(encode(fields, int(name is not None)))
+
+
 def offset_key(group_id: str, topic: str, partition: int) -> bytes:
     """Encode the key of a committed offset."""
     key = OffsetCommitKey(group=group_id, topic=topic, partition=partition)
@@ -95,7 +122,7 @@ def group_key(group_id: str) -> bytes:
     return encode_versioned(GroupMetadataKey(group=group_id), _GROUP_KEY)
 
 
-def decode_key(data: bytes) -> OffsetCommitKey | GroupMetadataKey | None:
+def decode_key(data: bytes) -> OffsetCommitKey | GroupMetadataKey | ModernKey | None:
     """Decode the key of a record in `__consumer_offsets`; None for unsupported kinds.
 
     Raises ProtocolError.
@@ -107,6 +134,10 @@ def decode_key(data: bytes) -> OffsetCommitKey | GroupMetadataKey | None:
         return decode(OffsetCommitKey, memoryview(data), version, _VERSION.size)[0]
     if version == _GROUP_KEY:
         return decode(GroupMetadataKey, memoryview(data), version, _VERSION.size)[0]
+    if version in GROUP_TYPES:
+        is_named = version in _NAMED_KEYS
+        fields = decode(_ModernKeyFields, memoryview(data), int(is_named), _VERSION.size)[0]
+        return ModernKey(version, fields.group, fields.name if is_named else None)
     return None
 
 

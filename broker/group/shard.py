@@ -7,12 +7,12 @@ transactions. A marker ends the transaction in all groups to which its producer 
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
-from ..coordinator.shard import CompactedShard
+from ..coordinator.shard import CompactedShard, Done, KeyValue
 from ..coordinator.table import NO_PRODUCER_ID
 from ..process import WallClock
 from ..replica.manager import ReplicaManager
@@ -21,6 +21,15 @@ from . import records
 from .group import Group
 from .kind import AnyGroup
 from .offsets import Change, Offsets
+
+
+@dataclass(slots=True)
+class _Save:
+    """A write of a group's members that is not replicated yet, and the responses that wait."""
+
+    waiting: list[Done] = field(default_factory=list[Done])
+    error: ErrorCode = ErrorCode.NONE
+    """The result for further responses, after the write has failed or timed out."""
 
 
 @dataclass(slots=True)
@@ -37,6 +46,26 @@ class GroupState:
     timer: asyncio.Handle | None = None
     timer_ms: int = 0
     """The time for which `timer` is set; uvloop's handles do not have this attribute."""
+    metadata_version: int = -1
+    """`NodeParts.metadata_version` when the group last looked at its topics."""
+    last_save: _Save | None = None
+
+    def replace_group(self, group: AnyGroup) -> list[bytes]:
+        """Change the kind of the group; return the keys that the next write must delete."""
+        keys = self.group.stored_keys() if self.is_saved else []
+        if self.timer is not None:
+            self.timer.cancel()
+        self.group, self.timer = group, None
+        return keys
+
+    def when_saved(self, done: Done) -> None:
+        """Call `done` when all records of `GroupShard.save` are replicated, or with an error."""
+        if self.last_save is None:
+            done(ErrorCode.NONE)
+        elif self.last_save.error:
+            done(self.last_save.error)
+        else:
+            self.last_save.waiting.append(done)
 
     @property
     def is_unused(self) -> bool:
@@ -45,7 +74,10 @@ class GroupState:
 
 
 class GroupShard(CompactedShard):
-    """The groups of one partition; `new_group(group_id)` creates a classic group."""
+    """The groups of one partition; `new_group(group_id)` creates a classic group.
+
+    `restore_modern` reads a record of a consumer group or share group.
+    """
 
     def __init__(
         self,
@@ -54,12 +86,14 @@ class GroupShard(CompactedShard):
         clock: WallClock,
         loop: asyncio.AbstractEventLoop,
         new_group: Callable[[str], Group],
+        restore_modern: Callable[[GroupState, records.ModernKey, bytes], None],
     ) -> None:
         super().__init__(partition, replicas, clock, loop)
         self.groups: dict[str, GroupState] = {}
         self._transactions: dict[int, set[str]] = {}
         """The ids of the groups with pending offsets of a producer, by producer id."""
         self._new_group = new_group
+        self._restore_modern = restore_modern
 
     def state_of(self, group_id: str) -> GroupState:
         """Return the group with this id, and create a classic one if there is none."""
@@ -74,6 +108,28 @@ class GroupShard(CompactedShard):
         state = self.groups.pop(group_id, None)
         if state is not None and state.timer is not None:
             state.timer.cancel()
+
+    def save(self, state: GroupState, entries: Sequence[KeyValue]) -> None:
+        """Write changes that a group has made in memory; a failure makes the shard outdated."""
+        state.writes += 1
+        state.is_saved = True
+        state.empty_since_ms = self._clock.now_ms()
+        state.last_save = save = _Save()
+
+        def appended(error: ErrorCode) -> None:
+            state.writes -= 1
+            self.is_outdated |= bool(error)
+            if state.last_save is save and not self.is_outdated:
+                state.last_save = None
+
+        def answer(error: ErrorCode) -> None:
+            # These records may build on earlier ones that are not in the log.
+            lost = ErrorCode.COORDINATOR_NOT_AVAILABLE if self.is_outdated else ErrorCode.NONE
+            save.error = error or lost
+            for done in save.waiting:
+                done(save.error)
+
+        self.append(entries, appended, answer)
 
     def begin_transaction(self, producer_id: int, group_id: str) -> None:
         """Note that a producer commits offsets of this group in its transaction."""
@@ -96,6 +152,8 @@ class GroupShard(CompactedShard):
                     self.begin_transaction(producer_id, group_id)
             case records.GroupMetadataKey(group=group_id):
                 self._replay_group(group_id, value)
+            case records.ModernKey() as modern:
+                self._restore_modern(self.state_of(modern.group), modern, value)
             case None:
                 pass
 

@@ -18,7 +18,7 @@ async def handle(
     groups = context.groups.groups()
     if isinstance(groups, ErrorCode):
         return ListGroupsResponse(error_code=groups, groups=[])
-    described, access = [each.group.describe() for each in groups], exchange.session.access
+    described, access = [each.group.summarize() for each in groups], exchange.session.access
     if not access.allows(DESCRIBE, CLUSTER):
         described = await access.visible(GROUP, described, lambda group: group.group_id)
     states = {text.lower() for text in request.states_filter}

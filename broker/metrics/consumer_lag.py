@@ -62,7 +62,7 @@ class ConsumerLag:
         committed: list[tuple[str, Position]] = []
         for state in groups:
             group_id = state.group.group_id
-            members = len(state.group.describe().members)
+            members = state.group.summarize().member_count
             page.add(families.GROUP_MEMBERS, members, format_labels(consumergroup=group_id))
             committed += [(group_id, position) for position in _positions(state.offsets)]
             await page.pause()

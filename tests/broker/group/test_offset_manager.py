@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Sequence
 
-from minikafka.broker.group.kind import GroupDescription, Identity
+from minikafka.broker.group.kind import GroupSummary, Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.errors import ErrorCode
@@ -21,8 +21,8 @@ class OwnerOfPartitionZero:
         is_owner = all(each.partition == ("orders", 0) for each in commits)
         return ErrorCode.NONE if is_owner else ErrorCode.STALE_MEMBER_EPOCH
 
-    def describe(self) -> GroupDescription:
-        return GroupDescription(GROUP, "consumer", "Reconciling", False, "consumer", "", ())
+    def summarize(self) -> GroupSummary:
+        return GroupSummary(GROUP, "consumer", "Reconciling", "consumer", 1)
 
 
 async def test_another_kind_of_group_checks_commits_its_own_way(node: ServedNode) -> None:

@@ -116,7 +116,7 @@ def test_every_offset_survives_encoding(committed):
 
 
 def test_a_key_of_another_kind_is_decoded_as_none():
-    assert decode_key(bytes.fromhex("0003 0001 67")) is None
+    assert decode_key(bytes.fromhex("0063 0001 67")) is None
 
 
 @pytest.mark.parametrize("decode", [decode_key, decode_offset, decode_group])
