@@ -1,6 +1,9 @@
 """The parts of a worker.
 
-ledger            which records to process next, and which offsets can be committed
+dispatcher        starts handlers, and decides about retries, pauses and dead letters
+queue             which record runs next
+partitions        the source of records in a consumer group
+ledger            its queue: the order of records, and which offsets can be committed
 finished          which records beyond the committed offset are done, in a commit's metadata
 handler           the user's function, and the ways in which it fails
 pauses            the backoff, and the probes of a paused worker

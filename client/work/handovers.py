@@ -13,12 +13,12 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from ...protocol.topic_partition import TopicPartition
-from .ledger import Work, WorkLedger
+from .ledger import OffsetWork, WorkLedger
 
 
 @dataclass(slots=True)
 class _Wait:
-    works: set[Work]
+    works: set[OffsetWork]
     deadline_s: float
 
 

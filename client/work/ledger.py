@@ -27,13 +27,12 @@ after `hand_back` or by the next one after a commit (work/finished). A seek back
 
 from collections import deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from heapq import heapify, heappop, heappush
-from itertools import count
 from typing import Any, Final, NamedTuple
 
 from ...protocol.topic_partition import TopicPartition
 from ..record import ConsumerRecord, ProducerRecord
 from .finished import NO_TOPIC_ID, Finished, ReadRecords
+from .queue import Work, WorkQueue
 
 MAX_UNCOMMITTED: Final = 10_000
 """The worker takes no more records of a partition that is this far ahead of its oldest unfinished
@@ -67,7 +66,7 @@ class PartitionWork:
         """The finished records in the last commit, which may be that of an earlier worker."""
         self.start = offset
         self.read = ReadRecords(finished)
-        self.unfinished: dict[int, Work] = {}
+        self.unfinished: dict[int, OffsetWork] = {}
         self.outputs: dict[int, Output] = {}
         """With `exactly_once`: what to write when each of these offsets is committed."""
 
@@ -89,45 +88,19 @@ class PartitionWork:
         return max(passed + (now.size if now else 0) - (then.size if then else 0), 0)
 
 
-class Work:
-    """An admitted record that is not done."""
+class OffsetWork(Work):
+    """An admitted record of a partition."""
 
-    __slots__ = (
-        "admitted_s",
-        "began_s",
-        "failures",
-        "is_overdue",
-        "is_running",
-        "lane",
-        "partition",
-        "record",
-        "result",
-        "topic_id",
-    )
+    __slots__ = ("lane", "partition", "topic_id")
 
     def __init__(
         self, record: ConsumerRecord, partition: PartitionWork, lane: Any, now_s: float
     ) -> None:
         """`now_s` is the time at which the record was admitted."""
-        self.record = record
+        super().__init__(record, now_s)
         self.partition = partition
         self.topic_id = partition.read.topic_id
         self.lane = lane
-        self.admitted_s = now_s
-        self.began_s = 0.0
-        """The start of the current attempt, set by the runner; 0 before that."""
-        self.failures = 0
-        self.is_running = False
-        """Whether it was taken, and is neither done nor backing off."""
-        self.is_overdue = False
-        """Whether a warning about the duration of this attempt was logged."""
-        self.result: object = None
-        """What the handler has returned."""
-
-    def __str__(self) -> str:
-        """Return topic, partition and offset as messages name them."""
-        topic, partition, offset = self.record[:3]
-        return f"{topic}-{partition} offset {offset}"
 
     def is_for(self, record: ConsumerRecord, topic_id: bytes) -> bool:
         """Return whether the record at this offset is the same, and not one that replaced it."""
@@ -138,13 +111,13 @@ class Work:
 class Output(NamedTuple):
     """With `exactly_once`: the records to write for a finished record."""
 
-    work: Work
+    work: OffsetWork
     records: list[ProducerRecord]
     is_dead_letter: bool = False
 
 
-class WorkLedger:
-    """The records in work of one worker. Times are in seconds of any monotonic clock."""
+class WorkLedger(WorkQueue[OffsetWork]):
+    """The records in work of a worker that reads partitions."""
 
     def __init__(
         self,
@@ -155,31 +128,18 @@ class WorkLedger:
         skips_finished: bool = True,
     ) -> None:
         """Start without records. With `exactly_once`, only a committed offset finishes a record."""
-        self.slots = slots
-        self.max_in_flight = max_in_flight
+        super().__init__(slots, max_in_flight)
         self.share = self.portion = 1
         """How many records of a partition may be in work, and how many to take at least at once."""
         self.partitions: dict[TopicPartition, PartitionWork] = {}
-        self.running: set[Work] = set()
-        """The records that occupy a slot."""
-        self.in_flight = 0
-        """The number of records that are not done, including those of partitions that were lost."""
         self._by_partition = by_partition
         self._skips_finished = skips_finished
-        self._orphans: dict[tuple[TopicPartition, int], Work] = {}
+        self._orphans: dict[tuple[TopicPartition, int], OffsetWork] = {}
         """The running records of partitions that were revoked or lost, by their offset."""
-        self._ready: deque[Work] = deque()
-        self._first: dict[Any, Work] = {}
+        self._first: dict[Any, OffsetWork] = {}
         """The first record of each lane, which may belong to a partition that was lost."""
-        self._waiting: dict[Any, deque[Work]] = {}
+        self._waiting: dict[Any, deque[OffsetWork]] = {}
         """The other records of each lane that has any."""
-        self._backing_off: list[tuple[float, int, Work]] = []
-        self._sequence = count()
-
-    @property
-    def room(self) -> int:
-        """Return how many more records may be admitted."""
-        return self.max_in_flight - self.in_flight
 
     def open(self, name: TopicPartition, offset: int, finished: Finished | None = None) -> None:
         """Add a partition without records, so that the offset where it starts is committed.
@@ -223,7 +183,7 @@ class WorkLedger:
                 lane = name if self._by_partition else _lane(name, record.key)
                 if (orphans or offset in unfinished) and self._continues(partition, record, lane):
                     continue
-                work = unfinished[offset] = Work(record, partition, lane, now_s)
+                work = unfinished[offset] = OffsetWork(record, partition, lane, now_s)
                 self.in_flight += 1
                 self._enqueue(work)
         except BaseException:  # from a signal handler: the remaining records are not finished
@@ -231,37 +191,7 @@ class WorkLedger:
             raise
         partition.next_offset = records[-1].offset + 1
 
-    def take(self) -> Work | None:
-        """Return the next record to process; None if none is ready or no slot is free."""
-        if not self._ready or len(self.running) >= self.slots:
-            return None
-        work = self._ready.popleft()
-        work.is_running, work.is_overdue = True, False
-        work.began_s = 0.0
-        self.running.add(work)
-        return work
-
-    def put_back(self, works: Iterable[Work]) -> None:
-        """Put records that were taken but not started back into the queue, in this order."""
-        for work in reversed(list(works)):
-            if not self.owns(work):
-                self.done(work)
-                continue
-            self.running.discard(work)
-            work.is_running = False
-            self._ready.appendleft(work)
-
-    def postpone(self, work: Work) -> None:
-        """Queue a record again behind the ready ones, without counting a failure."""
-        self.running.discard(work)
-        work.is_running = False
-        self._ready.append(work)
-
-    def leave_slot(self, work: Work) -> None:
-        """Free the slot of a record that is not done, such as one that becomes a dead letter."""
-        self.running.discard(work)
-
-    def done(self, work: Work) -> None:
+    def done(self, work: OffsetWork) -> None:
         """Remove a finished record; the next one of its lane becomes ready."""
         self.running.discard(work)
         del work.partition.unfinished[work.record.offset]
@@ -277,21 +207,6 @@ class WorkLedger:
                 del self._waiting[lane]
         elif lane is not None:
             del self._first[lane]
-
-    def retry(self, work: Work, at_s: float) -> None:
-        """Schedule another attempt at `at_s`, unless the worker has lost the record's partition."""
-        self.running.discard(work)
-        if not self.owns(work):
-            self.done(work)
-            return
-        work.is_running = False
-        work.failures += 1
-        heappush(self._backing_off, (at_s, next(self._sequence), work))
-
-    def make_due(self, now_s: float) -> None:
-        """Make records ready after their backoff."""
-        while self._backing_off and self._backing_off[0][0] <= now_s:
-            self._ready.appendleft(heappop(self._backing_off)[2])
 
     def committable(self) -> dict[TopicPartition, int]:
         """Return the offsets to commit, for partitions where they have changed."""
@@ -335,6 +250,11 @@ class WorkLedger:
                 for done in [each for each in partition.outputs if each < offset]:
                     del partition.outputs[done]
 
+    def keep(self, work: OffsetWork, records: list[ProducerRecord], is_dead_letter: bool) -> Output:
+        """Keep the output of a record for the next commit; it replaces that of an earlier call."""
+        output = work.partition.outputs[work.record.offset] = Output(work, records, is_dead_letter)
+        return output
+
     def outputs(self, offsets: dict[TopicPartition, int]) -> list[Output]:
         """Return the outputs to write before these offsets are committed, in order."""
         return [
@@ -365,7 +285,7 @@ class WorkLedger:
             limits[name] = 0 if is_full or is_far_ahead else free
         return limits
 
-    def makes_room(self, work: Work) -> bool:
+    def makes_room(self, work: OffsetWork) -> bool:
         """Return whether the end of this record has made room for the next `portion`."""
         unfinished = len(work.partition.unfinished)
         return self.room == self.portion or unfinished == self.share - self.portion
@@ -395,11 +315,11 @@ class WorkLedger:
             if (partition := self.partitions.pop(name, None)) is not None:
                 self._orphans |= {_place(work): work for work in partition.unfinished.values()}
 
-    def owns(self, work: Work) -> bool:
+    def owns(self, work: OffsetWork) -> bool:
         """Return whether the worker still has the partition of this record."""
         return self.partitions.get(work.partition.name) is work.partition
 
-    def unfinished(self, names: Iterable[TopicPartition]) -> list[Work]:
+    def unfinished(self, names: Iterable[TopicPartition]) -> list[OffsetWork]:
         """Return the records of these partitions that are not done."""
         return [
             work
@@ -429,15 +349,12 @@ class WorkLedger:
         _move(self._orphans.pop(place), partition)
         return True
 
-    def _remove(self, works: Collection[Work]) -> None:
+    def _remove(self, works: Collection[OffsetWork]) -> None:
         """Remove records that are not running."""
         gone = set(works)
         for work in gone:
             del work.partition.unfinished[work.record.offset]
-        self.in_flight -= len(gone)
-        self._ready = deque(work for work in self._ready if work not in gone)
-        self._backing_off = [each for each in self._backing_off if each[2] not in gone]
-        heapify(self._backing_off)
+        self._unqueue(gone)
         for lane in {work.lane for work in gone} - {None}:
             if self._first[lane] in gone:
                 del self._first[lane]
@@ -445,7 +362,7 @@ class WorkLedger:
                 if work not in gone:
                     self._enqueue(work)
 
-    def _enqueue(self, work: Work) -> None:
+    def _enqueue(self, work: OffsetWork) -> None:
         """Queue a record behind the others of its lane, or make it ready if there are none."""
         lane = work.lane
         if lane is not None:
@@ -459,11 +376,11 @@ class WorkLedger:
         self._ready.append(work)
 
 
-def _place(work: Work) -> tuple[TopicPartition, int]:
+def _place(work: OffsetWork) -> tuple[TopicPartition, int]:
     return work.partition.name, work.record.offset
 
 
-def _move(work: Work, partition: PartitionWork) -> None:
+def _move(work: OffsetWork, partition: PartitionWork) -> None:
     """Let the end of a running record count for another assignment of its partition."""
     partition.unfinished[work.record.offset] = work.partition.unfinished.pop(work.record.offset)
     work.partition = partition

@@ -10,9 +10,9 @@ Only a probe ends an outage or prolongs it. The other calls began before it, and
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Generic
 
-from .ledger import Work, WorkLedger
+from .queue import W, WorkQueue
 
 PROBE_S: Final = 10.0
 """If a probe takes longer, the next one starts: it may be a long job, which must delay no other."""
@@ -33,16 +33,16 @@ class Backoff:
         return longest_s * (0.5 + self.random() / 2)
 
 
-class Pauses:
+class Pauses(Generic[W]):
     """Whether a worker is paused, by its program or by an outage."""
 
-    def __init__(self, ledger: WorkLedger, backoff: Backoff) -> None:
+    def __init__(self, queue: WorkQueue[W], backoff: Backoff) -> None:
         """Start without a pause."""
         self.is_paused = False
-        self._ledger = ledger
+        self._queue = queue
         self._backoff = backoff
         self._is_requested = False
-        self._probes: dict[Work, float] = {}
+        self._probes: dict[W, float] = {}
         """The probes of this outage that have not ended, and their start."""
         self._probe_at_s = math.inf
         self._failures = 0
@@ -56,7 +56,7 @@ class Pauses:
         self._is_requested = False
         self._end_outage()
 
-    def take_probe(self, now_s: float) -> Work | None:
+    def take_probe(self, now_s: float) -> W | None:
         """While paused, return the record to probe with, if it is time for one."""
         if self._is_requested or now_s < self._probe_at_s:
             return None
@@ -64,7 +64,7 @@ class Pauses:
         self._probes = {work: at_s for work, at_s in self._probes.items() if work.is_running}
         if any(now_s < at_s + PROBE_S for at_s in self._probes.values()):
             return None
-        work = self._ledger.take()
+        work = self._queue.take()
         if work is not None:
             self._probes[work] = now_s
         return work
@@ -76,11 +76,11 @@ class Pauses:
         self.is_paused = True
         return self._wait(now_s)
 
-    def call_failed(self, work: Work, now_s: float) -> float | None:
+    def call_failed(self, work: W, now_s: float) -> float | None:
         """Return the time until the next probe if this call was a probe, and otherwise None."""
         return None if self._probes.pop(work, None) is None else self._wait(now_s)
 
-    def call_succeeded(self, work: Work) -> None:
+    def call_succeeded(self, work: W) -> None:
         """End the outage if this call was a probe."""
         if work in self._probes:
             self._end_outage()

@@ -32,7 +32,7 @@ from typing import Final, Protocol
 from ..network.network import Signal
 from ..record import ConsumerRecord
 from .handler import ATTEMPT, CannotStartHandler, Handler, HandlerCall, HandlerTimeout, is_async
-from .ledger import Work
+from .queue import Work
 from .real_time import monotonic_s
 
 

@@ -395,7 +395,7 @@ async def test_the_committed_offset_passes_the_marker_of_a_transaction(shared_br
     async with Worker(consumer, lambda _: None, commit_interval_ms=10) as worker:
         running = asyncio.create_task(worker.run())
         await write_transaction(shared_broker, topic)
-        partitions, first = worker._ledger.partitions, TopicPartition(topic, 0)
+        partitions, first = worker._source._ledger.partitions, TopicPartition(topic, 0)
         await until(lambda: first in partitions and partitions[first].committed == 3)
         assert await committed(shared_broker, topic) == {0: 3}
         worker.stop()
@@ -458,11 +458,11 @@ async def test_a_deleted_topic_does_not_block_the_commits_of_others(exactly_once
                 await producer.send_and_wait(name.topic, b"", partition=0)
             await within_deadline(worker.run(until=lambda statistics: statistics.done == 2))
             await admin.delete_topics(["deleted"])
-            worker._commits._repeat_at_ms = 0.0
+            worker._source._commits._repeat_at_ms = 0.0
             running = asyncio.create_task(worker.run())
             await until(lambda: "commit failed" in caplog.text)
             await producer.send_and_wait("kept", b"", partition=0)
-            await until(lambda: worker._ledger.partitions[kept].committed == 2)
+            await until(lambda: worker._source._ledger.partitions[kept].committed == 2)
             worker.stop()
             await within_deadline(running)
         assert await committed(broker, "kept") == {0: 2}
@@ -521,7 +521,7 @@ async def test_stop_waits_for_running_handlers_and_starts_no_others(shared_broke
     worker = Worker(consumer, handle, concurrency=Tasks(4), **FAST)
     async with worker:
         running = asyncio.create_task(worker.run())
-        await until(lambda: worker._is_stopping and worker.statistics.in_flight == 4)
+        await until(lambda: worker._dispatcher.is_stopping and worker.statistics.in_flight == 4)
         release.set()
         await within_deadline(running)
         assert len(seen.values) == 4
@@ -546,7 +546,7 @@ async def test_a_run_after_a_cancelled_one_skips_no_record(shared_broker, topic)
         running = asyncio.create_task(worker.run())
         await until(lambda: sum(seen.running.values()) == 4)
         worker.stop()
-        await until(lambda: worker._is_stopping and worker.statistics.in_flight == 4)
+        await until(lambda: worker._dispatcher.is_stopping and worker.statistics.in_flight == 4)
         running.cancel()
         await asyncio.wait([running])
         assert await committed(shared_broker, topic)
@@ -558,7 +558,7 @@ async def test_a_run_after_a_cancelled_one_skips_no_record(shared_broker, topic)
 
 
 async def test_stop_ends_a_worker_that_waits_for_records(shared_broker, monkeypatch):
-    monkeypatch.setattr("minikafka.client.worker.TURN_MS", 1_000_000_000)
+    monkeypatch.setattr("minikafka.client.work.partitions.TURN_MS", 1_000_000_000)
     await create(shared_broker, "idle")
     async with Worker(consumer_of(shared_broker, "idle"), lambda _: None) as worker:
         running = asyncio.create_task(worker.run())
@@ -796,11 +796,11 @@ async def test_unfinished_records_of_a_lost_partition_are_handled_again(shared_b
     async with worker, AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
         run = asyncio.create_task(worker.run(until=lambda _: len(set(seen.values)) == COUNT))
         await until(lambda: sum(seen.running.values()) == 3)
-        at_work = list(worker._ledger.running)
+        at_work = list(worker._source._ledger.running)
         [(name, group)] = (await admin.describe_groups([consumer.group_id or ""])).items()
         members = [member.member_id for member in group.members]
         await admin.remove_group_members(name, member_ids=members)
-        await until(lambda: not any(worker._ledger.owns(work) for work in at_work))
+        await until(lambda: not any(worker._source._ledger.owns(work) for work in at_work))
         assert await committed(shared_broker, topic) == {}
         release.set()
         await within_deadline(run)
@@ -889,8 +889,7 @@ async def test_an_exactly_once_worker_replaces_a_fenced_producer(shared_broker, 
     consumer = consumer_of(shared_broker, topic, isolation_level="read_committed")
     async with Worker(consumer, copy, concurrency=Tasks(5), exactly_once=True) as worker:
         await within_deadline(worker.run(until=lambda statistics: statistics.done >= 100))
-        assert worker._transactions is not None
-        fenced = worker._transactions._producer
+        fenced = worker._source._commits._producer
         async with Producer(
             bootstrap_servers=shared_broker.bootstrap_servers,
             transactional_id=fenced._transactional_id,
@@ -913,8 +912,7 @@ async def test_an_exactly_once_worker_commits_again_after_an_aborted_transaction
 
     consumer = consumer_of(shared_broker, topic, isolation_level="read_committed")
     async with Worker(consumer, handle, concurrency=Tasks(5), exactly_once=True) as worker:
-        assert worker._transactions is not None
-        first = worker._transactions._producer
+        first = worker._source._commits._producer
         commit = first.commit_transaction
 
         async def commit_too_late() -> None:
@@ -923,7 +921,7 @@ async def test_an_exactly_once_worker_commits_again_after_an_aborted_transaction
 
         monkeypatch.setattr(first, "commit_transaction", commit_too_late)
         await within_deadline(worker.run(until=all_done))
-        assert worker._transactions._producer is not first
+        assert worker._source._commits._producer is not first
     assert await committed(shared_broker, topic) == await ends(shared_broker, topic)
 
 
@@ -937,8 +935,7 @@ async def test_an_exactly_once_worker_replaces_a_producer_whose_id_has_expired(
     fail = failing_with(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
     consumer = consumer_of(shared_broker, topic, isolation_level="read_committed")
     async with Worker(consumer, copy, concurrency=Tasks(5), exactly_once=True) as worker:
-        assert worker._transactions is not None
-        monkeypatch.setattr(worker._transactions._producer, "send", fail)
+        monkeypatch.setattr(worker._source._commits._producer, "send", fail)
         await within_deadline(worker.run(until=all_done))
     copies = await read_all(shared_broker, output, COUNT)
     assert sorted(int(each.value) for each in copies) == list(range(COUNT))
@@ -953,9 +950,8 @@ async def test_the_next_run_writes_the_output_of_a_failed_transaction(
     fail = failing_with(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     consumer = consumer_of(shared_broker, topic, isolation_level="read_committed")
     async with Worker(consumer, copy, concurrency=Tasks(5), exactly_once=True) as worker:
-        assert worker._transactions is not None
         with monkeypatch.context() as patch:
-            producer = worker._transactions._producer
+            producer = worker._source._commits._producer
             patch.setattr(producer, "send_offsets_to_transaction", fail)
             await within_deadline(worker.run(until=all_done))
         await within_deadline(worker.run(until=all_done))

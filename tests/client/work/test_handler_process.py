@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from minikafka import ConsumerRecord, Processes, TopicPartition
+from minikafka import ConsumerRecord, Processes
 from minikafka.client.work.handler import (
     CannotStartHandler,
     HandlerCall,
@@ -25,7 +25,7 @@ from minikafka.client.work.handler import (
     is_async,
 )
 from minikafka.client.work.handler_process import HandlerProcess, require_picklable
-from minikafka.client.work.ledger import PartitionWork, Work
+from minikafka.client.work.queue import Work
 from minikafka.client.work.runners import make_runner
 from minikafka.tests.client.worker_handlers import (
     NeverArrives,
@@ -162,7 +162,7 @@ def test_a_crash_ends_the_children_of_a_handler(fifo, monkeypatch):
 @pytest.mark.starts_process
 async def test_close_ends_a_running_handler_and_its_children(fifo):
     runner = make_runner(Processes(1), leave_a_child, None, pytest.fail)
-    runner.run(Work(record(b"hang", fifo.path), PartitionWork(TopicPartition("t", 0), 0), None, 0))
+    runner.run(Work(record(b"hang", fifo.path), 0))
     assert fifo.read() == b"started"
     await runner.close()
     assert fifo.read() == b""

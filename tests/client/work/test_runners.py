@@ -16,10 +16,9 @@ from minikafka import (
     Tasks,
     ThreadPerRecord,
     Threads,
-    TopicPartition,
 )
 from minikafka.client.work.handler import CannotStartHandler, Handler, HandlerTimeout
-from minikafka.client.work.ledger import PartitionWork, Work
+from minikafka.client.work.queue import Work
 from minikafka.client.work.runners import TURN_S, TaskRunner, ThreadRunner, slots_of
 
 from ...waiting import DEADLINE_S, until
@@ -55,11 +54,8 @@ def test_the_minimum_of_a_pool_must_not_exceed_its_maximum(concurrency):
         slots_of(concurrency)
 
 
-PARTITION = PartitionWork(TopicPartition("t", 0), 0)
-
-
 def work(offset: int = 1) -> Work:
-    return Work(ConsumerRecord("t", 0, offset, -1, 0, None, b"v", (), 0), PARTITION, None, 0.0)
+    return Work(ConsumerRecord("t", 0, offset, -1, 0, None, b"v", (), 0), 0.0)
 
 
 async def errors_of(handler: Handler, count: int, timeout_s: float | None = None) -> list[Any]:

@@ -1,0 +1,409 @@
+"""What a worker does with its records, whatever their source: calls, retries and dead letters.
+
+    source ──admit──> queue ──> runner ──> handler
+                       │  ^                   │
+         source <──────┘  └── done, or failed ┘──> retry after a backoff ──> dead letter, or stop
+
+A record is done only when its handler has returned or the cluster has its dead letter. The event
+loop makes all decisions, in `dispatch` and `_finished`.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from random import Random
+from typing import Any, Final, Generic, Protocol, cast
+
+from ..consumer import Consumer
+from ..network.network import Signal
+from ..producer import Producer
+from ..record import ProducerRecord
+from .clock import Clock
+from .dead_letter_topic import DeadLetterSetup
+from .handler import (
+    CannotStartHandler,
+    Handler,
+    HandlerCancelled,
+    HandlerTimeout,
+    Pause,
+    Reject,
+    Retry,
+    decision_of,
+    describe,
+    outputs_of,
+)
+from .pauses import Backoff, Pauses
+from .queue import W, WorkQueue
+from .real_time import monotonic_s
+from .results import DeadLetters, WorkStatistics, dead_letter
+from .runners import Concurrency, Runner, make_runner
+from .waits import Waits
+
+log = logging.getLogger("minikafka.client.worker")
+
+Until = Callable[[WorkStatistics], bool]
+
+TURN_MS: Final = 100
+"""The longest time between two polls of the consumer."""
+OVERDUE_S: Final = 60.0
+"""Handlers that take longer cause a warning, unless `handler_timeout_s` sets another limit."""
+LAST_COMMIT_S: Final = 5.0
+"""The least time for the last commit of a run, even if the handlers have used `stop_timeout_s`."""
+
+
+@dataclass(frozen=True, slots=True)
+class WorkSettings:
+    """The options of a `Worker`."""
+
+    handler: Handler
+    concurrency: Concurrency
+    max_in_flight: int
+    max_attempts: int
+    backoff: Backoff
+    dead_letter_topic: str | None
+    producer: Producer | None
+    exactly_once: bool
+    handler_timeout_s: float | None
+    stop_timeout_s: float
+    commit_interval_s: float
+    random: Random
+    clock: Clock
+
+
+class Source(Protocol):
+    """Takes records from a consumer, and tells the cluster which of them are done."""
+
+    @property
+    def dispatcher(self) -> "Dispatcher[Any]":
+        """The dispatcher of these records."""
+        ...
+
+    async def start(self) -> None:
+        """Start the consumer."""
+        ...
+
+    async def turn(self) -> None:
+        """Take a few records and dispatch them; wait for at most TURN_MS."""
+        ...
+
+    async def end_run(self) -> None:
+        """Wait for the running handlers, give back the other records, and store the results."""
+        ...
+
+    async def close(self) -> None:
+        """Close the consumer, also if `start` has failed."""
+        ...
+
+
+class Dispatcher(Generic[W]):
+    """Runs the handler for the records of a queue, and decides what follows each call."""
+
+    def __init__(
+        self,
+        settings: WorkSettings,
+        consumer: Consumer,
+        queue: WorkQueue[W],
+        on_ended: Callable[[W], None],
+        keep: Callable[[W, list[ProducerRecord], bool], object] | None = None,
+    ) -> None:
+        """`on_ended` is called after each call of the handler and each dead letter.
+
+        With `exactly_once`, `keep` gets the output of a record, and whether it is its dead letter.
+        """
+        self.statistics = WorkStatistics()
+        self.pauses = Pauses(queue, settings.backoff)
+        self.waits = Waits()
+        self.news: Signal
+        """Fires with `on_ended`."""
+        self.is_stopping = False
+        self.idle = asyncio.Event()
+        """Set between two runs."""
+        self.idle.set()
+        self.runner: Runner | None = None
+        self.dead_letter_topic: DeadLetterSetup | None = None
+        self._dead_letters: DeadLetters | None = None
+        if settings.dead_letter_topic is not None:
+            self.dead_letter_topic = DeadLetterSetup(settings.dead_letter_topic, consumer)
+            if keep is None:
+                self._dead_letters = DeadLetters(
+                    self.dead_letter_topic, consumer, settings.producer
+                )
+        self._dead_letter_tasks: set[asyncio.Task[None]] = set()
+        self._settings = settings
+        self._consumer = consumer
+        self._queue = queue
+        self._on_ended = on_ended
+        self._keep = keep
+        self._until: Until | None = None
+        self._failure: BaseException | None = None
+
+    async def start(self) -> None:
+        """Start the producer of dead letters, perhaps in another event loop than before."""
+        self.news = Signal(asyncio.get_running_loop())
+        self.waits = Waits()
+        self.idle = asyncio.Event()
+        self.idle.set()
+        if self.dead_letter_topic is not None:
+            self.dead_letter_topic.reset()
+        if self._dead_letters is not None:
+            await self._dead_letters.start()
+
+    def start_runner(self) -> None:
+        """Start the tasks, threads or processes."""
+        settings = self._settings
+        self.runner = make_runner(
+            settings.concurrency,
+            settings.handler,
+            settings.handler_timeout_s,
+            cast("Any", self._finished),  # A runner returns the objects that it has got.
+            needs_results=self._keep is not None,
+        )
+
+    async def close(self) -> None:
+        """End the handlers and the dead letters that are not finished."""
+        runner, self.runner = self.runner, None
+        self.is_stopping = False
+        try:
+            if runner is not None:
+                async with self.waits.until():
+                    await runner.close()
+        finally:
+            for task in self._dead_letter_tasks:
+                task.cancel()
+            await asyncio.gather(*self._dead_letter_tasks, return_exceptions=True)
+            self._queue.put_back(tuple(self._queue.running))
+            if self._dead_letters is not None:
+                await self._dead_letters.close()
+
+    def begin_run(self, until: Until | None) -> None:
+        """Allow handlers to start."""
+        self._until = until
+        self.idle.clear()
+
+    def end_run(self) -> BaseException | None:
+        """Return the error that has stopped the run, if any."""
+        failure, self._failure = self._failure, None
+        self._until = None
+        self.is_stopping = False
+        self.idle.set()
+        return failure
+
+    def stop(self) -> None:
+        """Start no more handlers in this run, or in the next one if there is none."""
+        self.is_stopping = True
+        self._consumer.interrupt()
+
+    def check(self, now_s: float) -> None:
+        """Do what is due although no handler has ended."""
+        self._warn_about_overdue(now_s)
+        self._check_until()
+
+    def count_in_flight(self) -> None:
+        """Update the statistics after records were added or removed."""
+        self.statistics.in_flight = self._queue.in_flight
+
+    def letter_of(self, work: W, error: BaseException) -> ProducerRecord | None:
+        """Return the dead letter of a record; None if the worker has no topic for it."""
+        topic, attempts = self.dead_letter_topic, work.failures + 1
+        return topic and dead_letter(topic.name, work.record, describe(error), attempts)
+
+    def dispatch(self) -> None:
+        """Start the handlers of all records that may start now."""
+        self.count_in_flight()
+        if self.is_stopping or self.idle.is_set() or self.runner is None:
+            return
+        now_s = self._backoff_now_s()
+        self._queue.make_due(now_s)
+        if not self.pauses.is_paused:
+            while (work := self._queue.take()) is not None:
+                self.runner.run(work)
+        elif (probe := self.pauses.take_probe(now_s)) is not None:
+            self.runner.run(probe)
+
+    def _backoff_now_s(self) -> float:
+        """Return the time for retries and probes; `dispatch` notices when a test advances it."""
+        return monotonic_s() + self._settings.clock.ahead_s
+
+    def _dispatch_after(self, delay_s: float | None) -> None:
+        if delay_s is not None:
+            asyncio.get_running_loop().call_later(delay_s, self.dispatch)
+
+    def empty_runner(self) -> None:
+        """Take back the records that wait for a task or a thread."""
+        if self.runner is not None:
+            self._queue.put_back(cast("list[W]", self.runner.take_back()))
+
+    def _finished(self, work: W, ended_s: float, error: BaseException | None) -> None:
+        """Process the end of a handler call; raises nothing, because that would end a runner."""
+        try:
+            self._note_result(work, ended_s, error)
+            self._continue(work)
+        except BaseException as failure:  # noqa: BLE001 - `run` raises it
+            self.stop_with(failure)
+
+    def _note_result(self, work: W, ended_s: float, error: BaseException | None) -> None:
+        """Mark the record as done, or handle the `error`."""
+        statistics = self.statistics
+        if self.pauses.is_paused:
+            self._note_probe(work, error)
+        if not self._queue.owns(work):
+            self._queue.done(work)  # Another worker handles it again.
+            return
+        if error is not None and isinstance(decision_of(error), Pause):
+            self._pause_at(work, error)
+            return
+        if not work.failures:
+            statistics.wait.add(work.began_s - work.admitted_s)
+        statistics.work.add(ended_s - work.began_s)
+        if error is None and self._keep is not None:
+            try:
+                self._keep(work, outputs_of(work.result), False)
+            except TypeError as wrong_type:
+                error = wrong_type
+        if error is None:
+            self._queue.done(work)
+            statistics.done += 1
+        elif not isinstance(error, asyncio.CancelledError):
+            self._failed(work, error)
+        elif self.is_stopping or self.idle.is_set():
+            self._queue.put_back([work])  # The program ends, which is no fault of the record.
+        else:
+            self._failed(work, _as_failure(error))
+
+    def _note_probe(self, work: W, error: BaseException | None) -> None:
+        """End or prolong an outage, if this call was a probe."""
+        if error is None or isinstance(decision_of(error), Reject):
+            self.pauses.call_succeeded(work)
+            if not self.pauses.is_paused:
+                log.warning("%s: the probe has succeeded, and the worker continues", work)
+        else:
+            self._dispatch_after(self.pauses.call_failed(work, self._backoff_now_s()))
+
+    def _pause_at(self, work: W, error: BaseException) -> None:
+        """Pause for an outage. Other records probe first, because this one may always fail."""
+        self._queue.postpone(work)
+        if (delay_s := self.pauses.begin_outage(self._backoff_now_s())) is not None:
+            log.warning("%s: the worker pauses until a probe succeeds: %s", work, describe(error))
+            self.empty_runner()
+            self._dispatch_after(delay_s)
+
+    def _continue(self, ended: W) -> None:
+        """Start the next handlers after one has ended, and tell the source."""
+        self.count_in_flight()
+        self._check_until()
+        self.dispatch()
+        self._on_ended(ended)
+        self.news.fire()
+
+    def _check_until(self) -> None:
+        """Stop the worker if the function `until`, an argument of `run`, returns True."""
+        if self._until is None or self.is_stopping:
+            return
+        try:
+            is_complete = self._until(self.statistics)
+        except BaseException as error:  # noqa: BLE001 - `run` raises it
+            self.stop_with(error)
+        else:
+            if is_complete:
+                self.stop()
+
+    def _failed(self, work: W, error: BaseException) -> None:
+        """Retry the record, send it to the dead-letter topic, or stop the worker."""
+        if isinstance(error, HandlerTimeout) and not work.is_overdue:
+            self.statistics.overdue += 1
+        attempts, decision = work.failures + 1, decision_of(error)
+        if isinstance(error, CannotStartHandler | KeyboardInterrupt):
+            self._stop_at(work, error)
+        elif attempts < self._settings.max_attempts and not isinstance(decision, Reject):
+            self.statistics.retried += 1
+            delay_s = decision.after_s if isinstance(decision, Retry) else None
+            if delay_s is None:
+                delay_s = self._settings.backoff.delay_s(work.failures)
+            log.warning("%s: attempt %d failed, trying again: %s", work, attempts, describe(error))
+            self._queue.retry(work, self._backoff_now_s() + delay_s)
+            self._dispatch_after(delay_s)
+        else:
+            self._give_up(work, error)
+
+    def _give_up(self, work: W, error: BaseException) -> None:
+        """Make a record a dead letter, or stop the worker if it has no topic for them."""
+        if self._dead_letters is not None:
+            self._queue.leave_slot(work)
+            sending = self._dead_letters.send(work.record, describe(error), work.failures + 1)
+            task = asyncio.create_task(sending)
+            self._dead_letter_tasks.add(task)
+            task.add_done_callback(partial(self._dead_letter_sent, work, error))
+        elif self._keep is not None and (letter := self.letter_of(work, error)) is not None:
+            self._keep(work, [letter], True)
+            self._bury(work, error)
+        else:
+            self._stop_at(work, error)
+
+    def _dead_letter_sent(self, work: W, error: BaseException, task: "asyncio.Task[None]") -> None:
+        """Finish a record whose dead letter was written; if that has failed, stop the worker."""
+        self._dead_letter_tasks.discard(task)
+        if task.cancelled():
+            self._queue.put_back([work])
+        elif (send_error := task.exception()) is not None:
+            self._stop_at(work, send_error)
+        else:
+            self._bury(work, error)
+        self._continue(work)
+
+    def _bury(self, work: W, error: BaseException) -> None:
+        """Count a record as finished, because the dead-letter topic has it."""
+        self._queue.done(work)
+        self.count_dead_letter(work, error)
+
+    def count_dead_letter(self, work: W, error: BaseException) -> None:
+        """Count and log a record that has become a dead letter."""
+        self.statistics.failed += 1
+        log.warning(
+            "%s: sent to the dead-letter topic after attempt %d: %s",
+            work,
+            work.failures + 1,
+            describe(error),
+            exc_info=error,
+        )
+
+    def _stop_at(self, work: W, error: BaseException) -> None:
+        """Stop the worker at an unfinished record, which the next run or owner handles again."""
+        self.statistics.failed += 1
+        add_note(error, f"the worker stopped at {work}, attempt {work.failures + 1}")
+        self._queue.retry(work, self._backoff_now_s())
+        self.stop_with(error)
+
+    def stop_with(self, error: BaseException) -> None:
+        """Make `run` raise this error; between two runs, log it."""
+        if self.idle.is_set():
+            log.warning("the worker failed after run() had ended: %s", describe(error))
+            return
+        if self._failure is None:
+            self._failure = error
+        self.stop()
+
+    def _warn_about_overdue(self, now_s: float) -> None:
+        """Log handlers that take too long, because they hold up their partitions."""
+        limit_s = self._settings.handler_timeout_s or OVERDUE_S
+        for work in self._queue.running:
+            if work.began_s and not work.is_overdue and now_s - work.began_s > limit_s:
+                work.is_overdue = True
+                self.statistics.overdue += 1
+                log.warning("%s: its handler has been running for more than %s s", work, limit_s)
+
+
+def _as_failure(cancelled: asyncio.CancelledError) -> HandlerCancelled:
+    """Return an error that `run` can raise: with CancelledError, its task would end silently."""
+    error = HandlerCancelled("the handler was cancelled, or awaited something that was cancelled")
+    error.__cause__ = cancelled
+    return error
+
+
+def add_note(error: BaseException, note: str) -> None:
+    """Add a note to an exception; log it if the exception refuses, as a frozen dataclass does."""
+    try:
+        error.add_note(note)
+    except (AttributeError, TypeError):
+        log.warning("%s", note)

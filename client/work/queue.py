@@ -1,0 +1,135 @@
+"""Decides which of a worker's records runs next, whatever their source. PURE.
+
+    ready ──take──> running ──done──> removed
+      ^                │
+      └── due ── backing off  <──retry
+
+At most `slots` records run at the same time. A subclass admits the records, and knows what it means
+that one is done: work/ledger for partitions.
+"""
+
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Iterable, Set
+from heapq import heapify, heappop, heappush
+from itertools import count
+from typing import Generic, TypeVar
+
+from ..record import ConsumerRecord
+
+
+class Work:
+    """An admitted record that is not done."""
+
+    __slots__ = (
+        "admitted_s",
+        "began_s",
+        "failures",
+        "is_overdue",
+        "is_running",
+        "record",
+        "result",
+    )
+
+    def __init__(self, record: ConsumerRecord, now_s: float) -> None:
+        """`now_s` is the time at which the record was admitted."""
+        self.record = record
+        self.admitted_s = now_s
+        self.began_s = 0.0
+        """The start of the current attempt, set by the runner; 0 before that."""
+        self.failures = 0
+        self.is_running = False
+        """Whether it was taken, and is neither done nor backing off."""
+        self.is_overdue = False
+        """Whether a warning about the duration of this attempt was logged."""
+        self.result: object = None
+        """What the handler has returned."""
+
+    def __str__(self) -> str:
+        """Return topic, partition and offset as messages name them."""
+        topic, partition, offset = self.record[:3]
+        return f"{topic}-{partition} offset {offset}"
+
+
+W = TypeVar("W", bound=Work)
+
+
+class WorkQueue(ABC, Generic[W]):
+    """The records in work of one worker. Times are in seconds of any monotonic clock."""
+
+    def __init__(self, slots: int, max_in_flight: int) -> None:
+        """Start without records."""
+        self.slots = slots
+        self.max_in_flight = max_in_flight
+        self.running: set[W] = set()
+        """The records that occupy a slot."""
+        self.in_flight = 0
+        """The number of records that are not done, including those that the worker has lost."""
+        self._ready: deque[W] = deque()
+        self._backing_off: list[tuple[float, int, W]] = []
+        self._sequence = count()
+
+    @abstractmethod
+    def done(self, work: W) -> None:
+        """Remove a record that is finished, or that the worker no longer owns."""
+
+    @abstractmethod
+    def owns(self, work: W) -> bool:
+        """Return False if another worker may have got this record."""
+
+    @property
+    def room(self) -> int:
+        """Return how many more records may be admitted."""
+        return self.max_in_flight - self.in_flight
+
+    def take(self) -> W | None:
+        """Return the next record to process; None if none is ready or no slot is free."""
+        if not self._ready or len(self.running) >= self.slots:
+            return None
+        work = self._ready.popleft()
+        work.is_running, work.is_overdue = True, False
+        work.began_s = 0.0
+        self.running.add(work)
+        return work
+
+    def put_back(self, works: Iterable[W]) -> None:
+        """Put records that were taken but not started back into the queue, in this order."""
+        for work in reversed(list(works)):
+            if not self.owns(work):
+                self.done(work)
+                continue
+            self.running.discard(work)
+            work.is_running = False
+            self._ready.appendleft(work)
+
+    def postpone(self, work: W) -> None:
+        """Queue a record again behind the ready ones, without counting a failure."""
+        self.running.discard(work)
+        work.is_running = False
+        self._ready.append(work)
+
+    def leave_slot(self, work: W) -> None:
+        """Free the slot of a record that is not done, such as one that becomes a dead letter."""
+        self.running.discard(work)
+
+    def retry(self, work: W, at_s: float) -> None:
+        """Schedule another attempt at `at_s`, unless the worker has lost the record."""
+        self.running.discard(work)
+        if not self.owns(work):
+            self.done(work)
+            return
+        work.is_running = False
+        work.failures += 1
+        heappush(self._backing_off, (at_s, next(self._sequence), work))
+
+    def make_due(self, now_s: float) -> None:
+        """Make records ready after their backoff."""
+        while self._backing_off and self._backing_off[0][0] <= now_s:
+            self._ready.appendleft(heappop(self._backing_off)[2])
+
+    def _unqueue(self, gone: Set[W]) -> None:
+        """Remove records that are ready or backing off."""
+        self.in_flight -= len(gone)
+        self._ready = deque(work for work in self._ready if work not in gone)
+        self._backing_off = [each for each in self._backing_off if each[2] not in gone]
+        heapify(self._backing_off)
