@@ -48,7 +48,7 @@ from .consume.session import (
 from .consume.subscription import Deserializer, PartitionState, Subscription, TopicSelection
 from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
 from .group.coordinator import Coordinator
-from .group.membership import MemberSettings
+from .group.member import MemberSettings
 from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed
 from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from .record import ConsumerRecord

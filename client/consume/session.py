@@ -28,9 +28,10 @@ from typing import Final
 from ...protocol.assignors import Assignor
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
+from ..group.classic_member import ClassicMember
 from ..group.coordinator import Coordinator
 from ..group.driver import MembershipDriver
-from ..group.membership import Change, MemberSettings, Membership
+from ..group.member import Change, MemberSettings
 from ..group.offsets import GroupMetadata, Offsets
 from ..network.network import Network
 from ..network.reactions import METADATA
@@ -272,7 +273,7 @@ class GroupSession:
         self._fetcher = fetcher
         self._settings = settings
         self._timeout_ms = timeout_ms
-        self._driver: MembershipDriver | None = None
+        self._driver: MembershipDriver[ClassicMember] | None = None
         self.commits = Commits(
             network, coordinator, subscription, self.identity, self._on_commit_refused
         )
@@ -294,13 +295,12 @@ class GroupSession:
             self._driver = MembershipDriver(
                 self._network,
                 self._coordinator,
-                Membership(settings.member, settings.assignors),
-                settings.member,
+                ClassicMember(settings.member, settings.assignors),
                 self._interrupt,
                 self._positions,
             )
             self._driver.start()
-        effects = self._driver.membership.subscribe(topics, self._network.now_ms())
+        effects = self._driver.member.subscribe(topics, self._network.now_ms())
         self._driver.perform(effects)
 
     async def poll(self, deadline_ms: int | None) -> bool:
@@ -311,19 +311,19 @@ class GroupSession:
         """
         now_ms = self._network.now_ms()
         if self._driver is not None:
-            membership = self._driver.membership
-            if effects := membership.poll(now_ms):
+            member = self._driver.member
+            if effects := member.poll(now_ms):
                 self._driver.perform(effects)
-            while self._changing or self._change or membership.has_update:
+            while self._changing or self._change or member.has_update:
                 if self._changing is None:
-                    self._change = self._change or membership.begin_change()
+                    self._change = self._change or member.begin_change()
                     if self._change is None:
                         break
                     work = self._apply(self._change, self._driver)
                     self._changing = self._network.loop.create_task(work)
                 if not await self._wait_for_change(self._changing, deadline_ms):
                     return False
-            membership.raise_error()
+            member.raise_error()
         if self._commit_at_ms is not None and now_ms >= self._commit_at_ms:
             self.begin_auto_commit()
             self._schedule_commit(self._settings.auto_commit_interval_ms or 0)
@@ -331,12 +331,12 @@ class GroupSession:
 
     def leaving(self) -> set[TopicPartition]:
         """Return the partitions that the group has withdrawn, and this member still holds."""
-        return set() if self._driver is None else set(self._driver.membership.leaving)
+        return set() if self._driver is None else set(self._driver.member.leaving)
 
     def release(self, names: Iterable[TopicPartition]) -> None:
         """Give up these of them at the next poll, unless the group is rebalancing."""
         if self._driver is not None:
-            self._driver.perform(self._driver.membership.release(names, self._network.now_ms()))
+            self._driver.perform(self._driver.member.release(names, self._network.now_ms()))
 
     def begin_auto_commit(self) -> None:
         """Commit the positions in the background, if auto-commit is on."""
@@ -346,14 +346,14 @@ class GroupSession:
     def why_unassigned(self) -> str:
         """Return the reason why no partitions are assigned."""
         group = self._coordinator.subject
-        if self._driver is None or self._driver.membership.problem is None:
+        if self._driver is None or self._driver.member.problem is None:
             return f"{group} has not assigned any yet"
-        return f"not a member of {group} yet: {self._driver.membership.problem}"
+        return f"not a member of {group} yet: {self._driver.member.problem}"
 
     def begin_processing(self) -> None:
         """Note that the user has got records: max_poll_interval_ms starts."""
         if self._driver is not None:
-            self._driver.membership.begin_processing(self._network.now_ms())
+            self._driver.member.begin_processing(self._network.now_ms())
 
     async def leave(self, *, commits: bool) -> None:
         """Give up all partitions and leave the group; with `commits`, auto-commit first."""
@@ -393,9 +393,9 @@ class GroupSession:
         listener, self.listener = self.listener, None
         if self._driver is None or listener is None:
             return
-        membership = self._driver.membership
-        if owned := set(membership.owned) - self._given_up:
-            is_member = membership.is_member
+        member = self._driver.member
+        if owned := set(member.owned) - self._given_up:
+            is_member = member.is_member
             method = listener.on_partitions_revoked if is_member else listener.on_partitions_lost
             await call_listener(method, owned)
 
@@ -421,7 +421,7 @@ class GroupSession:
             changing.result()
         return bool(done)
 
-    async def _apply(self, change: Change, driver: MembershipDriver) -> None:
+    async def _apply(self, change: Change, driver: MembershipDriver[ClassicMember]) -> None:
         """Revoke, then assign, partitions. An exception of the listener does not stop this."""
         try:
             await self._revoke(change)
@@ -429,7 +429,7 @@ class GroupSession:
             if self._driver is driver:  # and the listener has not unsubscribed
                 await self._assign(change, driver)
 
-    async def _assign(self, change: Change, driver: MembershipDriver) -> None:
+    async def _assign(self, change: Change, driver: MembershipDriver[ClassicMember]) -> None:
         if change.lost:
             self._subscription.assign(())  # drops the positions, which may be out of date
         if change.is_assignment:
@@ -438,7 +438,7 @@ class GroupSession:
             new = self._subscription.assign_during_rebalance(change.owned)
         self._fetcher.positions.begin(new)
         self._fetcher.wake()
-        driver.perform(driver.membership.end_change(self._network.now_ms()))
+        driver.perform(driver.member.end_change(self._network.now_ms()))
         self._change, self._given_up = None, set()
         if change.is_assignment and self.listener is not None:
             await call_listener(self.listener.on_partitions_assigned, set(change.assigned))
@@ -470,10 +470,10 @@ class GroupSession:
         """Return the membership to commit with; raises KafkaError without a valid one."""
         if self._driver is None:
             return GroupMetadata(self._coordinator.key)
-        membership = self._driver.membership
-        if membership.error is not None:
-            raise membership.error
-        if not membership.is_member:
+        member = self._driver.member
+        if member.error is not None:
+            raise member.error
+        if not member.is_member:
             raise KafkaError.of(
                 ErrorCode.ILLEGAL_GENERATION,
                 f"this consumer is not a member of {self._coordinator.subject} at "
@@ -482,7 +482,7 @@ class GroupSession:
             )
         instance_id = self._settings.member.instance_id
         return GroupMetadata(
-            self._coordinator.key, membership.generation, membership.member_id, instance_id
+            self._coordinator.key, member.generation, member.member_id, instance_id
         )
 
     def _on_commit_refused(
@@ -491,10 +491,10 @@ class GroupSession:
         """Process a refused commit; return whether the next generation may repeat it."""
         if self._driver is None:
             return False
-        membership = self._driver.membership
+        member = self._driver.member
         generation, now_ms = identity.generation, self._network.now_ms()
-        self._driver.perform(membership.commit_refused(code, generation, now_ms))
-        return code is ErrorCode.ILLEGAL_GENERATION and membership.keeps(offsets, generation)
+        self._driver.perform(member.commit_refused(code, generation, now_ms))
+        return code is ErrorCode.ILLEGAL_GENERATION and member.keeps(offsets, generation)
 
 
 def _is_called_by(changing: "asyncio.Task[None]") -> bool:

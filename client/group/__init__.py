@@ -1,9 +1,11 @@
-"""Membership in a consumer group.
+"""Membership in a group.
 
-membership    the state machine of a member: joining, heartbeats, rebalances
-driver        runs it: sends its requests and keeps its timer
-coordinator   finds the group's coordinator, and sends requests to it
-offsets       fetches committed offsets, and converts those to commit
+member             what all members share: effects, changes of partitions, polls, errors
+classic_member     the state machine of the classic protocol: joining, heartbeats, rebalances
+heartbeat_member   that of the newer protocols, in which the coordinator assigns partitions
+driver             runs a member: sends its requests and keeps its timer
+coordinator        finds the group's coordinator, and sends requests to it
+offsets            fetches committed offsets, and converts those to commit
 
 `consume/commits.py` commits them, also automatically.
 """

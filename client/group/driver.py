@@ -1,7 +1,7 @@
-"""Runs a `Membership`: sends its requests, runs its timer, and looks up partition counts.
+"""Runs a `Member`: sends its requests, runs its timer, and passes it the metadata.
 
-    timer ──tick──> Membership ──effects──> requests, each a task ──responses──> Membership ...
-                                 └──Notify──> the user's task, at its next poll
+    timer ──tick──> Member ──effects──> requests, each a task ──responses──> Member ...
+                             └──Notify──> the user's task, at its next poll
 
 The coordinator holds JoinGroup and SyncGroup requests until the other members have joined. They use
 a connection of their own, so that they do not delay heartbeats and commits.
@@ -10,29 +10,22 @@ a connection of their own, so that they do not delay heartbeats and commits.
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import partial
-from typing import Final
+from typing import Any, Final, Generic, TypeVar, cast
 
-from ...protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
-from ...protocol.api.join_group import JoinGroupRequest, JoinGroupResponse
-from ...protocol.api.leave_group import LeaveGroupRequest, LeaveGroupResponse
-from ...protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
+from ...protocol.api import api_name
+from ...protocol.api.join_group import JoinGroupRequest
+from ...protocol.api.leave_group import LeaveGroupRequest
+from ...protocol.api.sync_group import SyncGroupRequest
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.schema import schema_of
 from ..network.network import CONNECT_MS, Lane, Network, Wakeup
-from ..network.reactions import HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP, Reaction, Reactions
+from ..network.reactions import Reaction
 from ..network.tasks import BackgroundTask, Work, task_error
+from .classic_member import ClassicMember
 from .coordinator import Coordinator
-from .membership import (
-    Effect,
-    FindPartitionCounts,
-    MemberSettings,
-    Membership,
-    Notify,
-    Response,
-    SendRequest,
-    Warn,
-)
+from .member import Effect, FindPartitionCounts, Member, Notify, RefreshMetadata, SendRequest, Warn
 
 log = logging.getLogger(__name__)
 
@@ -43,23 +36,18 @@ LOOK_UP_TIMEOUT_MS: Final = 3000
 """Longest wait for the metadata of the group's topics: the other members wait for this one."""
 
 _FIRST_VERSION_WITH_MEMBER_LIST: Final = 3
-_APIS: Final[dict[type, tuple[str, type[Response], Reactions]]] = {
-    JoinGroupRequest: ("JoinGroup", JoinGroupResponse, JOIN_GROUP),
-    SyncGroupRequest: ("SyncGroup", SyncGroupResponse, SYNC_GROUP),
-    HeartbeatRequest: ("Heartbeat", HeartbeatResponse, HEARTBEAT),
-    LeaveGroupRequest: ("LeaveGroup", LeaveGroupResponse, LEAVE_GROUP),
-}
+
+M = TypeVar("M", bound=Member)
 
 
-class MembershipDriver:
-    """Sends the requests of one `Membership`, and calls it when a response or a time is due."""
+class MembershipDriver(Generic[M]):
+    """Sends the requests of one member, and calls it when a response or a time is due."""
 
     def __init__(
         self,
         network: Network,
         coordinator: Coordinator,
-        membership: Membership,
-        settings: MemberSettings,
+        member: M,
         on_notify: Callable[[], None],
         progress: Callable[[], object],
     ) -> None:
@@ -67,11 +55,9 @@ class MembershipDriver:
 
         `progress` returns a value that changes with each record that the user takes.
         """
-        self.membership = membership
+        self.member = member
         self._network = network
         self._coordinator = coordinator
-        self._settings = settings
-        self._group = f"group {settings.group_id!r}"
         self._on_notify = on_notify
         self._progress = progress
         self._last_progress: object = None
@@ -79,8 +65,9 @@ class MembershipDriver:
         self._tasks: list[BackgroundTask] = []
 
     def start(self) -> None:
-        """Start to call the membership's `tick` whenever it is due."""
+        """Start to call the member's `tick` whenever it is due."""
         self._network.on_change.append(self._metadata_changed)
+        self._metadata_changed()
         self._begin(self._run)
 
     def perform(self, effects: list[Effect]) -> None:
@@ -95,6 +82,8 @@ class MembershipDriver:
                     self._begin(partial(self._send, effect))
                 case FindPartitionCounts():
                     self._begin(partial(self._look_up_counts, effect.topics))
+                case RefreshMetadata():
+                    self._network.request_refresh()
                 case Notify():
                     self._on_notify()
                 case Warn():
@@ -103,7 +92,7 @@ class MembershipDriver:
     async def close(self) -> None:
         """Stop, and leave the group; waits up to LEAVE_TIMEOUT_MS for the response."""
         self._network.on_change.remove(self._metadata_changed)
-        effects = self.membership.leave()
+        effects = self.member.leave()
         for task in self._tasks:
             task.stop()
         for effect in effects:
@@ -113,28 +102,29 @@ class MembershipDriver:
                         await self._response_to(effect.request, LEAVE_TIMEOUT_MS)
 
     async def _run(self) -> None:
-        """Call the membership's `tick` whenever it is due, until this task is cancelled."""
-        membership = self.membership
+        """Call the member's `tick` whenever it is due, until this task is cancelled."""
+        member = self.member
         while True:
             now_ms = self._network.now_ms()
             progress = self._progress()
             if progress != self._last_progress:
                 self._last_progress = progress
-                membership.made_progress(now_ms)
-            self._execute(membership.tick(now_ms))
-            due_ms = membership.deadline_ms()
+                member.made_progress(now_ms)
+            self._execute(member.tick(now_ms))
+            due_ms = member.deadline_ms()
             if due_ms is None or due_ms > now_ms:
                 await self._wakeup.wait(due_ms)
 
     async def _send(self, effect: SendRequest) -> None:
-        """Send a request, and pass its response to the membership."""
+        """Send a request, and pass its response to the member."""
         response = await self._response_to(effect.request, self._timeout_ms(effect.request))
-        self.perform(self.membership.responded(effect.number, response, self._network.now_ms()))
+        self.perform(self.member.responded(effect.number, response, self._network.now_ms()))
 
-    async def _response_to(self, request: object, timeout_ms: int) -> Response | KafkaError:
-        """Send a request to the coordinator; return the response or the error."""
+    async def _response_to(self, request: object, timeout_ms: int) -> Any:
+        """Send a request to the coordinator; return the response or the KafkaError."""
         waits = isinstance(request, JoinGroupRequest | SyncGroupRequest)
-        api, response_class, reactions = _APIS[type(request)]
+        response_class, reactions = self.member.APIS[type(request)]
+        api = api_name(schema_of(response_class).key)
         try:
             node_id = await self._coordinator.find(self._network.settings.request_timeout_ms)
             lane = Lane.JOINS if waits else Lane.DEFAULT
@@ -144,13 +134,13 @@ class MembershipDriver:
                 connection.abort("replaced by a newer join request")
                 connection = await self._network.connection(node_id, CONNECT_MS, lane)
             version = connection.version_of(type(request))
-            response = await connection.request(
+            response: Any = await connection.request(
                 _in_version(request, version), response_class, timeout_ms, version
             )
         except KafkaError as error:
             if error.retriable:
                 self._coordinator.forget()
-                self._network.retry_log.note(api, self._group, error)
+                self._network.retry_log.note(api, self._coordinator.subject, error)
             return error
         except ValueError as error:
             return KafkaError.of(ErrorCode.UNSUPPORTED_VERSION, str(error))
@@ -158,17 +148,22 @@ class MembershipDriver:
         if reaction is Reaction.FIND_COORDINATOR:
             self._coordinator.forget()
         if reaction.asks_again:
-            self._network.retry_log.note(api, self._group, KafkaError.of(response.error_code))
+            self._network.retry_log.note(
+                api, self._coordinator.subject, KafkaError.of(response.error_code)
+            )
         return response
 
     def _timeout_ms(self, request: object) -> int:
         if isinstance(request, JoinGroupRequest | SyncGroupRequest):
-            return self._settings.max_poll_interval_ms + JOIN_SLACK_MS
-        return min(self._settings.session_timeout_ms, self._network.settings.request_timeout_ms)
+            return self.member.settings.max_poll_interval_ms + JOIN_SLACK_MS
+        return min(
+            self.member.settings.session_timeout_ms, self._network.settings.request_timeout_ms
+        )
 
     async def _look_up_counts(self, topics: tuple[str, ...]) -> None:
         """Find the partition counts of these topics; a missing topic counts as having none."""
         network, metadata = self._network, self._network.metadata
+        member = cast(ClassicMember, self.member)
         network.track(topics)
         unknown = set(topics) - metadata.topics.keys()
         deadline_ms = network.now_ms() + LOOK_UP_TIMEOUT_MS
@@ -176,20 +171,15 @@ class MembershipDriver:
             if not await network.changed.wait(deadline_ms):
                 break
         # The generation may have changed since the request: use its topics and the latest metadata.
-        counts = self._counts(self.membership.subscribed_topics())
-        self.perform(self.membership.counts_found(counts, network.now_ms()))
+        self.perform(
+            member.counts_found(member.partition_counts(metadata.topics), network.now_ms())
+        )
         self._metadata_changed()
 
     def _metadata_changed(self) -> None:
-        """Start a rebalance, as leader, if the metadata has new partitions, or lacks a topic."""
-        membership = self.membership
-        if membership.is_leader:
-            counts = self._counts(membership.subscribed_topics())
-            self.perform(membership.counts_changed(counts, self._network.now_ms()))
-
-    def _counts(self, topics: Iterable[str]) -> dict[str, int]:
-        known = self._network.metadata.topics
-        return {name: len(known[name].partitions) for name in topics if name in known}
+        network = self._network
+        if effects := self.member.metadata_changed(network.metadata.topics, network.now_ms()):
+            self.perform(effects)
 
     def _begin(self, work: Work) -> None:
         self._tasks = [task for task in self._tasks if task.is_running]
@@ -197,7 +187,7 @@ class MembershipDriver:
 
     def _ended(self, task: "asyncio.Task[None]") -> None:
         if (error := task_error(task, "this consumer cannot remain a member")) is not None:
-            self.perform(self.membership.fail(error, for_good=True))
+            self.perform(self.member.fail(error, for_good=True))
 
 
 def _in_version(request: object, version: int) -> object:

@@ -39,8 +39,13 @@ def raise_first(outcomes: Iterable[Outcome]) -> None:
 def raise_error(error_code: int, message: str | None) -> None:
     """Raise the error of a whole response, if it has one."""
     if error_code:
-        is_useful = message and not re.fullmatch(_SAYS_NOTHING, message)
-        raise KafkaError.of(error_code, message if is_useful else None)
+        raise error_of(error_code, message)
+
+
+def error_of(error_code: int, message: str | None) -> KafkaError:
+    """Return the error of a whole response, with the broker's message if that is of use."""
+    is_useful = message and not re.fullmatch(_SAYS_NOTHING, message)
+    return KafkaError.of(error_code, message if is_useful else None)
 
 
 def _message(outcome: Outcome) -> str:

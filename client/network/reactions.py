@@ -205,6 +205,17 @@ HEARTBEAT: Final = Reactions(
 )
 LEAVE_GROUP: Final = Reactions({}, others=Reaction.ACCEPT)
 """The reactions of a consumer, which sends LeaveGroup once and ignores errors."""
+GROUP_HEARTBEAT: Final = Reactions(
+    {
+        Reaction.RETRY: [ErrorCode.UNKNOWN_SERVER_ERROR],
+        Reaction.START_OVER: [
+            ErrorCode.UNKNOWN_MEMBER_ID,
+            ErrorCode.FENCED_MEMBER_EPOCH,
+            ErrorCode.GROUP_ID_NOT_FOUND,
+        ],
+    }
+)
+"""The reactions to errors of ConsumerGroupHeartbeat and ShareGroupHeartbeat."""
 OFFSET_COMMIT: Final = Reactions(
     {
         Reaction.RETRY: [

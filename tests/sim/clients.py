@@ -223,7 +223,7 @@ class Ownership(RebalanceListener):
 
     def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
         running: Any = self._consumer._running
-        generation = running.group._driver.membership._assigned_generation
+        generation = running.group._driver.member._assigned_generation
         partitions = tuple(sorted(each.partition for each in self._consumer.assignment()))
         owned = Owned(self._client.name, generation, partitions, self._client.loop.now_s)
         self._client.history.owned.append(owned)

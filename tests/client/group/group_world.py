@@ -1,20 +1,21 @@
 """Group members and their coordinator, without clocks and sockets.
 
-The members are the client's `Membership`, the coordinator is the broker's `Group`. Neither does any
-I/O, so the test decides when each message arrives and how time passes. The partitions are those of
-TOPIC.
+The members are the client's `ClassicMember`, the coordinator is the broker's `Group`. Neither does
+any I/O, so the test decides when each message arrives and how time passes. The partitions are those
+of TOPIC.
 """
 
 from minikafka.broker.group.group import Group, GroupLimits, Join, Joined, Save, Sync, Synced
 from minikafka.broker.group.kind import Identity
-from minikafka.client.group.membership import (
+from minikafka.client.group.classic_member import ClassicMember
+from minikafka.client.group.member import (
     FindPartitionCounts,
     MemberSettings,
-    Membership,
     Notify,
     SendRequest,
     Warn,
 )
+from minikafka.client.network.metadata import PartitionInfo, TopicInfo
 from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.api.join_group import (
     JoinGroupRequest,
@@ -37,6 +38,12 @@ def partitions(*indexes):
     return tuple(TopicPartition(TOPIC, index) for index in indexes)
 
 
+def metadata_of(count, name=TOPIC, topic_id=bytes(16)):
+    """Return the client's metadata of one topic with this many partitions."""
+    infos = [PartitionInfo(index, 0, 0, (0,), (0,)) for index in range(count)]
+    return {name: TopicInfo.of(name, topic_id, False, infos)}
+
+
 def settings_of(name, *, is_static=False, poll_ms=POLL_MS):
     return MemberSettings(
         group_id="g",
@@ -56,7 +63,7 @@ class Person:
         settings = settings_of(name, is_static=is_static, poll_ms=poll_ms)
         self.name = name
         self.is_static = is_static
-        self.machine = Membership(settings, assignors)
+        self.machine = ClassicMember(settings, assignors)
         self.changes = []
         self.warnings = []
         self.is_dead = False

@@ -5,14 +5,14 @@ from typing import Any
 import pytest
 
 from minikafka.broker.group.kind import Identity
-from minikafka.client.group.membership import (
-    MemberSettings,
+from minikafka.client.group.classic_member import (
     State,
     decode_assignment,
     decode_subscriptions,
     encode_assignments,
     encode_subscriptions,
 )
+from minikafka.client.group.member import MemberSettings
 from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.api.join_group import (
     JoinGroupRequest,
@@ -26,7 +26,7 @@ from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.protocol.primitives import ProtocolError
 from minikafka.protocol.topic_partition import TopicPartition
 
-from .group_world import HEARTBEAT_MS, POLL_MS, SESSION_MS, TOPIC, World, partitions
+from .group_world import HEARTBEAT_MS, POLL_MS, SESSION_MS, TOPIC, World, metadata_of, partitions
 
 
 def kinds(world):
@@ -219,16 +219,16 @@ def test_the_leader_starts_a_rebalance_when_a_topic_gets_partitions():
     world, one, two = settled("A", "B")
     leader = next(each for each in (one, two) if each.machine.is_leader)
     world.partition_count = 8
-    world.perform(leader, leader.machine.counts_changed({TOPIC: 8}, world.now_ms))
+    world.perform(leader, leader.machine.metadata_changed(metadata_of(8), world.now_ms))
     world.settle()
     assert sorted(one.owned + two.owned) == list(range(8))
-    assert leader.machine.counts_changed({TOPIC: 8}, world.now_ms) == []
+    assert leader.machine.metadata_changed(metadata_of(8), world.now_ms) == []
 
 
 def test_the_leader_starts_a_rebalance_when_a_topic_is_deleted():
     world, one = settled("A")
     world.partition_count = 0
-    world.perform(one, one.machine.counts_changed({}, world.now_ms))
+    world.perform(one, one.machine.metadata_changed({}, world.now_ms))
     world.settle()
     assert one.owned == []
 
@@ -286,9 +286,9 @@ def test_a_static_leader_still_notices_new_partitions_after_its_return():
     again = world.add(leader.name, is_static=True)
     world.settle()
     assert (again.machine.generation, again.machine.is_leader) == (generation, True)
-    assert again.machine.counts_changed({TOPIC: 6}, world.now_ms) == []
+    assert again.machine.metadata_changed(metadata_of(6), world.now_ms) == []
     world.partition_count = 8
-    world.perform(again, again.machine.counts_changed({TOPIC: 8}, world.now_ms))
+    world.perform(again, again.machine.metadata_changed(metadata_of(8), world.now_ms))
     world.settle()
     assert sorted(index for each in world.alive() for index in each.owned) == list(range(8))
 

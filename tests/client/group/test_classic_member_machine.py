@@ -9,7 +9,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from minikafka.client.group.membership import State
+from minikafka.client.group.classic_member import State
 from minikafka.protocol.errors import ErrorCode
 
 from .group_world import POLL_MS, SESSION_MS, World

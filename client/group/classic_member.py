@@ -1,4 +1,4 @@
-"""The state machine of a consumer group member, and the bytes that members exchange. PURE.
+"""A member of a classic consumer group, and the bytes that such members exchange. PURE.
 
     outside      not in the group: without topics, or after a poll timeout
     joining      JoinGroup is in flight or due; the response comes when all members have joined
@@ -26,11 +26,6 @@
                     any other error that is not retriable                failed, without partitions
     failed          a poll after the one that raised the error           joining
 
-Each method of `Membership` takes an event and the time, and returns effects, which `driver` carries
-out. The user's partitions change only between `begin_change` and `end_change`. The consumer calls
-both while the user waits for records, so no partition is given up while the user processes its
-records. Heartbeats continue meanwhile.
-
 In an *eager* rebalance members give up all partitions before they join again. In a *cooperative*
 one (KIP-429) they keep those of their topics; the leader withdraws those that have to move, and
 their owners join once more without them. A member is cooperative if all its assignors are. With
@@ -41,13 +36,11 @@ JoinGroup carries a subscription for each assignor of the member. SyncGroup carr
 for each member from the leader, and returns each member its own. The coordinator does not read
 these bytes. A member whose subscription cannot be decoded gets no partitions; the others are
 unaffected.
-
-Not supported: the newer group protocol (KIP-848), in which the broker assigns partitions.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from enum import Enum
+from typing import ClassVar
 
 from ...protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from ...protocol.api.join_group import (
@@ -83,8 +76,18 @@ from ...protocol.consumer_protocol import (
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
 from ...protocol.topic_partition import TopicPartition
-from ..network.metadata import error_code_of
-from ..network.reactions import HEARTBEAT, JOIN_GROUP, Reaction
+from ..network.metadata import TopicInfo, error_code_of
+from ..network.reactions import HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP, Reaction
+from .member import (
+    Change,
+    Effect,
+    FindPartitionCounts,
+    Member,
+    MemberSettings,
+    Notify,
+    Partitions,
+    SendRequest,
+)
 
 
 class State(Enum):
@@ -106,106 +109,26 @@ _ENDED = frozenset({State.FAILED, State.LEFT})
 Response = JoinGroupResponse | SyncGroupResponse | HeartbeatResponse | LeaveGroupResponse
 """A response to a SendRequest."""
 
-Partitions = tuple[TopicPartition, ...]
 
+class ClassicMember(Member):
+    """One member of a classic consumer group."""
 
-@dataclass(frozen=True, slots=True)
-class Change:
-    """The partitions that the user loses, gives up and gets, in this order.
-
-    Other members may already own the `lost` partitions. The offsets of the `revoked` ones can still
-    be committed.
-    """
-
-    lost: Partitions
-    revoked: Partitions
-    assigned: Partitions
-    owned: Partitions
-    """All partitions of the user after the change."""
-    is_assignment: bool
-    """Whether a generation begins; the rebalance listener is called even if nothing is new."""
-
-
-@dataclass(frozen=True, slots=True)
-class SendRequest:
-    """Send this request to the coordinator; pass the response to `responded` with this number."""
-
-    number: int
-    request: object
-
-
-@dataclass(frozen=True, slots=True)
-class FindPartitionCounts:
-    """Find the partition counts of these topics, and pass them to `counts_found`."""
-
-    topics: tuple[str, ...]
-
-
-@dataclass(frozen=True, slots=True)
-class Notify:
-    """Make the user poll: there is a change or an error."""
-
-
-@dataclass(frozen=True, slots=True)
-class Warn:
-    """Log this message as a warning."""
-
-    message: str
-
-
-Effect = SendRequest | FindPartitionCounts | Notify | Warn
-
-
-@dataclass(frozen=True, slots=True)
-class MemberSettings:
-    """The consumer's options for group membership; times in ms."""
-
-    group_id: str | None
-    """None for a consumer without a group."""
-    instance_id: str | None
-    """The name of a static member (KIP-345), which keeps its partitions during a short restart."""
-    session_timeout_ms: int
-    heartbeat_interval_ms: int
-    max_poll_interval_ms: int
-    retry_backoff_ms: int
-    holds_partitions: bool = False
-    """Whether a cooperative member keeps withdrawn partitions until the user releases them."""
-
-    def __post_init__(self) -> None:
-        """Check the options; raises ValueError."""
-        if self.group_id == "":
-            raise ValueError("group_id is empty: give the group a name, or None for no group")
-        if self.group_id is None and self.instance_id is not None:
-            raise ValueError("group_instance_id names a member of a group: give group_id too")
-        if self.heartbeat_interval_ms >= self.session_timeout_ms:
-            raise ValueError(
-                f"heartbeat_interval_ms={self.heartbeat_interval_ms} must be less than "
-                f"session_timeout_ms={self.session_timeout_ms}: otherwise the session expires"
-            )
-
-
-class Membership:
-    """One member of a consumer group."""
+    APIS: ClassVar = {
+        JoinGroupRequest: (JoinGroupResponse, JOIN_GROUP),
+        SyncGroupRequest: (SyncGroupResponse, SYNC_GROUP),
+        HeartbeatRequest: (HeartbeatResponse, HEARTBEAT),
+        LeaveGroupRequest: (LeaveGroupResponse, LEAVE_GROUP),
+    }
 
     def __init__(self, settings: MemberSettings, assignors: Sequence[Assignor]) -> None:
         """Start outside the group; `assignors` are in the order of preference."""
+        super().__init__(settings)
         self.state = State.OUTSIDE
-        self.member_id = ""
-        self.generation = NO_GENERATION
-        self.owned: Partitions = ()
-        """The partitions that the user has accepted and not given up."""
         self.leaving: Partitions = ()
-        """Those of them that the leader has withdrawn; see `release`."""
+        """The owned partitions that the leader has withdrawn; see `release`."""
         self._released: frozenset[TopicPartition] = frozenset()
-        self.error: KafkaError | None = None
-        """The error in the state FAILED."""
-        self.problem: KafkaError | None = None
-        """The last error while joining, if the member retries."""
-        self._settings = settings
-        self._group_id = settings.group_id or ""
         self._assignors = {each.name: each for each in assignors}
         self._is_cooperative = all(each.is_cooperative for each in assignors)
-        self._topics: tuple[str, ...] = ()
         self._protocol = ""
         self._members: dict[str, MemberSubscription] = {}
         """For the leader: the subscriptions by member id. Empty for all others."""
@@ -216,18 +139,8 @@ class Membership:
         self._assigned: Partitions = ()
         self._assigned_generation = NO_GENERATION
         self._change: tuple[Change, State] | None = None
-        self._has_lost = False
         self._wants_rebalance = False
-        self._last_number = 0
-        self._in_flight: int | None = None
         self._heartbeat: int | None = None
-        self._retry_at_ms = 0
-        self._heartbeat_at_ms = 0
-        self._is_polling = False
-        self._poll_until_ms = 0
-        self._waits_for_poll = False
-        """Whether the member stays out of the group until the next poll."""
-        self._is_broken = False
 
     @property
     def is_leader(self) -> bool:
@@ -262,27 +175,15 @@ class Membership:
             return []
         self._topics = wanted
         if self.state is State.OUTSIDE:
-            self._poll_until_ms = now_ms + self._settings.max_poll_interval_ms
+            self._poll_until_ms = now_ms + self.settings.max_poll_interval_ms
             return self.tick(now_ms)
         return self._rebalance(now_ms, is_wanted=True)
 
     def poll(self, now_ms: int) -> list[Effect]:
         """Note that the user asks for records, having processed the previous ones."""
-        self._is_polling = True
-        has_waited, self._waits_for_poll = self._waits_for_poll, False
-        if has_waited and self.state is State.FAILED:
-            self.state, self.error = State.OUTSIDE, None
-        return self.tick(now_ms) if has_waited else []
-
-    def begin_processing(self, now_ms: int) -> None:
-        """Note that the user got records to process."""
-        self._is_polling = False
-        self._poll_until_ms = now_ms + self._settings.max_poll_interval_ms
-
-    def made_progress(self, now_ms: int) -> None:
-        """Note that the user has taken another record of a batch, which counts as a poll."""
-        if not self._is_polling:
-            self._poll_until_ms = now_ms + self._settings.max_poll_interval_ms
+        if self._waits_for_poll and self.state is State.FAILED:
+            self.state = State.OUTSIDE
+        return super().poll(now_ms)
 
     def begin_change(self) -> Change | None:
         """Return the pending change, None without one. Call `end_change` once it is applied."""
@@ -292,7 +193,7 @@ class Membership:
         if not (takes or gives_up or self._has_lost):
             return None
         after = self._assigned if takes else self._kept() if gives_up else owned
-        if takes and self._settings.holds_partitions:
+        if takes and self.settings.holds_partitions:
             held = set(self._kept()).intersection(owned).difference(after)
             self.leaving = tuple(held)
             after = tuple(sorted((*after, *held)))
@@ -361,13 +262,19 @@ class Membership:
             return self._sync({})
         return self._sync(self._assignors[self._protocol].assign(counts, self._members))
 
-    def counts_changed(self, counts: Mapping[str, int], now_ms: int) -> list[Effect]:
+    def metadata_changed(self, topics: Mapping[str, TopicInfo], now_ms: int) -> list[Effect]:
         """Start a rebalance, as leader, if the counts differ from those of the assignment."""
+        counts = self.partition_counts(topics)
         is_assigned = self.state in (State.ASSIGNED, State.STABLE, State.REVOKING)
-        if not is_assigned or counts == self._counts:
+        if not self.is_leader or not is_assigned or counts == self._counts:
             return []
-        self._counts = dict(counts)
+        self._counts = counts
         return self._rebalance(now_ms, is_wanted=True)
+
+    def partition_counts(self, topics: Mapping[str, TopicInfo]) -> dict[str, int]:
+        """Return the partition count of each of these topics that a member has subscribed to."""
+        names = self.subscribed_topics() & topics.keys()
+        return {name: len(topics[name].partitions) for name in sorted(names)}
 
     def subscribed_topics(self) -> set[str]:
         """Return the topics of all members, for the leader; empty for the others."""
@@ -410,7 +317,7 @@ class Membership:
         if self._must_join() and now_ms >= self._retry_at_ms:
             return self._join(now_ms)
         if self._can_send_heartbeat() and now_ms >= self._heartbeat_at_ms:
-            self._heartbeat_at_ms = now_ms + self._settings.heartbeat_interval_ms
+            self._heartbeat_at_ms = now_ms + self.settings.heartbeat_interval_ms
             self._heartbeat = self._next_number()
             return [SendRequest(self._heartbeat, self._heartbeat_request())]
         return []
@@ -435,7 +342,7 @@ class Membership:
 
     def _join(self, now_ms: int) -> list[Effect]:
         """Send JoinGroup, for the next generation."""
-        settings = self._settings
+        settings = self.settings
         self.state = State.JOINING
         self._wants_rebalance = False
         self._in_flight = self._next_number()
@@ -470,7 +377,7 @@ class Membership:
             return self.fail(KafkaError.of(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, message))
         self.member_id, self.generation = response.member_id, response.generation_id
         self._protocol = response.protocol_name or ""
-        self._heartbeat_at_ms = now_ms + self._settings.heartbeat_interval_ms
+        self._heartbeat_at_ms = now_ms + self.settings.heartbeat_interval_ms
         self._members = {}
         if response.leader != response.member_id:
             return self._sync({})
@@ -487,7 +394,7 @@ class Membership:
             group_id=self._group_id,
             generation_id=self.generation,
             member_id=self.member_id,
-            group_instance_id=self._settings.instance_id,
+            group_instance_id=self.settings.instance_id,
             protocol_type=CONSUMER_PROTOCOL_TYPE,
             protocol_name=self._protocol,
             assignments=encode_assignments(assigned),
@@ -522,7 +429,7 @@ class Membership:
 
     def _join_later(self, now_ms: int) -> list[Effect]:
         self.state = State.JOINING
-        self._retry_at_ms = now_ms + self._settings.retry_backoff_ms
+        self._retry_at_ms = now_ms + self.settings.retry_backoff_ms
         return []
 
     def _process_result(self, code: int | KafkaError, now_ms: int) -> list[Effect]:
@@ -538,7 +445,7 @@ class Membership:
             case Reaction.RAISE:
                 return self.fail(error)
             case _:
-                self._heartbeat_at_ms = now_ms + self._settings.retry_backoff_ms
+                self._heartbeat_at_ms = now_ms + self.settings.retry_backoff_ms
                 return []
 
     def _rebalance(self, now_ms: int, *, is_wanted: bool = False) -> list[Effect]:
@@ -574,29 +481,17 @@ class Membership:
 
     def _leave_after_timeout(self) -> list[Effect]:
         """Leave after max_poll_interval_ms without a poll, so that others get the partitions."""
-        limit_ms = self._settings.max_poll_interval_ms
-        message = (
-            f"group {self._group_id!r}: no poll for {limit_ms} ms, so this member leaves the group "
-            f"until the next poll; raise max_poll_interval_ms, or lower max_poll_records"
-        )
         effects = self._leave_request() + self._forget_generation()
         self.member_id = ""
-        self._waits_for_poll = True
         self.state = State.OUTSIDE
-        return [Warn(message), *effects]
+        return [self._wait_for_poll(), *effects]
 
     def _leave_request(self) -> list[Effect]:
-        if self._settings.instance_id is not None:
+        if self.settings.instance_id is not None:
             return []
         member = LeaveGroupRequestMember(member_id=self.member_id)
         request = LeaveGroupRequest(group_id=self._group_id, members=[member])
         return [SendRequest(self._next_number(), request)]
-
-    def raise_error(self) -> None:
-        """Raise the error in the state FAILED; the next poll joins the group again."""
-        if self.error is not None:
-            self._waits_for_poll = not self._is_broken
-            raise self.error
 
     def fail(self, error: KafkaError, *, for_good: bool = False) -> list[Effect]:
         """Stop with an error, which the next poll raises; if `for_good`, each poll raises it."""
@@ -605,8 +500,7 @@ class Membership:
             return []
         effects = self._forget_generation()
         self.state = State.FAILED
-        subject = f"group {self._group_id!r}: "
-        self.error = type(error)(subject + str(error).removeprefix(subject))
+        self._set_error(error)
         return [*effects, Notify()]
 
     def _forget_generation(self) -> list[Effect]:
@@ -626,12 +520,8 @@ class Membership:
             group_id=self._group_id,
             generation_id=self.generation,
             member_id=self.member_id,
-            group_instance_id=self._settings.instance_id,
+            group_instance_id=self.settings.instance_id,
         )
-
-    def _next_number(self) -> int:
-        self._last_number += 1
-        return self._last_number
 
 
 SUBSCRIPTION_VERSION = 2
