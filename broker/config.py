@@ -663,12 +663,6 @@ class BrokerConfig:
         minimum=14,
         maximum=MAX_INT32,
     )
-    share_coordinator_snapshot_update_records_per_snapshot: int = option(
-        500,
-        "number of updates of a share partition between two snapshots of its state",
-        minimum=0,
-        maximum=500,
-    )
     offset_metadata_max_bytes: int = option(
         4096, "maximum length of offset commit metadata", minimum=0
     )
@@ -948,19 +942,22 @@ class BrokerConfig:
             if name in self.given or text != defaults[name]
         }
 
-    def check_group_limits(self, of_group: Mapping[str, Any]) -> None:
-        """Raise ConfigError if the options of a group that sets these values are out of range.
+    def check_group_limits(self, of_group: Mapping[str, Any] | None = None) -> None:
+        """Raise ConfigError if the defaults for groups, or a group's own values, are out of range.
 
         `of_group` has values by the name of the broker option that they override.
         """
+        own = of_group or {}
 
         def value(name: str) -> int:
-            return of_group.get(name, getattr(self, field_name(name)))
+            return own.get(name, getattr(self, field_name(name)))
 
         def text(name: str) -> str:
-            return f"{name.removeprefix('group.') if name in of_group else name}={value(name)}"
+            return f"{name.removeprefix('group.') if name in own else name}={value(name)}"
 
         for name, (least, most) in GROUP_LIMITS.items():
+            if of_group is not None and name not in own:
+                continue
             if value(name) < value(least):
                 raise ConfigError(f"{text(name)} is smaller than {text(least)}")
             if value(name) > value(most):

@@ -26,7 +26,8 @@ _REASONS: Final = (
     (r"group\.share\..*\.class\.name", "Java's classes cannot be loaded"),
     (
         r"group\.coordinator\..*|group\..*\.offload\.enable|share\.fetch\..*"
-        r"|share\.coordinator\.(threads|(append|cached|cold|load|write)\..*|.*\.(codec|prune\..*))",
+        r"|share\.coordinator\.(threads|(append|cached|cold|load|snapshot|write)\..*)"
+        r"|share\.coordinator\.state\.topic\.(compression|prune)\..*",
         "it tunes a part of Kafka's coordinators that this broker does not have",
     ),
     (r"(client\.)?quota\..*|max\.connection(s\.per\.ip.*|\..*)", "client quotas are not supported"),

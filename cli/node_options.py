@@ -58,7 +58,7 @@ def build_config(
     merged |= _checked("", command_line)
     config = BrokerConfig.parse(merged)
     try:
-        config.check_group_limits({})
+        config.check_group_limits()
     except ConfigError as error:
         raise click.UsageError(str(error)) from None
     return config

@@ -1,7 +1,7 @@
 """The admin client: describes and changes a cluster.
 
     administration/topics         topics, partitions and their leaders; deleted records
-    administration/configs        configuration of topics and brokers
+    administration/configs        configuration of topics, brokers and groups
     administration/groups         consumer groups and their committed offsets
     administration/transactions   transactional ids and their transactions
     administration/users, acls    users with their SCRAM credentials, and what they may do

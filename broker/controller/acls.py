@@ -1,6 +1,6 @@
 """Commands that create and delete ACLs, with Kafka's checks. PURE.
 
-Pass their results through `features.with_security_format`.
+Pass their results through `features.with_needed_format`.
 """
 
 from collections.abc import Iterable

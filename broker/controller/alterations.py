@@ -1,9 +1,8 @@
-"""Changes of the dynamic options of topics and brokers. PURE.
+"""Changes of the dynamic options of topics, brokers and groups. PURE.
 
-`alter_configs` changes the options of one topic or broker. If one option is invalid, none is
-changed. The errors are Kafka's, except that an invalid value for a broker's option is
-INVALID_CONFIG, as for a topic's. Kafka responds with INVALID_REQUEST, which it considers a mistake
-(KAFKA-13609).
+`alter_configs` changes the options of one resource. If one option is invalid, none is changed. The
+errors are Kafka's, except that an invalid value for a broker's option is INVALID_CONFIG, as for a
+topic's. Kafka responds with INVALID_REQUEST, which it considers a mistake (KAFKA-13609).
 
 As in Kafka, APPEND and SUBTRACT start from the resource's own value or the default, not from an
 inherited value. DELETE of an option that is not set changes nothing, even if the option does not
@@ -28,9 +27,11 @@ from ..config import (
     CoarseTimes,
     TopicConfig,
 )
+from ..group_config import GroupConfig
 from ..options import (
     ConfigError,
     canonical_texts,
+    option_name,
     option_rules,
     option_text,
     read_valid_options,
@@ -41,7 +42,7 @@ from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .image import ALL_BROKERS, Image
 from .partitions import all_partitions, change_records
-from .records import BrokerConfigsChanged, TopicConfigsChanged
+from .records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
 from .topics import MIN_INSYNC_REPLICAS, refuse_topic_name
 
 _OPERATIONS = frozenset(AlterConfigOperation)
@@ -70,7 +71,7 @@ class Alteration:
 
 
 class _Resource(NamedTuple):
-    """A topic or broker whose options change: their class and their texts."""
+    """A topic, broker or group whose options change: their class and their texts."""
 
     config_class: type
     texts: Mapping[str, str]
@@ -79,9 +80,10 @@ class _Resource(NamedTuple):
 
 
 def alter_configs(image: Image, config: BrokerConfig, alteration: Alteration) -> CommandResult:
-    """Change the options of a topic, a broker, or all brokers.
+    """Change the options of a topic, a broker, all brokers, or a group.
 
-    `config` has the options that a topic inherits.
+    `config` has the options that topics and groups inherit, and the limits for groups. Pass the
+    result for a group through `features.with_needed_format`.
     """
     message = _check_changes(alteration.changes)
     if message is not None:
@@ -91,17 +93,16 @@ def alter_configs(image: Image, config: BrokerConfig, alteration: Alteration) ->
             resource = _find_topic(image, alteration.resource_name)
         case ConfigResourceType.BROKER:
             resource = _find_broker(image, alteration)
+        case ConfigResourceType.GROUP:
+            resource = _find_group(image, alteration.resource_name)
         case other:
-            message = f"config resource type {other} is not supported; use a topic or a broker"
+            message = f"config resource type {other} is not supported; use a topic, broker or group"
             return CommandResult([], ErrorCode.INVALID_REQUEST, message)
     if isinstance(resource, CommandResult):
         return resource
     try:
         changed = _changed_texts(resource, alteration)
-        if resource.config_class is TopicConfig:
-            texts = {**resource.texts, **changed}
-            own = {name: text for name, text in texts.items() if text is not None}
-            TopicConfig.over(config, read_valid_options(TopicConfig, own)[0]).refuse_contradiction()
+        _check_together(resource, changed, config)
     except ConfigError as error:
         return CommandResult([], ErrorCode.INVALID_CONFIG, str(error))
     if not changed:
@@ -110,6 +111,19 @@ def alter_configs(image: Image, config: BrokerConfig, alteration: Alteration) ->
     if MIN_INSYNC_REPLICAS in changed:
         records += _clear_elrs(image, alteration)
     return CommandResult(records)
+
+
+def _check_together(
+    resource: _Resource, changed: Mapping[str, str | None], config: BrokerConfig
+) -> None:
+    """Raise ConfigError if the options after a change contradict each other, or the broker's."""
+    after = {**resource.texts, **changed}
+    texts = {name: text for name, text in after.items() if text is not None}
+    own, _ = read_valid_options(resource.config_class, texts)
+    if resource.config_class is TopicConfig:
+        TopicConfig.over(config, own).refuse_contradiction()
+    elif resource.config_class is GroupConfig:
+        config.check_group_limits({f"group.{option_name(field)}": own[field] for field in own})
 
 
 def _clear_elrs(image: Image, alteration: Alteration) -> list[MetadataRecord]:
@@ -178,6 +192,14 @@ def _find_broker(image: Image, alteration: Alteration) -> _Resource | CommandRes
         return CommandResult([], ErrorCode.INVALID_REQUEST, message)
     record = partial(BrokerConfigsChanged, broker=name)
     return _Resource(BrokerConfig, image.broker_configs.get(name, {}), record)
+
+
+def _find_group(image: Image, group_id: str) -> _Resource | CommandResult:
+    if not group_id:
+        message = "the group id is empty; the defaults for all groups are options of the brokers"
+        return CommandResult([], ErrorCode.INVALID_REQUEST, message)
+    record = partial(GroupConfigsChanged, group_id=group_id)
+    return _Resource(GroupConfig, image.group_configs.get(group_id, {}), record)
 
 
 def _changed_texts(resource: _Resource, alteration: Alteration) -> dict[str, str | None]:

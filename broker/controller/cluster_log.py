@@ -30,6 +30,7 @@ from .records import (
     BrokerState,
     BrokerUnregistered,
     FormatUpgraded,
+    GroupConfigsChanged,
     PartitionChanged,
     PartitionCreated,
     TopicConfigsChanged,
@@ -102,6 +103,8 @@ class ClusterLog:
                 broker = record.broker
                 subject = "every broker" if broker == ALL_BROKERS else f"broker {broker}"
                 return f"{subject} has new options: {_options(record.changes)}"
+            case GroupConfigsChanged() if is_controller:
+                return f"group {record.group_id} has new options: {_options(record.changes)}"
             case FormatUpgraded() if is_controller:
                 return (
                     f"all nodes support storage format {record.format}: from now on, earlier "

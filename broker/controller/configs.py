@@ -110,6 +110,9 @@ class LiveConfig:
         for name, topic in self._image.topics.items():
             for error in read_valid_options(TopicConfig, topic.configs)[1]:
                 yield f"topic {name}: {error}"
+        for group_id, texts in self._image.group_configs.items():
+            for error in read_valid_options(type(self.of_group(group_id)), texts)[1]:
+                yield f"group {group_id}: {error}"
 
     def _read_group(self, texts: tuple[tuple[str, str], ...]) -> "GroupConfig":
         from ..group_config import GroupConfig  # Imported on use, for a fast start.

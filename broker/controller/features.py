@@ -19,6 +19,9 @@ type. The controller raises it with a FormatUpgraded record, and only if all nod
                           2: VoterRemoved. A cluster enters it as soon as it can. With a single
                              voter it is of no use, and earlier releases can still read the data.
                           3: users and ACLs. A cluster enters it with the first of them.
+                          4: options of groups. A cluster enters it with the first of them.
+
+Each format includes the lower ones.
 """
 
 from collections.abc import Collection, Mapping
@@ -28,15 +31,22 @@ from ...protocol.errors import ErrorCode
 from ..coordinator.registry import GROUP_VERSION, SHARE_VERSION, TRANSACTION_VERSION
 from .command import CommandResult
 from .image import LATEST_FORMAT, Image
-from .records import FormatUpgraded
+from .records import FormatUpgraded, GroupConfigsChanged, SecurityRecord
 
 SUPPORTED_FEATURES: Mapping[str, int] = {GROUP_VERSION: 1, SHARE_VERSION: 2, TRANSACTION_VERSION: 2}
 """The highest version of each feature that this release supports."""
 STORAGE_FORMAT = "storage.format"
 ANNOUNCED_FEATURES: Mapping[str, int] = {**SUPPORTED_FEATURES, STORAGE_FORMAT: LATEST_FORMAT}
 """What a broker of a cluster tells the controller; clients do not see the storage format."""
+FIRST_FORMAT = 1
 FORMAT_WITH_VOTER_CHANGES = 2
 FORMAT_WITH_SECURITY = 3
+FORMAT_WITH_GROUP_CONFIGS = 4
+_CONTENTS: Mapping[int, tuple[type, str]] = {
+    FORMAT_WITH_SECURITY: (SecurityRecord, "users and ACLs"),
+    FORMAT_WITH_GROUP_CONFIGS: (GroupConfigsChanged, "options of groups"),
+}
+"""The formats that a cluster enters with their first record: its class, and what it stores."""
 
 
 def finalized_features(image: Image) -> dict[str, int]:
@@ -58,26 +68,35 @@ def upgrade_format(image: Image, voter_ids: Collection[int]) -> CommandResult:
     return CommandResult([FormatUpgraded(format=FORMAT_WITH_VOTER_CHANGES)])
 
 
-def with_security_format(
+def with_needed_format(
     result: CommandResult, image: Image, own_id: int, voter_ids: Collection[int]
 ) -> CommandResult:
-    """Let the first records about users or ACLs enter their storage format, or refuse them."""
-    if not result.records or image.format >= FORMAT_WITH_SECURITY:
+    """Enter the storage format that the records need, or refuse them if a node lacks it."""
+    needed = [
+        storage_format
+        for storage_format, (record_class, _) in _CONTENTS.items()
+        if storage_format > image.format
+        and any(isinstance(record, record_class) for record in result.records)
+    ]
+    if not needed:
         return result
-    records = [FormatUpgraded(format=FORMAT_WITH_SECURITY), *result.records]
-    return refuse_security(image, own_id, voter_ids) or replace(result, records=records)
+    records = [FormatUpgraded(format=max(needed)), *result.records]
+    return refuse_format(max(needed), image, own_id, voter_ids) or replace(result, records=records)
 
 
-def refuse_security(image: Image, own_id: int, voter_ids: Collection[int]) -> CommandResult | None:
-    """Return the error if a node of the cluster prevents users and ACLs.
+def refuse_format(
+    storage_format: int, image: Image, own_id: int, voter_ids: Collection[int]
+) -> CommandResult | None:
+    """Return the error if a node prevents the cluster from entering a storage format.
 
     `own_id` is the id of this node, which announces no format if it is standalone.
     """
-    old = _nodes_without(FORMAT_WITH_SECURITY, image, voter_ids) - {own_id}
-    if not old or image.format >= FORMAT_WITH_SECURITY:
+    old = _nodes_without(storage_format, image, voter_ids) - {own_id}
+    if not old or image.format >= storage_format:
         return None
+    _, contents = _CONTENTS[storage_format]
     message = (
-        f"users and ACLs need a newer release on node {', '.join(map(str, sorted(old)))}: "
+        f"{contents} need a newer release on node {', '.join(map(str, sorted(old)))}: "
         "upgrade and start it, or unregister it if it is no voter"
     )
     return CommandResult([], ErrorCode.UNSUPPORTED_VERSION, message)
@@ -88,5 +107,5 @@ def _nodes_without(storage_format: int, image: Image, voter_ids: Collection[int]
     return {*voter_ids, *image.brokers} - {
         broker_id
         for broker_id, broker in image.brokers.items()
-        if broker.features.get(STORAGE_FORMAT, 1) >= storage_format
+        if broker.features.get(STORAGE_FORMAT, FIRST_FORMAT) >= storage_format
     }

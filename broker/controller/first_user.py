@@ -14,7 +14,7 @@ from ..options import shown
 from ..security.users import Credentials
 from .command import CommandResult
 from .controller import Controller
-from .features import with_security_format
+from .features import with_needed_format
 from .image import Image
 from .records import UserCredentialChanged
 
@@ -54,4 +54,4 @@ class FirstUser:
                 for mechanism, credential in self._credentials.items()
             ]
         )
-        return with_security_format(result, image, self._node_id, self._controller.voters)
+        return with_needed_format(result, image, self._node_id, self._controller.voters)

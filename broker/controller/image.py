@@ -28,6 +28,7 @@ from .records import (
     BrokerState,
     BrokerUnregistered,
     FormatUpgraded,
+    GroupConfigsChanged,
     PartitionChanged,
     PartitionCreated,
     ProducerIdsReserved,
@@ -44,7 +45,7 @@ ALL_BROKERS = ""
 Credentials = dict[str, UserCredentialChanged]
 """The credentials of a user, by the name of their SCRAM mechanism."""
 
-LATEST_FORMAT = 3
+LATEST_FORMAT = 4
 """The highest storage format that this release reads."""
 
 
@@ -195,6 +196,8 @@ class Image:
                 _change_options(topic.configs, record.changes)
             case BrokerConfigsChanged():
                 _change_options(self.broker_configs.setdefault(record.broker, {}), record.changes)
+            case GroupConfigsChanged():
+                self._change_group(record)
             case ProducerIdsReserved():
                 self.next_producer_id = record.next_producer_id
             case UserCredentialChanged():
@@ -234,6 +237,12 @@ class Image:
             if record.directory_id is None
             else record.directory_id,
         )
+
+    def _change_group(self, record: GroupConfigsChanged) -> None:
+        configs = self.group_configs.setdefault(record.group_id, {})
+        _change_options(configs, record.changes)
+        if not configs:
+            del self.group_configs[record.group_id]
 
     def _create_topic(self, record: TopicCreated) -> None:
         topic = TopicImage(record.name, record.topic_id, dict(record.configs))

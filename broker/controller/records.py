@@ -135,6 +135,13 @@ class BrokerConfigsChanged(MetadataRecord):
     changes: Mapping[str, str | None]
 
 
+class GroupConfigsChanged(MetadataRecord):
+    """The new value of some options of a group; None for the default. It needs storage format 4."""
+
+    group_id: str
+    changes: Mapping[str, str | None]
+
+
 class ProducerIdsReserved(MetadataRecord):
     """A broker may use the producer ids from the previous `next_producer_id` up to this one."""
 
@@ -196,7 +203,7 @@ _TYPES: Mapping[str, type[MetadataRecord]] = {
         *(BrokerRegistered, BrokerChanged, BrokerUnregistered, BrokerConfigsChanged),
         *(TopicCreated, TopicDeleted, TopicConfigsChanged, PartitionCreated, PartitionChanged),
         *(UserCredentialChanged, UserCredentialDeleted, AclCreated, AclDeleted),
-        ProducerIdsReserved,
+        *(GroupConfigsChanged, ProducerIdsReserved),
     )
 }
 

@@ -1,6 +1,6 @@
 """The command that changes the SCRAM credentials of users, with Kafka's checks (KIP-554). PURE.
 
-Pass its result through `features.with_security_format`.
+Pass its result through `features.with_needed_format`.
 """
 
 from dataclasses import asdict

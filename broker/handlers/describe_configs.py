@@ -1,9 +1,10 @@
-"""DescribeConfigs: the options of topics and of this broker, with the sources of their values.
+"""DescribeConfigs: the options of topics, groups and this broker, with their sources.
 
     TOPIC           all options of a topic
     BROKER          all options of this broker and its BrokerFacts; with an empty name the options
                     that are set for all brokers
-    CLIENT_METRICS, GROUP   no options: telemetry and the newer group protocols are not supported
+    GROUP           all options of a group, whether or not it exists
+    CLIENT_METRICS  no options: telemetry is not supported
     BROKER_LOGGER   refused: log levels cannot be read or changed
 
 One topic takes half a millisecond and a few KiB, and a request may name thousands. So the handler
@@ -30,7 +31,13 @@ from ..controller.topics import refuse_topic_name
 from ..options import shown
 from .context import Context
 from .exchange import Exchange
-from .shared.configs import ConfigEntry, all_brokers_entries, broker_entries, topic_entries
+from .shared.configs import (
+    ConfigEntry,
+    all_brokers_entries,
+    broker_entries,
+    group_entries,
+    topic_entries,
+)
 
 
 class Refusal(NamedTuple):
@@ -106,7 +113,10 @@ def _find(
             return _find_topic(name, context)
         case ConfigResourceType.BROKER:
             return _find_broker(name, context, facts)
-        case ConfigResourceType.CLIENT_METRICS | ConfigResourceType.GROUP if name:
+        case ConfigResourceType.GROUP if name:
+            own = context.controller.image.group_configs.get(name, {})
+            return group_entries(context.live, name, own)
+        case ConfigResourceType.CLIENT_METRICS if name:
             return []
         case other:
             message = f"config resource type {other} with the name {shown(name)} is not supported"

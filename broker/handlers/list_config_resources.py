@@ -1,4 +1,4 @@
-"""ListConfigResources: topics and brokers; no other kind of resource has options here."""
+"""ListConfigResources: topics, brokers, and the groups that have options of their own."""
 
 from ...protocol.api.describe_configs import ConfigResourceType
 from ...protocol.api.list_config_resources import (
@@ -37,5 +37,6 @@ def handle(
 def _names(image: Image) -> dict[ConfigResourceType, list[str]]:
     return {
         ConfigResourceType.BROKER: [str(broker_id) for broker_id in sorted(image.brokers)],
+        ConfigResourceType.GROUP: sorted(image.group_configs),
         ConfigResourceType.TOPIC: sorted(image.topics),
     }

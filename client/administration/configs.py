@@ -1,6 +1,6 @@
-"""Configuration of topics and brokers: the types, requests and responses of the AdminClient. PURE.
+"""Configs of topics, brokers and groups: the AdminClient's types, requests and responses. PURE.
 
-ConfigResource   a topic or a broker; the broker "" stands for the defaults of all brokers
+ConfigResource   a topic, broker or group; the broker "" stands for the defaults of all brokers
 ConfigEntry      one config of a resource: its value and the source of this value
 ConfigChange     a change of one config: SET, DELETE, APPEND or SUBTRACT
 """
@@ -51,6 +51,11 @@ class ConfigResource(NamedTuple):
     def topic(name: str) -> "ConfigResource":
         """Return the resource for a topic."""
         return ConfigResource(ConfigResourceType.TOPIC, name)
+
+    @staticmethod
+    def group(group_id: str) -> "ConfigResource":
+        """Return the resource for a consumer group or share group, which need not exist yet."""
+        return ConfigResource(ConfigResourceType.GROUP, group_id)
 
     @staticmethod
     def broker(node_id: int) -> "ConfigResource":

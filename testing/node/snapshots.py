@@ -38,12 +38,12 @@ from typing import Any, Final
 
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command
-from ...broker.controller.features import with_security_format
+from ...broker.controller.features import with_needed_format
 from ...broker.controller.image import Image
 from ...broker.controller.records import (
     BrokerConfigsChanged,
+    GroupConfigsChanged,
     PartitionCreated,
-    SecurityRecord,
     TopicCreated,
     TopicDeleted,
     decode,
@@ -174,16 +174,15 @@ def _delete_all(
         if texts:
             changes = dict.fromkeys(texts)
             records.append(BrokerConfigsChanged(broker=broker, changes=changes))
+    for group_id, texts in image.group_configs.items():
+        records.append(GroupConfigsChanged(group_id=group_id, changes=dict.fromkeys(texts)))
     return CommandResult([*records, *users.removing_records(image, node.config)])
 
 
 def _restore(node: TestedNode, records: list[MetadataRecord], image: Image) -> CommandResult:
     """Return the records of a snapshot, which may be from a broker with a later storage format."""
-    result = CommandResult(records)
-    if not any(isinstance(each, SecurityRecord) for each in records):
-        return result
     voters = node.server.context.controller.voters
-    return with_security_format(result, image, node.config.node_id, voters)
+    return with_needed_format(CommandResult(records), image, node.config.node_id, voters)
 
 
 def _restored_records(saved: dict[str, Any], name: str, epoch: int) -> Iterator[MetadataRecord]:
@@ -191,6 +190,8 @@ def _restored_records(saved: dict[str, Any], name: str, epoch: int) -> Iterator[
     yield from (decode(bytes.fromhex(each)) for each in saved.get("users", ()))
     for broker, changes in saved["broker_configs"].items():
         yield BrokerConfigsChanged(broker=broker, changes=changes)
+    for group_id, changes in saved.get("group_configs", {}).items():
+        yield GroupConfigsChanged(group_id=group_id, changes=changes)
     for topic in saved["topics"]:
         topic_id = bytes.fromhex(topic["topic_id"])
         yield TopicCreated(topic_id=topic_id, name=topic["name"], configs=topic["configs"])
@@ -208,6 +209,7 @@ def _describe(node: TestedNode, has_transactions: bool) -> dict[str, Any]:
         "options": _options(node),
         "ahead_s": node.clock.ahead_s,
         "broker_configs": image.broker_configs,
+        "group_configs": image.group_configs,
         "users": [encode(each).hex() for each in users.creating_records(image, node.config)],
         "topics": [
             {

@@ -9,12 +9,15 @@ from pathlib import Path
 import pytest
 
 from minikafka import ConfigResource, ErrorCode
+from minikafka.protocol.api.describe_configs import ConfigResourceType
+from minikafka.protocol.api.incremental_alter_configs import IncrementalAlterConfigsRequest
 from minikafka.protocol.errors import TransactionalIdAuthorizationFailed
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.transport.connection import UnsupportedByCluster
 
 from ..broker.clusters import Cluster
+from ..broker.handlers.test_incremental_alter_configs import resource_of
 from ..broker.handlers.test_users_and_acls import READ, WITH_ACLS, altering, creating, upsertion
 from ..broker.in_process import listing
 from ..broker.test_listeners import NO_LISTEN, advertised
@@ -109,10 +112,19 @@ def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
             assert consumer.getone().value == b"value"
 
 
-def test_a_release_refuses_a_standalone_node_with_a_user_and_changes_nothing(release, tmp_path):
+def add_user(admin):
+    admin.set_user("alice", "secret")
+
+
+def configure_group(admin):
+    admin.alter_configs({ConfigResource.group("g"): {"share.auto.offset.reset": "earliest"}})
+
+
+@pytest.mark.parametrize("change", [add_user, configure_group])
+def test_a_release_refuses_a_node_in_a_later_format_and_changes_nothing(release, change, tmp_path):
     with Broker(data_dir=tmp_path / "node") as node:
         with AdminClient(bootstrap_servers=node.bootstrap_servers) as admin:
-            admin.set_user("alice", "secret")
+            change(admin)
         node.kill()
         before = listing(Path(node.data_dir))
         node.environment = release
@@ -121,7 +133,7 @@ def test_a_release_refuses_a_standalone_node_with_a_user_and_changes_nothing(rel
         assert listing(Path(node.data_dir)) == before
 
 
-async def test_users_and_acls_are_refused_while_the_controller_runs_a_release(release, tmp_path):
+async def test_later_formats_are_refused_while_the_controller_runs_a_release(release, tmp_path):
     secret = tmp_path / "secret"
     secret.write_text("the secret of this cluster")
     new = Cluster(tmp_path, **WITH_ACLS, cluster_secret_file=str(secret))
@@ -135,6 +147,11 @@ async def test_users_and_acls_are_refused_while_the_controller_runs_a_release(re
             (result,) = (await new.call(2, request)).results
             assert result.error_code == ErrorCode.UNSUPPORTED_VERSION
             assert "node 1" in result.error_message
+        change = resource_of(ConfigResourceType.GROUP, "g", "share.auto.offset.reset", "earliest")
+        (result,) = (
+            await new.call(2, IncrementalAlterConfigsRequest(resources=[change]))
+        ).responses
+        assert result.error_code == ErrorCode.UNSUPPORTED_VERSION
     finally:
         await new.stop()
         await asyncio.to_thread(old.close)

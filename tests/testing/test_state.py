@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import confluent_kafka
 import pytest
 
-from minikafka import KafkaError
+from minikafka import ConfigResource, KafkaError
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
 
@@ -76,6 +76,19 @@ def test_after_a_reset_there_are_no_topics_groups_or_options(kind, request):
     assert position.offset == 0
     (record,) = kafka.records(TOPIC)
     assert abs(record.timestamp - time.time() * 1000) < HOUR_MS / 10
+
+
+def test_a_reset_deletes_the_options_of_groups_and_a_restore_brings_them_back(broker):
+    group, limit = ConfigResource.group("g"), "share.delivery.count.limit"
+    with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+        admin.alter_configs({group: {limit: "3"}})
+        saved = broker.snapshot()
+        broker.reset()
+        assert admin.list_config_resources([group.type]) == []
+        admin.alter_configs({ConfigResource.group("later"): {limit: "4"}})
+        broker.restore(saved)
+        assert admin.list_config_resources([group.type]) == [group]
+        assert admin.describe_configs([group])[group][limit].value == "3"
 
 
 @pytest.mark.parametrize("kind", ["broker", "cluster"])

@@ -10,7 +10,8 @@ option, the one in force first:
     STATIC_BROKER_CONFIG            log.retention.ms    from the command line, environment or file
     DEFAULT_CONFIG                  log.retention.ms    the default
 
-A topic option without a broker option has at most its own value as a synonym. Some entries of a
+Options of groups have DYNAMIC_GROUP_CONFIG in the first place. A topic option without a broker
+option has at most its own value as a synonym; that of a group also its default. Some entries of a
 broker are not options of this program: BrokerFacts, and times in hours and minutes (CoarseTimes).
 The value of a Secret is sensitive: responses contain none, not even in synonyms.
 """
@@ -32,8 +33,10 @@ from ...config import BrokerConfig, TopicConfig
 from ...controller.alterations import Alteration, alter_configs
 from ...controller.command import CommandResult
 from ...controller.configs import ConfigLayers, LiveConfig
+from ...controller.features import FIRST_FORMAT, FORMAT_WITH_GROUP_CONFIGS
 from ...controller.image import Image, TopicImage
-from ...controller.records import BrokerConfigsChanged, TopicConfigsChanged
+from ...controller.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
+from ...group_config import GroupConfig
 from ...options import (
     OptionRule,
     Secret,
@@ -43,12 +46,19 @@ from ...options import (
     warn_of_no_effect,
 )
 from ..context import Context
+from .storage_format import submit_in_format
 
 log = logging.getLogger("minikafka.configs")
 
+_CONFIG_CLASSES: Mapping[type, type] = {
+    TopicConfigsChanged: TopicConfig,
+    BrokerConfigsChanged: BrokerConfig,
+    GroupConfigsChanged: GroupConfig,
+}
+
 
 class ConfigEntry(NamedTuple):
-    """An option of a topic or broker, with its value, as responses contain it."""
+    """An option of a topic, broker or group, with its value, as responses contain it."""
 
     name: str
     value: str | None
@@ -98,6 +108,18 @@ def topic_entries(live: LiveConfig, topic: TopicImage) -> list[ConfigEntry]:
         synonyms = _synonyms(name, {ConfigSource.DYNAMIC_TOPIC_CONFIG: own})
         if rule.inherits:
             synonyms += _synonyms(rule.inherits, _by_source(layers))
+        entries.append(ConfigEntry(name, in_force[name], rule, False, synonyms))
+    return entries
+
+
+def group_entries(live: LiveConfig, group_id: str, own: Mapping[str, str]) -> list[ConfigEntry]:
+    """Return every option of a group that has these options of its own, with its value."""
+    in_force, of_broker = option_texts(live.of_group(group_id)), _by_source(live.layers)
+    entries: list[ConfigEntry] = []
+    for name, rule in option_rules(GroupConfig).items():
+        synonyms = _synonyms(name, {ConfigSource.DYNAMIC_GROUP_CONFIG: own})
+        default = {ConfigSource.DEFAULT_CONFIG: {name: option_text(rule.default)}}
+        synonyms += _synonyms(rule.inherits or name, of_broker if rule.inherits else default)
         entries.append(ConfigEntry(name, in_force[name], rule, False, synonyms))
     return entries
 
@@ -182,15 +204,14 @@ async def alter_all(
 
 async def _alter(alteration: Alteration, validate_only: bool, context: Context) -> CommandResult:
     def decide(image: Image) -> CommandResult:
-        decision = alter_configs(image, context.config, alteration)
-        return decision.without_records() if validate_only else decision
+        return alter_configs(image, context.config, alteration)
 
-    decision = await context.controller.submit(decide)
-    is_topic = alteration.resource_type == ConfigResourceType.TOPIC
+    is_group = alteration.resource_type == ConfigResourceType.GROUP
+    storage_format = FORMAT_WITH_GROUP_CONFIGS if is_group else FIRST_FORMAT
+    decision = await submit_in_format(storage_format, decide, context, validate_only=validate_only)
     for record in decision.records:
-        if not isinstance(record, TopicConfigsChanged | BrokerConfigsChanged):
-            continue
-        changes = [name for name, text in record.changes.items() if text is not None]
-        for warning in warn_of_no_effect(TopicConfig if is_topic else BrokerConfig, changes):
-            log.warning("%s", warning)
+        if isinstance(record, TopicConfigsChanged | BrokerConfigsChanged | GroupConfigsChanged):
+            changes = [name for name, text in record.changes.items() if text is not None]
+            for warning in warn_of_no_effect(_CONFIG_CLASSES[type(record)], changes):
+                log.warning("%s", warning)
     return decision

@@ -2,8 +2,9 @@
 
 from ....protocol.errors import ErrorCode
 from ...controller.command import Command, CommandResult
-from ...controller.features import refuse_security, with_security_format
+from ...controller.features import FORMAT_WITH_SECURITY
 from ..context import Context
+from .storage_format import submit_in_format
 
 NO_AUTHORIZER = CommandResult(
     [],
@@ -20,10 +21,4 @@ def invalid(error: ValueError) -> CommandResult:
 
 async def submit(command: Command, context: Context) -> CommandResult:
     """Execute a command that changes users or ACLs, in the storage format that has them."""
-    controller, own_id = context.controller, context.config.node_id
-    refused = refuse_security(controller.image, own_id, controller.voters)
-    if refused and not controller.is_active:  # A controller of an earlier release lacks the API.
-        return refused
-    return await controller.submit(
-        lambda image: with_security_format(command(image), image, own_id, controller.voters)
-    )
+    return await submit_in_format(FORMAT_WITH_SECURITY, command, context)

@@ -137,7 +137,8 @@ REFUSED: list[tuple[int, str, list[Change], ErrorCode, str]] = [
     (BROKER, "1", [("max.conections", SET, "1")], ErrorCode.INVALID_CONFIG, "max.connections"),
     (ConfigResourceType.BROKER_LOGGER, "1", [], ErrorCode.INVALID_REQUEST, "type 8"),
     (ConfigResourceType.CLIENT_METRICS, "a", [], ErrorCode.INVALID_REQUEST, "type 16"),
-    (ConfigResourceType.GROUP, "a", [], ErrorCode.INVALID_REQUEST, "type 32"),
+    (ConfigResourceType.GROUP, "", [], ErrorCode.INVALID_REQUEST, "empty"),
+    (ConfigResourceType.CLIENT_METRICS, "a", [], ErrorCode.INVALID_REQUEST, "type 16"),
     (0, "", [], ErrorCode.INVALID_REQUEST, "type 0"),
 ]
 

@@ -208,7 +208,6 @@ async def test_the_default_resource_has_only_options_set_for_all_brokers(node: S
         (BROKER, "one", ErrorCode.INVALID_REQUEST),
         (ConfigResourceType.BROKER_LOGGER, "1", ErrorCode.INVALID_REQUEST),
         (ConfigResourceType.CLIENT_METRICS, "m", ErrorCode.NONE),
-        (ConfigResourceType.GROUP, "g", ErrorCode.NONE),
         (ConfigResourceType.GROUP, "", ErrorCode.INVALID_REQUEST),
         (0, "", ErrorCode.INVALID_REQUEST),
     ],

@@ -52,6 +52,7 @@ export default {
   "broker {} is shutting down: other brokers take over its partitions":
     "브로커 {1}이/가 종료하는 중입니다. 다른 브로커가 파티션을 이어받습니다",
   "broker {} has new options: {list}": "브로커 {1}의 설정이 바뀌었습니다: {2}",
+  "group {} has new options: {list}": "{1} 그룹의 설정이 바뀌었습니다: {2}",
   "every broker has new options: {list}": "모든 브로커의 설정이 바뀌었습니다: {1}",
   "{} is reset": "{1}=기본값",
   "this broker stops leading {} partitions, because it has exchanged no heartbeats with the controller for too long; it leads them again after the next one, unless they have new leaders by then":
