@@ -38,7 +38,6 @@ SUPPORTED_FEATURES: Mapping[str, int] = {GROUP_VERSION: 1, SHARE_VERSION: 2, TRA
 STORAGE_FORMAT = "storage.format"
 ANNOUNCED_FEATURES: Mapping[str, int] = {**SUPPORTED_FEATURES, STORAGE_FORMAT: LATEST_FORMAT}
 """What a broker of a cluster tells the controller; clients do not see the storage format."""
-FIRST_FORMAT = 1
 FORMAT_WITH_VOTER_CHANGES = 2
 FORMAT_WITH_SECURITY = 3
 FORMAT_WITH_GROUP_CONFIGS = 4
@@ -107,5 +106,5 @@ def _nodes_without(storage_format: int, image: Image, voter_ids: Collection[int]
     return {*voter_ids, *image.brokers} - {
         broker_id
         for broker_id, broker in image.brokers.items()
-        if broker.features.get(STORAGE_FORMAT, FIRST_FORMAT) >= storage_format
+        if broker.features.get(STORAGE_FORMAT, 1) >= storage_format
     }

@@ -151,7 +151,7 @@ async def test_later_formats_are_refused_while_the_controller_runs_a_release(rel
         (result,) = (
             await new.call(2, IncrementalAlterConfigsRequest(resources=[change]))
         ).responses
-        assert result.error_code == ErrorCode.UNSUPPORTED_VERSION
+        assert result.error_code == ErrorCode.INVALID_REQUEST  # The release itself refuses it.
     finally:
         await new.stop()
         await asyncio.to_thread(old.close)

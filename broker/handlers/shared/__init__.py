@@ -4,6 +4,5 @@ topics         finds topics, partition leaders and the addresses of brokers
 commits        reads the offsets to commit
 configs        describes and changes options
 security       changes users and ACLs
-storage_format writes metadata that earlier releases cannot read
 transactions   errors for transactional producers
 """

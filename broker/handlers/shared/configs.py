@@ -22,7 +22,6 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ....protocol.api.describe_configs import (
-    ConfigResourceType,
     ConfigSource,
     ConfigType,
     DescribeConfigsSynonym,
@@ -33,7 +32,7 @@ from ...config import BrokerConfig, TopicConfig
 from ...controller.alterations import Alteration, alter_configs
 from ...controller.command import CommandResult
 from ...controller.configs import ConfigLayers, LiveConfig
-from ...controller.features import FIRST_FORMAT, FORMAT_WITH_GROUP_CONFIGS
+from ...controller.features import with_needed_format
 from ...controller.image import Image, TopicImage
 from ...controller.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
 from ...group_config import GroupConfig
@@ -46,7 +45,6 @@ from ...options import (
     warn_of_no_effect,
 )
 from ..context import Context
-from .storage_format import submit_in_format
 
 log = logging.getLogger("minikafka.configs")
 
@@ -204,11 +202,12 @@ async def alter_all(
 
 async def _alter(alteration: Alteration, validate_only: bool, context: Context) -> CommandResult:
     def decide(image: Image) -> CommandResult:
-        return alter_configs(image, context.config, alteration)
+        decision = alter_configs(image, context.config, alteration)
+        own_id, voters = context.config.node_id, context.controller.voters
+        decision = with_needed_format(decision, image, own_id, voters)
+        return decision.without_records() if validate_only else decision
 
-    is_group = alteration.resource_type == ConfigResourceType.GROUP
-    storage_format = FORMAT_WITH_GROUP_CONFIGS if is_group else FIRST_FORMAT
-    decision = await submit_in_format(storage_format, decide, context, validate_only=validate_only)
+    decision = await context.controller.submit(decide)
     for record in decision.records:
         if isinstance(record, TopicConfigsChanged | BrokerConfigsChanged | GroupConfigsChanged):
             changes = [name for name, text in record.changes.items() if text is not None]
