@@ -22,7 +22,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from .mutations import CONTROL, MUTATIONS, STATES, Mutation
+from .mutations import MUTATIONS, STATES, Mutation
 
 ROOT = Path(__file__).parent.parent.parent
 COPIED = (
@@ -37,6 +37,7 @@ COPIED = (
     "testing",
 )
 PACKAGE = "minikafka"
+CONTROL = "(the control: no mistake at all)"
 PYTEST = (sys.executable, "-m", "pytest", "-x", "--assert=plain", "-p", "no:cacheprovider")
 DEADLINE_S = 600
 SIMULATION = "tests/sim/test_world.py::test_no_seed_finds_a_violation_of_transactions"
@@ -67,10 +68,12 @@ def run(mutation: Mutation) -> Outcome:
         copy.mkdir()
         for name in (*COPIED, "tests"):
             source = ROOT / name
-            if source.is_dir():
+            if name == mutation.path:
+                shutil.copy(source, copy / name)
+            elif mutation.path.startswith(f"{name}/"):
                 shutil.copytree(source, copy / name)
             else:
-                shutil.copy(source, copy / name)
+                (copy / name).symlink_to(source)
         path = copy / mutation.path
         path.write_text(mutation.apply(path.read_text()))
         done = subprocess.run(
@@ -97,14 +100,18 @@ def main(words: list[str]) -> int:
     is_simulated = "--sim" in words
     words = [word for word in words if word != "--sim"]
     wanted = [one for one in MUTATIONS if all(word in one.name for word in words)]
-    tried = [CONTROL, *wanted]
+    if not wanted:
+        print("no mutation has these words in its name")
+        return 1
+    tests = tuple(dict.fromkeys(test for one in wanted for test in one.tests))
+    tried = [Mutation(CONTROL, "broker/node.py", (), tests), *wanted]
     if is_simulated:
         tried = [replace(one, tests=(SIMULATION,)) for one in tried]
     started, found, is_control_sound = time.perf_counter(), 0, False
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for outcome in pool.map(run, tried):
             print(f"{outcome.verdict:8}  {outcome.seconds:5.0f} s  {outcome.mutation.name}")
-            if outcome.mutation.name == CONTROL.name:
+            if outcome.mutation.name == CONTROL:
                 is_good = is_control_sound = outcome.verdict == VERDICTS[PASSED]
             else:
                 is_good = outcome.verdict == VERDICTS[FAILED]
@@ -114,7 +121,7 @@ def main(words: list[str]) -> int:
             sys.stdout.flush()
     seconds = time.perf_counter() - started
     print(f"{found} of {len(wanted)} mutations found, {seconds:.0f} s")
-    return 0 if is_control_sound and found == len(wanted) > 0 else 1
+    return 0 if is_control_sound and found == len(wanted) else 1
 
 
 if __name__ == "__main__":

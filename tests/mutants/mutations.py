@@ -942,10 +942,3 @@ MUTATIONS = (
         "::test_a_node_that_would_be_open_or_shut_out_does_not_start",
     ),
 )
-
-CONTROL = Mutation(
-    "(the control: no mistake at all)",
-    "broker/node.py",
-    (),
-    tuple(dict.fromkeys(test for one in MUTATIONS for test in one.tests)),
-)
