@@ -22,6 +22,8 @@ from .parallel import FilesInOrder, sort_by_duration
 from .quick import MARKER, QuickRun
 from .waiting import with_deadline
 
+DEFAULT_LEVELS = {"": logging.WARNING, "minikafka": 0, "minikafka.client": 0}
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Declare --quick and --long."""
@@ -83,6 +85,7 @@ def pytest_collection() -> Generator[None, object, object]:
     finally:
         gc.enable()
         gc.freeze()
+        gc.set_threshold(10_000)  # With the default of 700, it takes a tenth of a run.
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -100,18 +103,18 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> FilesInOrder
 def pytest_runtest_protocol(
     item: pytest.Item, nextitem: pytest.Item | None
 ) -> Generator[None, object, object]:
-    """Collect what other clients left to the garbage collector: no later test is to be blamed.
+    """Collect the garbage of each file at its end, and let the collector ignore what remains.
 
-    Files whose tests let them do so are marked to ignore ResourceWarning.
+    Files whose tests leave the sockets of other clients to it are marked to ignore ResourceWarning.
     """
     result = yield
-    is_last_of_file = nextitem is None or nextitem.path != item.path
-    if is_last_of_file and any(
-        "ignore::ResourceWarning" in mark.args for mark in item.iter_markers("filterwarnings")
-    ):
+    if nextitem is None or nextitem.path != item.path:
+        marks = item.iter_markers("filterwarnings")
         with warnings.catch_warnings():
-            warnings.simplefilter("ignore", ResourceWarning)
+            if any("ignore::ResourceWarning" in mark.args for mark in marks):
+                warnings.simplefilter("ignore", ResourceWarning)
             gc.collect()
+        gc.freeze()
     return result
 
 
@@ -137,9 +140,9 @@ def pytest_runtest_call(item: pytest.Item) -> None:
 @pytest.fixture(autouse=True)
 def default_log_levels() -> None:
     """Undo the levels that commands and the chapters set in this process."""
-    logging.root.setLevel(logging.WARNING)
-    for name in ("minikafka", "minikafka.client"):
-        logging.getLogger(name).setLevel(logging.NOTSET)
+    for name, level in DEFAULT_LEVELS.items():
+        if (logger := logging.getLogger(name)).level != level:  # Setting one visits all loggers.
+            logger.setLevel(level)
 
 
 @pytest.fixture

@@ -8,9 +8,9 @@ because a thread or a handler has caught it, the test fails and asks for the mar
 
 import multiprocessing.util
 import os
-import sys
+import subprocess
 import warnings
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from typing import Any
 
 import pytest
@@ -22,9 +22,15 @@ from . import effort
 MARKER = "starts_process"
 LEFT_OUT = "left out"
 REASON = "it starts a process"
-AUDIT_EVENTS = frozenset(
-    {"os.fork", "os.forkpty", "os.posix_spawn", "os.system", "subprocess.Popen"}
+STARTERS = (
+    (os, "fork"),
+    (os, "forkpty"),
+    (os, "posix_spawn"),
+    (os, "system"),
+    (subprocess.Popen, "_execute_child"),
+    (multiprocessing.util, "spawnv_passfds"),
 )
+"""The functions that start a process. An audit hook would slow down all tests."""
 ADVICE = (
     "this test tried to start a process ({command}), and went on after --quick had refused: "
     f"mark it with @pytest.mark.{MARKER}, or test the same without a process"
@@ -49,9 +55,8 @@ class QuickRun:
         config.addinivalue_line("filterwarnings", "ignore::ResourceWarning")
         # In memory if possible: a disk is slow to flush and to delete the files of all tests.
         self._patches.setenv("PYTEST_DEBUG_TEMPROOT", str(directories.process_directory()))
-        sys.addaudithook(self._audit)
-        # Before Python 3.14, multiprocessing raises no audit event.
-        self._patches.setattr(multiprocessing.util, "spawnv_passfds", self._refuse)
+        for owner, name in STARTERS:
+            self._patches.setattr(owner, name, self._guarded(getattr(owner, name)))
 
     def pytest_unconfigure(self) -> None:
         self._patches.undo()
@@ -99,13 +104,14 @@ class QuickRun:
             return LEFT_OUT, "-", LEFT_OUT.upper()
         return None
 
-    def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event in AUDIT_EVENTS and self._is_testing:
-            self._refuse(*arguments[:1] or [event])
+    def _guarded(self, start: Callable[..., Any]) -> Callable[..., Any]:
+        def guarded(*arguments: Any, **options: Any) -> Any:
+            if not self._is_testing:
+                return start(*arguments, **options)
+            self._refused = f"{start.__qualname__}{arguments[:2]}"
+            raise ProcessRefused(REASON)
 
-    def _refuse(self, program: object, *arguments: object) -> None:
-        self._refused = os.fsdecode(program) if isinstance(program, bytes) else str(program)
-        raise ProcessRefused(REASON)
+        return guarded
 
 
 def _is_refusal(error: BaseException | None) -> bool:

@@ -269,11 +269,13 @@ def dotted(path: Path) -> str:
 
 def imports(parent: ast.AST) -> Iterator[tuple[int, str]]:
     """Line and module of every import, those in functions too; relative ones begin with dots."""
-    for node in ast.walk(parent):
+    for node in ast.iter_child_nodes(parent):
         if isinstance(node, ast.Import):
             yield from ((node.lineno, alias.name) for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
             yield node.lineno, "." * node.level + (node.module or "")
+        elif not isinstance(node, ast.expr):
+            yield from imports(node)
 
 
 def test_doors_import_nothing_of_ours():

@@ -206,6 +206,7 @@ def _functions(source: str) -> dict[str, ast.FunctionDef]:
     }
 
 
+@cache
 def _head(chapter: int) -> list[str]:
     """Return the docstring and the imports of a stage."""
     body = ast.parse("".join(line.text for line in _up_to(chapter)))

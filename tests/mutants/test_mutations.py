@@ -4,6 +4,7 @@ import ast
 
 import pytest
 
+from .. import effort
 from .__main__ import COPIED, ROOT
 from .mutations import MUTATIONS, Mutation
 
@@ -12,7 +13,9 @@ from .mutations import MUTATIONS, Mutation
 def test_a_mutation_fits_the_code_and_names_tests_that_exist(mutation: Mutation) -> None:
     source = (ROOT / mutation.path).read_text()
     mutated = mutation.apply(source)
-    assert ast.dump(ast.parse(mutated)) != ast.dump(ast.parse(source))
+    assert mutated != source
+    if not effort.is_quick:
+        assert ast.dump(ast.parse(mutated)) != ast.dump(ast.parse(source))
     assert mutation.path.split("/")[0] in COPIED
     for test in mutation.tests:
         path, _, name = test.partition("[")[0].partition("::")

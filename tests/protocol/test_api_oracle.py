@@ -31,6 +31,8 @@ from minikafka.protocol.codec import decode, encode, source
 from minikafka.protocol.primitives import BYTES, RECORDS, STRING, ZERO_UUID, ProtocolError
 from minikafka.protocol.schema import Array, schema_of
 
+from .. import effort
+
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 LAST_MS = 2**41  # in the year 2039; kio uses floats, which are not exact for later times
 RANGES = {
@@ -343,7 +345,7 @@ def different(versions):
 @every_message
 def test_an_incomplete_message_is_a_protocol_error(versions):
     for case, encoded in different(versions):
-        for length in range(len(encoded)):
+        for length in effort.sample(range(len(encoded))):
             with pytest.raises(ProtocolError):
                 decode(case.cls, memoryview(encoded)[:length], case.version)
 
@@ -352,7 +354,7 @@ def test_an_incomplete_message_is_a_protocol_error(versions):
 def test_a_damaged_byte_results_in_a_message_or_a_protocol_error(versions):
     positions = []
     for case, encoded in different(versions):
-        for position in range(len(encoded)):
+        for position in effort.sample(range(len(encoded))):
             for value in {0x00, 0x7F, 0x80, 0xFF} - {encoded[position]}:
                 damaged = bytearray(encoded)
                 damaged[position] = value

@@ -15,7 +15,7 @@ MAX_SHOWN = 10
 def test_a_crash_leaves_each_transaction_whole():
     states, found = 0, list[str]()
     for seed in count(FIRST_SEED):
-        sample = TransactionSample(seed).run()
+        sample = TransactionSample(seed, effort.reduced(20) / 100).run()
         states += sample.states
         found += map(str, sample.failures)
         if states >= STATES or len(found) > MAX_SHOWN:

@@ -50,7 +50,8 @@ async def test_a_node_without_security_is_named_as_such(shared_broker, protocol)
     assert type(await error_of(**options)) is minikafka.WrongSecurityProtocol
 
 
-async def test_a_server_that_hangs_up_on_all_protocols_gives_no_diagnosis():
+async def test_a_server_that_hangs_up_on_all_protocols_gives_no_diagnosis(monkeypatch):
+    monkeypatch.setattr("minikafka.transport.connector.DIAGNOSIS_TIMEOUT_MS", 300)
     async with ScriptedBroker({API_VERSIONS: lambda _: HANG_UP}) as broker:
         error = await error_of(bootstrap_servers=broker.bootstrap_servers)
     assert type(error) is minikafka.CannotConnect

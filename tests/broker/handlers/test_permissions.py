@@ -4,6 +4,7 @@ from minikafka.broker.handlers.gate import _checks
 from minikafka.broker.handlers.routes import APIS
 from minikafka.protocol.errors import ErrorCode
 
+from ... import effort
 from .. import permission_table as table
 from .with_acls import with_acls
 
@@ -30,7 +31,7 @@ async def test_requests_are_denied_exactly_if_a_permission_is_missing(tmp_path):
     async with with_acls(tmp_path) as node:
         topic_id = await node.served.create(table.TOPIC)
         client = await node.connect(table.PRINCIPAL)
-        for scenario in table.scenarios():
+        for scenario in effort.sample(list(table.scenarios())):
             await node.set_acls(*scenario.acls)
             found = await table.responses(client, scenario, topic_id)
             for (case, version, name), response in found.items():
