@@ -34,7 +34,8 @@ if TYPE_CHECKING:
     from .client.group.offsets import OffsetAndMetadata
     from .client.produce.delivery import Delivery
     from .client.producer import Producer
-    from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata
+    from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata, ShareRecord
+    from .client.share_consumer import ShareConsumer
     from .client.work.handler import Pause, Reject, Retry, current_attempt
     from .client.work.runners import Inline, Pool, Processes, Tasks, ThreadPerRecord, Threads
     from .client.worker import Worker
@@ -84,6 +85,8 @@ __all__ = [
     "RecordMetadata",
     "Reject",
     "Retry",
+    "ShareConsumer",
+    "ShareRecord",
     "Tasks",
     "ThreadPerRecord",
     "Threads",
@@ -136,6 +139,8 @@ _MODULES = {
     "RecordMetadata": "client.record",
     "Reject": "client.work.handler",
     "Retry": "client.work.handler",
+    "ShareConsumer": "client.share_consumer",
+    "ShareRecord": "client.record",
     "Tasks": "client.work.runners",
     "ThreadPerRecord": "client.work.runners",
     "Threads": "client.work.runners",

@@ -1,7 +1,8 @@
 """The client library: producer, consumer, admin client, cluster view and worker.
 
 producer, consumer, admin, cluster, worker   the public classes
-client                                       what the first four share: connections, life cycle
+share_consumer                               the public class for share groups
+client                                       what all but the worker share: connections, life cycle
 sync                                         the same classes with blocking methods
 background_loop                              the event loop in which these run
 threads, process_end                         its threads, also with gevent; how a process ends
@@ -15,6 +16,7 @@ lifetime                                     from the start of a client to the e
 shared_start                                 lets several tasks start a client at the same time
 
 produce/, consume/, administration/, work/   the parts of each class; consume/ has auto-commit
+share/                                       the parts of the share consumer
 group/                                       membership in a consumer group, and its coordinator
 network/                                     connections, cluster metadata, requests and retries
 """

@@ -4,6 +4,7 @@
 
     suggest_keywords    checks the keyword arguments of a client class
     options_of          converts options with Java names to these keyword arguments
+    value_of            reads an option that has one of some names
     parse_servers       reads the option bootstrap_servers
 
 `options_of` understands the names of Kafka's Java clients and of librdkafka. Values can have a
@@ -76,6 +77,13 @@ def _check_number(class_name: str, name: str, value: object, default: object) ->
             raise TypeError(f"{class_name}: {name} must be an integer, not {value!r}")
         if value < 0:
             raise ValueError(f"{class_name}: {name} must be 0 or more, not {value!r}")
+
+
+def value_of(values: Mapping[str, R], option: str, name: str) -> R:
+    """Return the value for a name; raises ValueError with all valid names."""
+    if name not in values:
+        raise ValueError(f"{option} must be one of {', '.join(values)}, not {name!r}")
+    return values[name]
 
 
 def parse_servers(servers: str | list[str] | tuple[str, ...]) -> tuple[tuple[str, int], ...]:
@@ -288,6 +296,8 @@ OPTIONS: Final[dict[str, tuple[str, Reader]]] = {
     "max.partition.fetch.bytes": ("max_partition_fetch_bytes", _integer),
     "fetch.message.max.bytes": ("max_partition_fetch_bytes", _integer),
     "max.poll.records": ("max_poll_records", _integer),
+    "share.acknowledgement.mode": ("acknowledgement_mode", _unchanged),
+    "share.acquire.mode": ("acquire_mode", _unchanged),
     "check.crcs": ("check_crcs", _boolean),
     "key.deserializer": ("key_deserializer", _deserializer),
     "value.deserializer": ("value_deserializer", _deserializer),

@@ -1,7 +1,7 @@
 """The records that consumers return and workers write, and their positions. PURE."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final, NamedTuple, Self
 
 from ..protocol.records import RecordHeader
 
@@ -56,3 +56,16 @@ class ConsumerRecord(NamedTuple):
     value: Any
     headers: tuple[RecordHeader, ...]
     leader_epoch: int
+
+
+class ShareRecord(ConsumerRecord):
+    """A record from a share group. `delivery_count` is 1 at its first delivery to any member."""
+
+    delivery_count: int = 0
+
+    @classmethod
+    def of(cls, fields: Iterable[Any], delivery_count: int) -> Self:
+        """Create a record from the fields of a ConsumerRecord."""
+        record = cls._make(fields)
+        record.delivery_count = delivery_count
+        return record

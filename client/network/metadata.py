@@ -24,7 +24,7 @@ Invariants:
 
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from ...protocol.api.metadata import (
@@ -199,6 +199,15 @@ class Metadata:
         is_incomplete = any(name in self._tracked or not self._requested_all for name in incomplete)
         self._incomplete_count = self._incomplete_count + 1 if is_incomplete else 0
         self._refresh_requested |= is_incomplete
+
+    def update_leader(self, topic: str, index: int, leader: int, leader_epoch: int) -> None:
+        """Store the leader that a broker names in an error (KIP-951), unless it is old news."""
+        partition = self.partition(topic, index)
+        if partition is not None and leader >= 0 and leader_epoch > partition.leader_epoch:
+            known = self.topics[topic]
+            partitions = list(known.partitions)
+            partitions[index] = replace(partition, leader=leader, leader_epoch=leader_epoch)
+            self.topics[topic] = TopicInfo.of(topic, known.id, known.is_internal, partitions)
 
     def topic_id(self, topic: str) -> bytes:
         """Return the topic's id; 16 zero bytes if it is unknown."""

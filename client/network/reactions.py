@@ -166,6 +166,10 @@ FETCH: Final = Reactions(
     }
 )
 """The reactions to errors of single partitions; one of the whole response is always retried."""
+SHARE_FETCH: Final = Reactions(
+    {Reaction.RETRY: [ErrorCode.UNKNOWN_SERVER_ERROR], Reaction.RAISE: [ErrorCode.CORRUPT_MESSAGE]}
+)
+"""The reactions to errors of partitions and of the whole response."""
 LIST_OFFSETS: Final = Reactions(
     {
         Reaction.RAISE: [

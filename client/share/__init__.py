@@ -1,0 +1,9 @@
+"""The parts of `ShareConsumer` (KIP-932).
+
+member     the heartbeats of a member of a share group
+fetcher    sends fetches and acknowledgements to the leaders, and buffers the records
+session    the share session with one leader: epochs, locks and unsent acknowledgements
+acquired   finds the acquired records, and the gaps between them, in fetched batches
+pace       which leader gets the next fetch, for how many records, and how long it may wait
+takers     which records a program has processed, for implicit acknowledgement
+"""

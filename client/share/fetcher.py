@@ -1,0 +1,352 @@
+"""Sends a member's fetches and acknowledgements to the leaders, and buffers the fetched records.
+
+    fetch ──ShareFetch──> leader ──> acquired records ──> buffer
+    acknowledge ──> unsent ──ShareAcknowledge──> leader ──> result
+
+Nothing is fetched in the background: `fetch` sends one request (see `pace`). Acknowledgements are
+sent in the next turn of the event loop, or together when the previous ones are confirmed. They are
+never part of a fetch, whose response may wait for records.
+
+A session lasts as long as its connection. After an error of a whole request, such as
+SHARE_SESSION_NOT_FOUND or INVALID_SHARE_SESSION_EPOCH, the connection is closed. So the broker
+releases the session's records at once, and the next fetch opens a new session.
+"""
+
+import asyncio
+import logging
+from collections import deque
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Final
+
+from ...protocol.api.share_acknowledge import RENEW, ShareAcknowledgeResponse
+from ...protocol.api.share_fetch import ShareFetchResponse
+from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
+from ...transport.connection import Connection
+from ..errors import UnsupportedByCluster, named
+from ..network.metadata import BrokerAddress
+from ..network.network import Lane, Network, Signal
+from ..network.outcome import error_of
+from ..network.reactions import SHARE_FETCH, Reaction
+from ..network.retry_log import LOG_EVERY_MS
+from ..record import ShareRecord
+from .acquired import acquired_of
+from .pace import Pace
+from .session import ByPartition, OnResult, SharePartition, ShareSession
+
+log = logging.getLogger(__name__)
+
+PATIENCE_MS: Final = 1000
+"""If a response is this late, its broker may be frozen: the other leaders get their turn."""
+_FIRST_VERSION_WITH_RENEWAL: Final = 2
+
+
+@dataclass(frozen=True, slots=True)
+class FetcherSettings:
+    """The share consumer's options for fetching."""
+
+    acquire_mode: int
+    fetch_min_bytes: int
+    fetch_max_bytes: int
+    fetch_max_wait_ms: int
+    max_decompressed_bytes: int
+    check_crcs: bool
+
+
+@dataclass(slots=True)
+class _Leader:
+    """A broker, and the session on one connection to it."""
+
+    node_id: int
+    connection: Connection
+    session: ShareSession
+    overdue_ms: int | None = None
+    """When the response to the fetch in flight is late; None without such a fetch."""
+    acknowledging: set["asyncio.Future[Any]"] = field(default_factory=set["asyncio.Future[Any]"])
+
+
+class ShareFetcher:
+    """The sessions of one member."""
+
+    def __init__(
+        self, network: Network, settings: FetcherSettings, new_session: Callable[[], ShareSession]
+    ) -> None:
+        """Use a started network."""
+        self.buffer: deque[ShareRecord] = deque()
+        self.errors: deque[KafkaError] = deque()
+        """The errors that the next calls for records have to raise."""
+        self.failed: dict[TopicPartition, KafkaError] = {}
+        """The first error of an acknowledgement in each partition, since the last `commit`."""
+        self.last_error: KafkaError | None = None
+        """The error of the last fetch, if it is retried."""
+        self.lock_timeout_ms: int | None = None
+        self.pace = Pace(settings.fetch_max_wait_ms)
+        self.updated = Signal(network.loop)
+        """Fires after each fetch, and when another one may have become possible."""
+        self._network = network
+        self._settings = settings
+        self._new_session = new_session
+        self._leaders: dict[int, _Leader] = {}
+        self._paused_until_ms: dict[SharePartition | int, int] = {}
+        """The end of the pause after an error, by partition or node id."""
+        self._is_send_due = False
+        self._quiet_until_ms = 0
+        network.on_change.append(self.updated.fire)
+
+    def fetch(self, names: Iterable[TopicPartition], count: int, deadline_ms: int) -> int:
+        """Fetch up to `count` records of these partitions, if a leader is ready for it.
+
+        Returns until when to wait for the response; 0 if nothing was sent.
+        """
+        now_ms = self._network.now_ms()
+        if self.fetching_until_ms() > now_ms:
+            return 0
+        by_leader = self._by_leader(names, now_ms)
+        ready = [node_id for node_id in by_leader if self._is_ready(node_id)]
+        if not ready or self.errors:
+            return 0
+        leader, settings = self._leaders[self.pace.next_leader(ready)], self._settings
+        self._send_acknowledgements(leader)
+        wait_ms = self.pace.wait_ms(len(by_leader), is_holding=leader.session.holds_any(now_ms))
+        until_ms = min([deadline_ms, *self._paused_until_ms.values()])
+        wait_ms = max(min(wait_ms, until_ms - now_ms), 0)
+        request = leader.session.fetch(
+            by_leader[leader.node_id],
+            max_wait_ms=wait_ms,
+            min_bytes=settings.fetch_min_bytes,
+            max_bytes=settings.fetch_max_bytes,
+            max_records=count,
+            batch_size=count,
+            share_acquire_mode=settings.acquire_mode,
+        )
+        leader.overdue_ms = now_ms + wait_ms + PATIENCE_MS
+        answer = self._submit(leader, request, ShareFetchResponse)
+        answer.add_done_callback(partial(self._fetched, leader, now_ms + wait_ms))
+        return leader.overdue_ms
+
+    def fetching_until_ms(self) -> int:
+        """Return until when to wait for the fetch in flight; 0 without one."""
+        return max((each.overdue_ms or 0 for each in self._leaders.values()), default=0)
+
+    def holds(self, record: ShareRecord) -> bool:
+        """Return whether the record is locked for this member, and not acknowledged."""
+        return self._leader_of(record) is not None
+
+    def acknowledge(self, record: ShareRecord, kind: int, on_result: OnResult | None) -> None:
+        """Send an acknowledgement soon; `on_result` gets its error, or None if it is confirmed."""
+        leader = self._leader_of(record)
+        if leader is None:
+            error = KafkaError.of(
+                ErrorCode.INVALID_RECORD_STATE,
+                f"this member no longer holds offset {record.offset}: it was acknowledged before, "
+                "its lock has expired, or the session with its leader has ended",
+            )
+        elif kind == RENEW and not _can_renew(leader.connection):
+            error = UnsupportedByCluster("the broker cannot renew locks: that needs Kafka 4.2")
+        else:
+            leader.session.acknowledge(record, kind, on_result)
+            self._send_soon()
+            return
+        self._finish(TopicPartition(*record[:2]), [on_result] if on_result else [], error)
+
+    async def flush(self) -> None:
+        """Send all acknowledgements, and wait for their results."""
+        for leader in self._leaders.values():
+            self._send_acknowledgements(leader)
+        if answers := [answer for each in self._leaders.values() for answer in each.acknowledging]:
+            await asyncio.wait(answers)
+
+    async def close(self) -> None:
+        """Send all acknowledgements, and close the sessions, which releases all other records."""
+        self.updated.close()
+        await self.flush()
+        answers = [
+            self._submit(each, each.session.close(), ShareAcknowledgeResponse)
+            for each in self._leaders.values()
+        ]
+        for answer in answers:
+            answer.add_done_callback(_response_of)  # A lost connection closes the session too.
+        if answers:
+            await asyncio.wait(answers, timeout=PATIENCE_MS / 1000)
+
+    def _by_leader(
+        self, names: Iterable[TopicPartition], now_ms: int
+    ) -> dict[int, set[SharePartition]]:
+        """Return the partitions that may be fetched, by leader."""
+        metadata = self._network.metadata
+        paused = {key: end_ms for key, end_ms in self._paused_until_ms.items() if end_ms > now_ms}
+        self._paused_until_ms = paused
+        by_leader: dict[int, set[SharePartition]] = {}
+        for name in names:
+            partition = SharePartition(metadata.topic_id(name.topic), *name)
+            if (node_id := metadata.leader(*name)) is None:
+                self._network.request_refresh()
+            elif partition not in paused and node_id not in paused:
+                by_leader.setdefault(node_id, set()).add(partition)
+        return by_leader
+
+    def _is_ready(self, node_id: int) -> bool:
+        """Return whether a leader can get a fetch; a new connection gets a new session."""
+        connection = self._network.ready(node_id, Lane.FETCHES)
+        if connection is None:
+            if (refusal := self._network.refusal(node_id, Lane.FETCHES)) is not None:
+                self._retry(node_id, refusal)
+            self.last_error = self._network.connection_error(node_id, Lane.FETCHES)
+            return False
+        old = self._leaders.get(node_id)
+        if old is None or old.connection is not connection:
+            if old is not None:
+                self._send_acknowledgements(old)  # They fail, and so get their results.
+            self._leaders[node_id] = _Leader(node_id, connection, self._new_session())
+        return self._leaders[node_id].overdue_ms is None
+
+    def _leader_of(self, record: ShareRecord) -> _Leader | None:
+        now_ms = self._network.now_ms()
+        for leader in self._leaders.values():
+            if leader.session.holds(record, now_ms) and not leader.connection.is_closed:
+                return leader
+        return None
+
+    def _submit(
+        self, leader: _Leader, request: object, response_class: type
+    ) -> "asyncio.Future[Any]":
+        """Send a request, which may have to wait behind a fetch; the future has any error."""
+        network = self._network
+        timeout_ms = network.settings.request_timeout_ms
+        timeout_ms += max((leader.overdue_ms or 0) - PATIENCE_MS - network.now_ms(), 0)
+        try:
+            return leader.connection.submit(request, response_class, timeout_ms)
+        except KafkaError as error:
+            answer = network.loop.create_future()
+            answer.set_exception(error)
+            return answer
+
+    def _fetched(self, leader: _Leader, latest_ms: int, answer: "asyncio.Future[Any]") -> None:
+        """Buffer the acquired records; the broker has locked them by `latest_ms`."""
+        response, now_ms = _response_of(answer), self._network.now_ms()
+        leader.overdue_ms, self.last_error = None, None
+        self.updated.fire()
+        if isinstance(response, KafkaError):
+            if not self.updated.is_closed:
+                leader.connection.abort(f"the share session has ended: {response}")
+                self._retry(leader.node_id, response)
+            return
+        self.lock_timeout_ms = response.acquisition_lock_timeout_ms or self.lock_timeout_ms
+        # Not from now on: this process may have stood still while the response was waiting.
+        expires_ms = min(latest_ms, now_ms) + response.acquisition_lock_timeout_ms
+        settings, count = self._settings, 0
+        for name, result in leader.session.results(response):
+            if result.error_code:
+                self._retry(name, self._error_in(leader, name, result, response))
+                continue
+            acquired = acquired_of(
+                name.topic, result, settings.max_decompressed_bytes, check_crcs=settings.check_crcs
+            )
+            leader.session.lock(name, acquired, expires_ms)
+            self.buffer += acquired.records
+            self.errors += acquired.errors
+            count += len(acquired.records)
+        self.pace.fetched(count, now_ms)
+        self._send_soon()
+
+    def _retry(self, where: SharePartition | int, error: KafkaError) -> None:
+        """Pause a partition or a broker; the program gets an error that is not retriable."""
+        network = self._network
+        self._paused_until_ms[where] = network.now_ms() + network.settings.retry_backoff_ms
+        subject = (
+            f"broker {where}" if isinstance(where, int) else f"{where.topic}-{where.partition}"
+        )
+        if SHARE_FETCH[error.code].asks_again:
+            self.last_error = error
+            network.retry_log.note("ShareFetch", subject, error)
+        elif all(each.code is not error.code for each in self.errors):
+            self.errors.append(type(error)(f"{subject}: {error}"))
+
+    def _error_in(
+        self, leader: _Leader, name: SharePartition, result: Any, response: Any
+    ) -> KafkaError:
+        """Return the error of a partition in a response; follow its hint to a new leader."""
+        metadata, hint = self._network.metadata, result.current_leader
+        if SHARE_FETCH[result.error_code] is Reaction.REFRESH:
+            for each in response.node_endpoints:
+                address = BrokerAddress(each.node_id, each.host, each.port, each.rack)
+                metadata.brokers[each.node_id] = address
+            metadata.update_leader(name.topic, name.partition, hint.leader_id, hint.leader_epoch)
+            self._network.request_refresh()
+        if result.error_code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH):
+            leader.session.unlock(name)
+        return error_of(result.error_code, result.error_message)
+
+    def _send_soon(self) -> None:
+        if not self._is_send_due:
+            self._is_send_due = True
+            self._network.loop.call_soon(self._send_unless_busy)
+
+    def _send_unless_busy(self) -> None:
+        self._is_send_due = False
+        for leader in self._leaders.values():
+            if not leader.acknowledging:
+                self._send_acknowledgements(leader)
+
+    def _send_acknowledgements(self, leader: _Leader) -> None:
+        for request, sent in leader.session.take_requests():
+            answer = self._submit(leader, request, ShareAcknowledgeResponse)
+            leader.acknowledging.add(answer)
+            renewed_ms = self._network.now_ms() if request.is_renew_ack else None
+            answer.add_done_callback(partial(self._acknowledged, leader, sent, renewed_ms))
+
+    def _acknowledged(
+        self,
+        leader: _Leader,
+        sent: ByPartition,
+        renewed_ms: int | None,
+        answer: "asyncio.Future[Any]",
+    ) -> None:
+        """Report the results of a request; `renewed_ms` is when it was sent, if it renews."""
+        leader.acknowledging.remove(answer)
+        response = _response_of(answer)
+        errors: dict[SharePartition, KafkaError | None] = {}
+        if isinstance(response, KafkaError):
+            leader.connection.abort(f"the share session has ended: {response}")
+            errors = dict.fromkeys(sent, response)
+        else:
+            self.lock_timeout_ms = response.acquisition_lock_timeout_ms or self.lock_timeout_ms
+            for name, result in leader.session.results(response):
+                has_failed = bool(result.error_code)
+                errors[name] = (
+                    self._error_in(leader, name, result, response) if has_failed else None
+                )
+        for name, each in sent.items():
+            error = errors[name] if name in errors else KafkaError("the response has no result")
+            if error is None and renewed_ms is not None:
+                leader.session.renewed(name, each.ranges, renewed_ms + (self.lock_timeout_ms or 0))
+            self._finish(TopicPartition(name.topic, name.partition), each.on_result, error)
+        self._send_acknowledgements(leader)
+
+    def _finish(
+        self, name: TopicPartition, on_result: list[OnResult], error: KafkaError | None
+    ) -> None:
+        if error is not None:
+            self.failed.setdefault(name, error)
+            if self._network.now_ms() >= self._quiet_until_ms:
+                self._quiet_until_ms = self._network.now_ms() + LOG_EVERY_MS
+                log.warning("records of %s-%d may be delivered again: %s", *name, named(error))
+        for call in on_result:
+            call(error)
+
+
+def _response_of(answer: "asyncio.Future[Any]") -> Any:
+    """Return the response, or the KafkaError of the whole request."""
+    error = answer.exception()
+    if error is not None:
+        return error if isinstance(error, KafkaError) else KafkaError(repr(error))
+    response = answer.result()
+    return (
+        error_of(response.error_code, response.error_message) if response.error_code else response
+    )
+
+
+def _can_renew(connection: Connection) -> bool:
+    return connection.version_of(ShareAcknowledgeResponse) >= _FIRST_VERSION_WITH_RENEWAL

@@ -1,0 +1,49 @@
+"""Which records a program has processed, for implicit acknowledgement. PURE.
+
+A taker is the task or thread that got the records. Its records are
+
+    accepted   when it asks for more, commits, closes without an exception, or returns
+    released   when it raises or is cancelled, or when the consumer closes in any other way
+
+Python does not tell an iterator whether `break` or an exception has ended a loop. So a record from
+a loop is accepted only when the same loop asks for the next one, or by a commit.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from ...protocol.api.share_acknowledge import ACCEPT, RELEASE
+from ..record import ShareRecord
+
+
+class Takers:
+    """The records that tasks or threads are processing."""
+
+    def __init__(self, has_succeeded: Callable[[Any], bool | None]) -> None:
+        """`has_succeeded` tells whether a taker has returned normally; None while it runs."""
+        self._has_succeeded = has_succeeded
+        self._taken: dict[object, tuple[dict[int, ShareRecord], object]] = {}
+        """The records by `id`, and the loop, of each taker."""
+
+    def take(self, taker: object, records: list[ShareRecord], loop: object = None) -> None:
+        """Note the records that a taker gets; `loop` stands for its `for` loop, if it has one."""
+        self._taken[taker] = {id(record): record for record in records}, loop
+
+    def discard(self, record: ShareRecord) -> None:
+        """Forget a record that the program has acknowledged itself."""
+        for records, _ in self._taken.values():
+            records.pop(id(record), None)
+
+    def commit(self, taker: object) -> Iterator[tuple[ShareRecord, int]]:
+        """Like `finish`, for a taker that declares its records processed, even in a loop."""
+        _, loop = self._taken.get(taker, (None, None))
+        return self.finish(taker, loop)
+
+    def finish(self, taker: object, loop: object = None) -> Iterator[tuple[ShareRecord, int]]:
+        """Yield the records of this taker and of those that have ended, with ACCEPT or RELEASE."""
+        for each in list(self._taken):
+            has_succeeded = each is taker or self._has_succeeded(each)
+            if has_succeeded is not None:
+                records, their_loop = self._taken.pop(each)
+                kind = ACCEPT if has_succeeded and their_loop in (None, loop) else RELEASE
+                yield from ((record, kind) for record in records.values())

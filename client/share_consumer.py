@@ -1,0 +1,465 @@
+"""The share consumer: a member of a share group, which hands out single records (KIP-932).
+
+    leader ──fetch, lock──> getone, getmany, async for ──acknowledge──> leader
+
+Any number of members read the same partition. The leader locks each record for the member that has
+fetched it. The member then
+
+    accepts it    it is processed
+    releases it   some member gets it again, until the group's delivery limit
+    rejects it    no member gets it again
+    renews it     its lock starts again
+
+If the lock expires, or the member closes or fails, the record is released.
+
+Invariants: a record is accepted only by `acknowledge`, or after the program has processed it (see
+share/takers). Records are fetched only while a call waits for them (see share/pace). A record is
+not handed out after its lock has ended. Every wait has a time limit, except that of `async for`.
+"""
+
+import asyncio
+import logging
+import sys
+from collections.abc import AsyncIterator, Iterable, Mapping
+from dataclasses import replace
+from functools import partial
+from random import Random
+from types import TracebackType
+from typing import Any, Final, Literal, NamedTuple, Self, Unpack
+
+from ..protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
+from ..protocol.api.share_fetch import BATCH_OPTIMIZED, RECORD_LIMIT
+from ..protocol.compression import MAX_DECOMPRESSED_BYTES
+from ..protocol.errors import ErrorCode, KafkaError
+from ..protocol.topic_partition import TopicPartition
+from .client import Client
+from .config import options_of, suggest_keywords, value_of
+from .consume.subscription import Deserializer, TopicSelection
+from .errors import ClientNotRunning, KafkaTimeout, UnsupportedByCluster, last_error
+from .group.coordinator import Coordinator
+from .group.driver import MembershipDriver
+from .group.member import MemberSettings
+from .network.network import Network
+from .network.reactions import METADATA
+from .record import ShareRecord
+from .security_options import SecurityOptions
+from .share.fetcher import FetcherSettings, ShareFetcher
+from .share.member import ShareMember
+from .share.session import ShareSession
+from .share.takers import Takers
+
+log = logging.getLogger(__name__)
+
+AcknowledgementMode = Literal["implicit", "explicit"]
+AcquireMode = Literal["record_limit", "batch_optimized"]
+AcknowledgeType = Literal["accept", "release", "reject", "renew"]
+
+YIELD_EVERY_MS: Final = 20
+"""While a program takes buffered records, the loop gets a turn this often, to acknowledge them."""
+HEARTBEAT_MS: Final = 10_000
+"""The time limit of a heartbeat; then the coordinator is looked up again."""
+FOR_EVER_MS: Final = 10**12
+
+_IS_IMPLICIT: Final = {"implicit": True, "explicit": False}
+_ACQUIRE_MODES: Final = {"record_limit": RECORD_LIMIT, "batch_optimized": BATCH_OPTIMIZED}
+_TYPES: Final = {"accept": ACCEPT, "release": RELEASE, "reject": REJECT, "renew": RENEW}
+
+
+class _Parts(NamedTuple):
+    network: Network
+    driver: MembershipDriver[ShareMember]
+    fetcher: ShareFetcher
+    takers: Takers
+
+
+class ShareConsumer(Client[_Parts]):
+    """Reads records as a member of a share group; several tasks may use it.
+
+    A new group starts at the latest offset, unless its config `share.auto.offset.reset` says
+    otherwise. Records come in no guaranteed order.
+    """
+
+    _is_interrupted = False
+    _yield_at_ms = 0
+
+    @suggest_keywords
+    def __init__(
+        self,
+        *topics: str,
+        group_id: str,
+        bootstrap_servers: str | list[str] = "localhost:9092",
+        client_id: str = "minikafka",
+        acknowledgement_mode: AcknowledgementMode = "implicit",
+        acquire_mode: AcquireMode = "record_limit",
+        max_poll_records: int = 500,
+        fetch_min_bytes: int = 1,
+        fetch_max_bytes: int = 50 << 20,
+        fetch_max_wait_ms: int = 500,
+        max_decompressed_bytes: int | None = None,
+        check_crcs: bool = True,
+        key_deserializer: Deserializer | None = None,
+        value_deserializer: Deserializer | None = None,
+        allow_auto_create_topics: bool = True,
+        default_api_timeout_ms: int = 60_000,
+        request_timeout_ms: int = 30_000,
+        retry_backoff_ms: int = 100,
+        metadata_max_age_ms: int = 300_000,
+        random: Random | None = None,
+        **security: Unpack[SecurityOptions],
+    ) -> None:
+        """Check the options; raises ValueError or TypeError. `start` opens the connections."""
+        if not group_id:
+            raise ValueError("group_id is empty: give the share group a name")
+        if not max_poll_records:
+            raise ValueError("max_poll_records must be 1 or more")
+        super().__init__(
+            "share consumer",
+            bootstrap_servers=bootstrap_servers,
+            client_id=client_id,
+            request_timeout_ms=request_timeout_ms,
+            retry_backoff_ms=retry_backoff_ms,
+            metadata_max_age_ms=metadata_max_age_ms,
+            allow_auto_create_topics=allow_auto_create_topics,
+            random=random,
+            security=security,
+        )
+        self._group_id = group_id
+        self._topics = TopicSelection(topics).topics
+        self._is_implicit = value_of(_IS_IMPLICIT, "acknowledgement_mode", acknowledgement_mode)
+        self._settings = FetcherSettings(
+            acquire_mode=value_of(_ACQUIRE_MODES, "acquire_mode", acquire_mode),
+            fetch_min_bytes=fetch_min_bytes,
+            fetch_max_bytes=fetch_max_bytes,
+            fetch_max_wait_ms=fetch_max_wait_ms,
+            max_decompressed_bytes=max_decompressed_bytes or MAX_DECOMPRESSED_BYTES,
+            check_crcs=check_crcs,
+        )
+        self._max_poll_records = max_poll_records
+        self._deserializers = key_deserializer, value_deserializer
+        self._timeout_ms = default_api_timeout_ms
+
+    @classmethod
+    def from_config(cls, config: Mapping[str, object], *topics: str) -> Self:
+        """Create a share consumer from options with Java names, as strings or typed (see config).
+
+        Raises ValueError for an option that is unknown or not supported.
+        """
+        return cls(*topics, **options_of(cls, config))
+
+    @property
+    def group_id(self) -> str:
+        """The share group."""
+        return self._group_id
+
+    @property
+    def bootstrap_servers(self) -> list[str]:
+        """The bootstrap servers from the options, as HOST:PORT."""
+        return [f"{host}:{port}" for host, port in self._network_settings.bootstrap_servers]
+
+    @property
+    def lock_timeout_ms(self) -> int | None:
+        """How long the group locks a record; None before the first fetch."""
+        return None if self._running is None else self._running.fetcher.lock_timeout_ms
+
+    async def start(self) -> Self:
+        """Find the cluster and the topics; the consumer joins its group in the background.
+
+        Raises CannotConnect or KafkaTimeout, UnknownTopicOrPartition for a missing topic, and
+        UnsupportedByCluster if the cluster has no share groups.
+        """
+        return await super().start()
+
+    async def _start(self) -> None:
+        if self._running is not None:
+            return
+        network = self._new_network()
+        await network.start()
+        try:
+            if network.feature_level("share.version") == 0:
+                raise UnsupportedByCluster(ShareMember.UNSUPPORTED)
+            for name in self._topics:
+                await network.topic(name, self._timeout_ms)
+        except BaseException:
+            await network.close()
+            raise
+        backoff_ms = network.settings.retry_backoff_ms
+        settings = MemberSettings(self._group_id, None, HEARTBEAT_MS, 0, FOR_EVER_MS, backoff_ms)
+        member = ShareMember(settings, self._random.randbytes(16))
+        fetcher = ShareFetcher(
+            network, self._settings, lambda: ShareSession(self._group_id, member.member_id)
+        )
+
+        def follow_assignment() -> None:
+            while member.begin_change() is not None:
+                driver.perform(member.end_change(network.now_ms()))
+            fetcher.updated.fire()
+
+        coordinator = Coordinator(network, self._group_id)
+        driver = MembershipDriver(network, coordinator, member, follow_assignment, lambda: None)
+        self._running = _Parts(network, driver, fetcher, Takers(self._has_succeeded))
+        driver.start()
+        self._subscribe()
+
+    async def close(self) -> None:
+        """Send the acknowledgements, release all other records, leave the group and disconnect.
+
+        In implicit mode, this accepts the records from the caller's last `getone` or `getmany`,
+        but not during an exception, as in `finally`.
+        """
+        await self._close(None if sys.exception() else asyncio.current_task())
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        """Close; after an error, do not accept records that the program may not have finished."""
+        await self._close(None if error else asyncio.current_task())
+
+    def subscribe(self, topics: Iterable[str]) -> None:
+        """Read these topics instead of the previous ones; they can be created later."""
+        self._topics = TopicSelection(topics).topics
+        if self._running is not None:
+            self._subscribe()
+
+    def subscription(self) -> set[str]:
+        """Return the subscribed topics."""
+        return set(self._topics)
+
+    def assignment(self) -> set[TopicPartition]:
+        """Return the partitions from which this member gets records; others may get some too."""
+        return set() if self._running is None else set(self._running.driver.member.owned)
+
+    async def getone(self, timeout_ms: int | None = None) -> ShareRecord:
+        """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
+        return await self._getone(asyncio.current_task(), timeout_ms)
+
+    async def getmany(
+        self, timeout_ms: int = 0, max_records: int | None = None
+    ) -> dict[TopicPartition, list[ShareRecord]]:
+        """Fetch records and return them by partition; wait up to `timeout_ms` for the first one.
+
+        Returns at most `max_records`, by default max_poll_records; their locks all run from now on.
+        The dict is empty if no records arrive.
+        """
+        return await self._getmany(asyncio.current_task(), timeout_ms, max_records)
+
+    async def __aiter__(self) -> AsyncIterator[ShareRecord]:
+        """Yield records without end, as `async for record in consumer`.
+
+        If `break` or an exception ends the loop, its last record is not accepted implicitly.
+        """
+        loop = object()
+        while True:
+            yield await self._getone(asyncio.current_task(), FOR_EVER_MS, loop)
+
+    def acknowledge(
+        self, record: ShareRecord, kind: AcknowledgeType = "accept"
+    ) -> "asyncio.Future[None]":
+        """Accept, release or reject a record, or renew its lock; this is sent in the background.
+
+        You may await the result. It raises InvalidRecordState if the lock has ended, and other
+        KafkaErrors if the broker has not confirmed it. Then the record may be delivered again.
+        """
+        code = value_of(_TYPES, "kind", kind)
+        if not isinstance(record, ShareRecord):  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise TypeError(f"acknowledge() takes a ShareRecord, not {type(record).__name__}")
+        network, _, fetcher, takers = self._require_running()
+        self._lifetime.check_loop()
+        if code != RENEW:
+            takers.discard(record)
+        result: asyncio.Future[None] = network.loop.create_future()
+        fetcher.acknowledge(record, code, partial(_resolve, result))
+        return result
+
+    def holds(self, record: ShareRecord) -> bool:
+        """Return whether the record is still locked for this member, and not acknowledged."""
+        return self._running is not None and self._running.fetcher.holds(record)
+
+    async def commit(self) -> dict[TopicPartition, KafkaError]:
+        """Wait for all acknowledgements; in implicit mode, first accept the caller's records.
+
+        Returns an error for each partition in which one has failed since the last commit.
+        """
+        return await self._commit(asyncio.current_task())
+
+    def hand_over(self) -> None:
+        """For a Worker, acknowledge nothing implicitly, and fetch no more than it asks for."""
+        if self._running is not None:
+            raise ValueError(
+                "this consumer was started before the Worker was created: "
+                "let the Worker start and close it"
+            )
+        self._is_implicit = False
+        self._settings = replace(self._settings, acquire_mode=RECORD_LIMIT)
+
+    def interrupt(self) -> None:
+        """Let a waiting `getmany` return at once, because a Worker stops."""
+        self._is_interrupted = True
+        if self._running is not None:
+            self._running.fetcher.updated.fire()
+
+    def topic_id(self, topic: str) -> bytes:
+        """For a Worker, return the id of a topic that it reads; 16 zero bytes if it is unknown."""
+        return self._require_running().network.metadata.topic_id(topic)
+
+    def known_servers(self) -> list[str]:
+        """For a Worker, return bootstrap servers and brokers: the first may have gone by now."""
+        brokers = self._running.network.metadata.brokers.values() if self._running else ()
+        return sorted({*self.bootstrap_servers, *(f"{each.host}:{each.port}" for each in brokers)})
+
+    async def _getone(
+        self, taker: object, timeout_ms: int | None, loop: object = None
+    ) -> ShareRecord:
+        timeout_ms = self._timeout_ms if timeout_ms is None else timeout_ms
+        for record in await self._take(taker, timeout_ms, None, loop):
+            return record
+        _, driver, fetcher, _ = self._require_running()
+        why = "" if driver.member.owned else ": no partitions assigned"
+        error = driver.member.problem or fetcher.last_error
+        raise KafkaTimeout(f"no records within {timeout_ms} ms{why}{last_error(error)}")
+
+    async def _getmany(
+        self, taker: object, timeout_ms: int, max_records: int | None
+    ) -> dict[TopicPartition, list[ShareRecord]]:
+        count = self._max_poll_records if max_records is None else max_records
+        batches: dict[TopicPartition, list[ShareRecord]] = {}
+        for record in await self._take(taker, timeout_ms, count):
+            batches.setdefault(TopicPartition(record.topic, record.partition), []).append(record)
+        return batches
+
+    async def _take(
+        self, taker: object, timeout_ms: int, count: int | None, loop: object = None
+    ) -> list[ShareRecord]:
+        """Return up to `count` records; with None one, although a fetch may get more."""
+        network, driver, fetcher, takers = running = self._require_running()
+        self._lifetime.check_loop()
+        self._is_interrupted = False
+        _settle(fetcher, takers.finish(taker, loop))
+        deadline_ms = network.now_ms() + timeout_ms
+        if network.now_ms() >= self._yield_at_ms:
+            self._yield_at_ms = network.now_ms() + YIELD_EVERY_MS
+            await asyncio.sleep(0)
+        may_fetch, overdue_ms = True, 0
+        while self._running is running:
+            if records := self._from_buffer(fetcher, 1 if count is None else count):
+                if self._is_implicit:
+                    takers.take(taker, records, loop)
+                return records
+            if self._is_interrupted or (count is not None and count <= 0):
+                return []
+            self._raise_refusal(running)
+            now_ms = network.now_ms()
+            if may_fetch or now_ms < deadline_ms:
+                wanted = count or min(fetcher.pace.count(now_ms), self._max_poll_records)
+                overdue_ms = fetcher.fetch(driver.member.owned, wanted, deadline_ms) or overdue_ms
+            may_fetch = False
+            # Wait for a fetch even after the deadline: its records would be locked for nothing.
+            until_ms = max(deadline_ms, min(overdue_ms, fetcher.fetching_until_ms()))
+            pause_ms = max(network.settings.retry_backoff_ms, 1)
+            has_update = await fetcher.updated.wait(min(until_ms, now_ms + pause_ms))
+            if not has_update and not fetcher.buffer and network.now_ms() >= until_ms:
+                return []
+        raise ClientNotRunning("this share consumer was closed during this call")
+
+    def _from_buffer(self, fetcher: ShareFetcher, count: int) -> list[ShareRecord]:
+        """Take records that are still locked; an error comes at a call that has none."""
+        records: list[ShareRecord] = []
+        while fetcher.buffer and len(records) < count and not fetcher.errors:
+            record = fetcher.buffer.popleft()
+            if not fetcher.holds(record):
+                continue
+            try:
+                records.append(self._deserialized(record))
+            except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
+                fetcher.acknowledge(record, RELEASE, None)
+                where = f"{record.topic}-{record.partition} offset {record.offset}"
+                error = KafkaError.of(
+                    ErrorCode.INVALID_RECORD, f"{where} cannot be decoded: {cause}"
+                )
+                error.__cause__ = cause
+                fetcher.errors.append(error)
+        if fetcher.errors and not records:
+            raise fetcher.errors.popleft()
+        return records
+
+    def _deserialized(self, record: ShareRecord) -> ShareRecord:
+        if not any(self._deserializers):
+            return record
+        key, value = (
+            data if data is None or deserialize is None else deserialize(data)
+            for deserialize, data in zip(
+                self._deserializers, (record.key, record.value), strict=True
+            )
+        )
+        return ShareRecord.of(record._replace(key=key, value=value), record.delivery_count)
+
+    def _raise_refusal(self, running: _Parts) -> None:
+        """Raise the error if the cluster refuses the member or a topic; then ask again."""
+        network, driver, _, _ = running
+        if effects := driver.member.poll(network.now_ms()):
+            driver.perform(effects)
+        driver.member.raise_error()
+        for name, code in network.metadata.errors.items():
+            if name in self._topics and not METADATA[code].asks_again:
+                del network.metadata.errors[name]
+                network.request_refresh()
+                raise KafkaError.of(code, f"topic {name!r}: {code.message}")
+
+    def _subscribe(self) -> None:
+        network, driver, _, _ = self._require_running()
+        network.track(self._topics)
+        driver.perform(driver.member.subscribe(self._topics, network.now_ms()))
+
+    async def _commit(self, taker: object) -> dict[TopicPartition, KafkaError]:
+        _, _, fetcher, takers = self._require_running()
+        self._lifetime.check_loop()
+        _settle(fetcher, takers.commit(taker))
+        await fetcher.flush()
+        failed, fetcher.failed = fetcher.failed, {}
+        return failed
+
+    def _has_succeeded(self, taker: Any) -> bool | None:
+        """Return whether a task that has taken records has returned; None while it runs."""
+        if not taker.done():
+            return None
+        if not taker.cancelled() and (error := taker.exception()) is not None:
+            # asyncio no longer logs an exception that has been asked for.
+            log.warning("releasing the records of a task that has raised %r", error)
+        return not taker.cancelled() and taker.exception() is None
+
+    async def _end(self) -> None:
+        """Close for a program that has not."""
+        await self._close(None)
+
+    async def _close(self, taker: object) -> None:
+        """Close; `taker` has processed its records, if there is one."""
+        if self._running is None:
+            return
+        self._lifetime.check_loop()
+        (network, driver, fetcher, takers), self._running = self._running, None
+        self._lifetime.closed()
+        try:
+            _settle(fetcher, takers.finish(taker))
+            await fetcher.close()
+            await driver.close()
+        finally:
+            await network.close()
+
+
+def _settle(fetcher: ShareFetcher, records: Iterable[tuple[ShareRecord, int]]) -> None:
+    """Send implicit acknowledgements."""
+    for record, kind in records:
+        if kind == ACCEPT or fetcher.holds(record):
+            fetcher.acknowledge(record, kind, None)
+
+
+def _resolve(result: "asyncio.Future[None]", error: KafkaError | None) -> None:
+    if result.cancelled():
+        return
+    if error is None:
+        result.set_result(None)
+    else:
+        result.set_exception(error)
+        result.exception()  # The fetcher logs it, so asyncio need not.
