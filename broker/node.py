@@ -27,6 +27,7 @@ import asyncio
 import logging
 from collections.abc import Coroutine
 from dataclasses import replace
+from functools import cached_property
 from random import Random, SystemRandom
 from typing import TYPE_CHECKING, cast
 
@@ -194,7 +195,7 @@ class Node:
         await self.ports.bind(self._server, self._control, self._endpoints)
         self._dir.open(self.config.node_id, self.config.cluster_id)
         self._create_parts()
-        context = self._context()
+        context = self._context
         self._add_gate(context)
         self._secure_control_port(context)
         if self.config.is_clustered:
@@ -316,9 +317,16 @@ class Node:
             loop=self._loop,
             group_loop=self._group_loop,
             take_producer_id=self._producer_ids.take,
+            create_topic=self._create_internal_topic,
+            coordinator_of=lambda topic: self._coordinators.start(topic),
         )
         self._controller.listeners.append(lambda _record, _offset: parts.metadata_changed())
         return Coordinators(parts)
+
+    async def _create_internal_topic(self, name: str) -> None:
+        from .handlers.shared.topics import create_internal_topic  # On use, for a fast start.
+
+        await create_internal_topic(name, self._context)
 
     def _quorum_config(self) -> QuorumConfig:
         config, identity = self.config, self._dir.identity
@@ -364,6 +372,7 @@ class Node:
 
             self._control_security = ControlSecurity(context, self._server.admission)
 
+    @cached_property
     def _context(self) -> Context:
         return Context(
             self._live,

@@ -151,6 +151,11 @@ class Image:
         name = self.topic_names.get(topic_id)
         return None if name is None else self.topics[name]
 
+    def has_partition(self, topic_id: bytes, index: int) -> bool:
+        """Return whether the topic with this id exists, and has this partition."""
+        topic = self.topic_by_id(topic_id)
+        return topic is not None and index in topic.partitions
+
     def is_alive(self, broker_id: int) -> bool:
         """Return whether a broker is registered and not fenced."""
         broker = self.brokers.get(broker_id)

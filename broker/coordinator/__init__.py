@@ -7,4 +7,5 @@ coordinator    finds the shard of a key, such as a group id; starts and ends sha
 shard          one partition of an internal topic: loads the state from it, and writes changes to it
 table          the state that a compacted log describes, with open and ended transactions
 brokers        requests to other brokers
+outcome        lets a coroutine wait for a callback
 """

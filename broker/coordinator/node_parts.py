@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ...protocol.errors import ErrorCode
 from ...transport.connector import Connector
@@ -39,6 +39,10 @@ class NodeParts:
     """Runs the timers of groups; the test kit can advance its time."""
     take_producer_id: Callable[[], Awaitable[int | ErrorCode]]
     """Returns an unused producer id, or an error."""
+    create_topic: Callable[[str], Awaitable[None]]
+    """Creates an internal topic; returns when `image` has it, or after a failure."""
+    coordinator_of: Callable[[str], Any]
+    """Returns this node's coordinator for an internal topic; see `Coordinators.start`."""
     _brokers: "Brokers | None" = field(default=None, init=False)
 
     @property

@@ -17,6 +17,7 @@ from ..config import BrokerConfig
 
 OFFSETS_TOPIC: Final = "__consumer_offsets"
 TRANSACTIONS_TOPIC: Final = "__transaction_state"
+SHARE_STATE_TOPIC: Final = "__share_group_state"
 TRANSACTION_VERSION: Final = "transaction.version"
 GROUP_VERSION: Final = "group.version"
 SHARE_VERSION: Final = "share.version"
@@ -71,6 +72,17 @@ def _transactions_options(config: BrokerConfig) -> TopicOptions:
     )
 
 
+def _share_state_options(config: BrokerConfig) -> TopicOptions:
+    configs = {"segment.bytes": str(config.share_coordinator_state_topic_segment_bytes)}
+    if config.share_coordinator_state_topic_min_isr > 0:
+        configs["min.insync.replicas"] = str(config.share_coordinator_state_topic_min_isr)
+    return TopicOptions(
+        config.share_coordinator_state_topic_num_partitions,
+        config.share_coordinator_state_topic_replication_factor,
+        configs,
+    )
+
+
 INTERNAL_TOPICS: Final[dict[str, InternalTopic]] = {
     OFFSETS_TOPIC: InternalTopic(
         ".group.coordinator:GroupCoordinator", key_type=0, options=_offsets_options
@@ -83,6 +95,12 @@ INTERNAL_TOPICS: Final[dict[str, InternalTopic]] = {
         feature=NeededFeature(
             TRANSACTION_VERSION, "transactions", ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
         ),
+    ),
+    SHARE_STATE_TOPIC: InternalTopic(
+        ".share.coordinator:ShareCoordinator",
+        key_type=2,
+        options=_share_state_options,
+        feature=NeededFeature(SHARE_VERSION, "share groups", ErrorCode.COORDINATOR_NOT_AVAILABLE),
     ),
 }
 

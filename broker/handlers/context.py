@@ -10,7 +10,7 @@ from ..controller.configs import LiveConfig
 from ..controller.controller import Controller
 from ..controller.producer_ids import ProducerIds
 from ..coordinator.coordinators import Coordinators
-from ..coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
 from ..process import WallClock
 from ..refusal_log import RefusalLog
 from ..replica.fetch_sessions import FetchSessions
@@ -21,6 +21,7 @@ from .exchange import Exchange
 
 if TYPE_CHECKING:
     from ..group.coordinator import GroupCoordinator
+    from ..share.coordinator import ShareCoordinator
     from ..transaction.coordinator import TransactionCoordinator
 
 
@@ -58,6 +59,11 @@ class Context:
     def transactions(self) -> "TransactionCoordinator":
         """The transaction coordinator; the first use creates it."""
         return self.coordinators.start(TRANSACTIONS_TOPIC)
+
+    @property
+    def share_states(self) -> "ShareCoordinator":
+        """The share coordinator; the first use creates it."""
+        return self.coordinators.start(SHARE_STATE_TOPIC)
 
     @property
     def config(self) -> BrokerConfig:

@@ -24,7 +24,7 @@ from .exchange import Exchange
 from .shared.topics import alive_endpoint, create_internal_topic
 
 FIRST_VERSION_WITH_KEYS = 4
-NO_SUCH_KIND = "coordinators are supported only for consumer groups and transactions"
+NO_SUCH_KIND = "coordinators are supported only for groups, transactions and share partitions"
 
 
 def handle(

@@ -159,6 +159,16 @@ _ROWS = (
         needs(DESCRIBE_CONFIGS, CLUSTER)),
     Api("describe_topic_partitions",       (0, 0),  IN_TURN,   LOCAL,      4,
         in_handler(DESCRIBE, TOPIC)),
+    Api("initialize_share_group_state",    (0, 0),  PIPELINED, LOCAL,     12,
+        needs(CLUSTER_ACTION, CLUSTER)),
+    Api("read_share_group_state",          (0, 0),  PIPELINED, LOCAL,     12,
+        needs(CLUSTER_ACTION, CLUSTER)),
+    Api("write_share_group_state",         (0, 1),  PIPELINED, LOCAL,     12,
+        needs(CLUSTER_ACTION, CLUSTER)),
+    Api("delete_share_group_state",        (0, 0),  PIPELINED, LOCAL,     12,
+        needs(CLUSTER_ACTION, CLUSTER)),
+    Api("read_share_group_state_summary",  (0, 1),  PIPELINED, LOCAL,     12,
+        needs(CLUSTER_ACTION, CLUSTER)),
 )
 # fmt: on
 APIS: dict[int, Api] = {int(api.key): api for api in _ROWS}

@@ -11,10 +11,11 @@ new leader delivers such records again.
 Two epochs fence writers. The *state epoch* rises when an administrator resets the start offset. The
 *leader epoch* is that of the last leader of the partition that has read the state.
 
-A write only moves forward: it neither lowers the start offset nor changes a finished record. So a
-request that arrives late or twice takes no acknowledgement back.
+A write only moves forward: it lowers neither the start offset nor a delivery count, and changes no
+finished record. So a request that arrives late or twice takes no acknowledgement back.
 """
 
+from base64 import urlsafe_b64encode
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
@@ -34,6 +35,12 @@ class SharePartitionKey(NamedTuple):
     group_id: str
     topic_id: bytes
     partition: int
+
+    @property
+    def coordinator_key(self) -> str:
+        """The key in FindCoordinator, whose hash chooses the partition of the internal topic."""
+        topic_id = urlsafe_b64encode(self.topic_id).rstrip(b"=").decode()
+        return f"{self.group_id}:{topic_id}:{self.partition}"
 
 
 class DeliveryState(IntEnum):
@@ -58,8 +65,25 @@ class StateBatch(NamedTuple):
     delivery_state: int
     delivery_count: int
 
+    @property
+    def progress(self) -> tuple[int, int]:
+        """Of two batches for a record, the one with more progress counts, or else the first."""
+        if self.delivery_state in _FINISHED:
+            return DeliveryState.ARCHIVED, 0
+        return self.delivery_state, self.delivery_count
+
 
 _FIRST, _LAST = attrgetter("first_offset"), attrgetter("last_offset")
+
+
+class ShareSummary(NamedTuple):
+    """The progress of a share partition; the defaults are for one without a state."""
+
+    state_epoch: int = 0
+    leader_epoch: int = NO_EPOCH
+    start_offset: int = NO_OFFSET
+    delivery_complete_count: int = -1
+    """The number of finished records above the start offset (KIP-1226)."""
 
 
 class ShareState(NamedTuple):
@@ -70,10 +94,10 @@ class ShareState(NamedTuple):
     start_offset: int = NO_OFFSET
     batches: tuple[StateBatch, ...] = ()
 
-    @property
-    def delivery_complete_count(self) -> int:
-        """The number of finished records above the start offset (KIP-1226)."""
-        return sum(last - first + 1 for first, last, state, _ in self.batches if state in _FINISHED)
+    def summary(self) -> ShareSummary:
+        """Return the state with a count in place of the batches."""
+        count = sum(last - first + 1 for first, last, kind, _ in self.batches if kind in _FINISHED)
+        return ShareSummary(self.state_epoch, self.leader_epoch, self.start_offset, count)
 
     def initialized(self, state_epoch: int, start_offset: int) -> "ShareState | ErrorCode":
         """Return the state at the start of a state epoch. A repeated request changes nothing."""
@@ -104,7 +128,7 @@ class ShareState(NamedTuple):
         return ErrorCode.NONE
 
     def updated(self, start_offset: int, changes: Iterable[StateBatch]) -> "ShareState":
-        """Return the state after a write; of changes that overlap, the later one counts."""
+        """Return the state after a write, whose changes may have any order and overlap."""
         start_offset = max(start_offset, self.start_offset)
         batches = list(self.batches)
         for change in changes:
@@ -123,7 +147,7 @@ def _overlaid(batches: Sequence[StateBatch], change: StateBatch) -> Iterator[Sta
     """Yield the pieces of the batches that stay, and those of `change` between them, in order."""
     first, last, state, count = change
     position = first
-    for kept in _kept(batches, first, last):
+    for kept in _kept(batches, change):
         if position < kept.first_offset and position <= last:
             yield StateBatch(position, min(last, kept.first_offset - 1), state, count)
         yield kept
@@ -132,10 +156,11 @@ def _overlaid(batches: Sequence[StateBatch], change: StateBatch) -> Iterator[Sta
         yield StateBatch(position, last, state, count)
 
 
-def _kept(batches: Sequence[StateBatch], first: int, last: int) -> Iterator[StateBatch]:
-    """Yield the finished batches, and the pieces of the others outside of these offsets."""
+def _kept(batches: Sequence[StateBatch], change: StateBatch) -> Iterator[StateBatch]:
+    """Yield the batches, or their pieces, that a change does not replace."""
+    first, last, progress = change.first_offset, change.last_offset, change.progress
     for batch in batches:
-        if batch.delivery_state in _FINISHED:
+        if batch.progress >= progress:
             yield batch
             continue
         if batch.first_offset < first:

@@ -135,6 +135,11 @@ CASES = (
     Case("list_transactions", ""),
     Case("list_config_resources", "describe-configs cluster"),
     Case("describe_topic_partitions", "describe topic"),
+    Case("initialize_share_group_state", NODES, {"partition": 5}),
+    Case("read_share_group_state", NODES, {"partition": 5}),
+    Case("write_share_group_state", NODES, {"partition": 5}),
+    Case("delete_share_group_state", NODES, {"partition": 5}),
+    Case("read_share_group_state_summary", NODES, {"partition": 5}),
 )
 _VALUES: dict[str, Any] = {
     **dict.fromkeys(("group_id", "key"), "acl-group"),

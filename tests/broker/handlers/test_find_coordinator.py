@@ -59,8 +59,17 @@ async def test_a_broker_of_an_earlier_release_prevents_transactions(node: Served
     assert "__transaction_state" not in node.node._controller.image.topics
 
 
-async def test_a_share_group_is_refused(node: ServedNode) -> None:
-    request = FindCoordinatorRequest(coordinator_keys=["s"], key_type=SHARE_GROUP)
+async def test_the_first_request_creates_the_topic_for_share_partitions(node: ServedNode) -> None:
+    key = "jobs:AAECAwQFBgcICQoLDA0ODw:0"
+    request = FindCoordinatorRequest(coordinator_keys=[key], key_type=SHARE_GROUP)
+    (found,) = (await node.call(request)).coordinators
+    assert (found.error_code, found.node_id) == (ErrorCode.NONE, 1)
+    (topic,) = (await node.call(MetadataRequest(topics=None), 12)).topics
+    assert (topic.name, topic.is_internal) == ("__share_group_state", True)
+
+
+async def test_an_unknown_type_of_key_is_refused(node: ServedNode) -> None:
+    request = FindCoordinatorRequest(coordinator_keys=["s"], key_type=9)
     (found,) = (await node.call(request, 6)).coordinators
     assert found.error_code == ErrorCode.INVALID_REQUEST
 

@@ -1,0 +1,175 @@
+"""The share coordinator: stores the state of share partitions in `__share_group_state` (KIP-932).
+
+    group coordinator          initialize, delete, summarize
+    leader of the partition    read, write
+
+A change takes effect when its record is replicated. Until then, other changes of the same share
+partition get COORDINATOR_LOAD_IN_PROGRESS and are repeated. That is rare, because a leader waits
+for each of its writes.
+
+Reads and writes append a record even if they change nothing. So a coordinator that has been
+replaced neither returns an old state nor confirms a former leader.
+"""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TypeAlias
+
+from ...protocol.errors import ErrorCode
+from ..coordinator.coordinator import Coordinator
+from ..coordinator.node_parts import NodeParts
+from ..coordinator.outcome import outcome
+from ..coordinator.shard import CompactedShard, Done
+from ..replica.partition import Partition
+from . import records
+from .records import Stored
+from .state import SharePartitionKey, ShareState, ShareSummary, StateBatch
+
+CLEAN_UP_INTERVAL_MS = 600_000
+"""How often the states of deleted topics are deleted, in case the first attempt has failed."""
+
+Result: TypeAlias = ShareState | ErrorCode
+_Change: TypeAlias = Callable[[Stored | None], Stored | ErrorCode | None]
+"""Returns the next state of a share partition, or an error; None stands for no state."""
+
+
+class ShareShard(CompactedShard):
+    """The share partitions of one partition of `__share_group_state`."""
+
+    def __init__(self, partition: Partition, parts: NodeParts) -> None:
+        super().__init__(partition, parts.replicas, parts.clock, parts.loop)
+        self.states: dict[SharePartitionKey, Stored] = {}
+        self.writing: set[SharePartitionKey] = set()
+
+    def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
+        """Restore a snapshot or an update; may raise ProtocolError."""
+        del producer_id
+        records.restore(self.states, key, value)
+
+    def store(self, key: SharePartitionKey, stored: Stored | None, answer: Done | None) -> None:
+        """Write a state, or delete it with None; `answer` as in `append`."""
+
+        def appended(error: ErrorCode) -> None:
+            self.writing.remove(key)
+            if error:
+                return
+            if stored is None:
+                del self.states[key]
+            else:
+                self.states[key] = stored
+
+        self.writing.add(key)
+        if stored is None:
+            self.append(records.tombstones(key), appended, answer)
+        else:
+            self.append([records.encode(key, stored, self._clock.now_ms())], appended, answer)
+
+
+class ShareCoordinator(Coordinator[ShareShard]):
+    """Keeps the states of the share partitions for which this node is responsible.
+
+    As in Kafka, the error for a share partition without a state is INVALID_REQUEST.
+    """
+
+    def __init__(self, parts: NodeParts) -> None:
+        super().__init__(parts, {self.forget_deleted_topics: CLEAN_UP_INTERVAL_MS})
+        self._parts = parts
+
+    async def initialize(
+        self, key: SharePartitionKey, state_epoch: int, start_offset: int
+    ) -> ErrorCode:
+        """Start a state epoch, in which all records from `start_offset` on are available."""
+
+        def change(stored: Stored | None) -> Stored | ErrorCode:
+            if stored is None:
+                return Stored(ShareState(state_epoch, start_offset=start_offset))
+            return _replaced(stored, stored.state.initialized(state_epoch, start_offset))
+
+        return _error_of(await self._change(key, change))
+
+    async def read(self, key: SharePartitionKey, leader_epoch: int) -> Result:
+        """Return the state to a leader, and fence its predecessors."""
+
+        def change(stored: Stored | None) -> Stored | ErrorCode:
+            if stored is None:
+                return ErrorCode.INVALID_REQUEST
+            return _replaced(stored, stored.state.read_by(leader_epoch))
+
+        return await self._change(key, change)
+
+    async def write(
+        self,
+        key: SharePartitionKey,
+        state_epoch: int,
+        leader_epoch: int,
+        start_offset: int,
+        batches: Sequence[StateBatch],
+    ) -> ErrorCode:
+        """Store a leader's changes; return NONE when they are replicated."""
+
+        def change(stored: Stored | None) -> Stored | ErrorCode:
+            if stored is None:
+                return ErrorCode.INVALID_REQUEST
+            error = stored.state.refuse_write(state_epoch, leader_epoch)
+            return error or stored.updated(start_offset, batches)
+
+        return _error_of(await self._change(key, change))
+
+    async def delete(self, key: SharePartitionKey) -> ErrorCode:
+        """Delete a state, if there is one."""
+        return _error_of(await self._change(key, lambda _: None))
+
+    async def summarize(self, key: SharePartitionKey) -> ShareSummary | ErrorCode:
+        """Return the epochs and the progress of a share partition, also of one without a state."""
+        shard = self._find_shard(key)
+        if isinstance(shard, ErrorCode):
+            return shard
+        stored = shard.states.get(key)
+        return ShareSummary() if stored is None else stored.state.summary()
+
+    def forget_deleted_topics(self) -> None:
+        """Delete the states of topics that no longer exist."""
+        for shard in self._current_shards():
+            self._loaded(shard)
+
+    def _find_shard(self, key: SharePartitionKey) -> ShareShard | ErrorCode:
+        if not key.group_id or key.partition < 0:
+            return ErrorCode.INVALID_REQUEST
+        if not self._parts.image.has_partition(key.topic_id, key.partition):
+            return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        return self._shard_of(key.coordinator_key)
+
+    async def _change(self, key: SharePartitionKey, change: _Change) -> Result:
+        """Store a change; return the state after it, NONE if there is no state, or an error."""
+        shard = self._find_shard(key)
+        if isinstance(shard, ErrorCode):
+            return shard
+        if key in shard.writing:
+            return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+        before = shard.states.get(key)
+        after = change(before)
+        if isinstance(after, ErrorCode):
+            return after
+        if after is not before and (error := await outcome(partial(shard.store, key, after))):
+            return error
+        return ErrorCode.NONE if after is None else after.state
+
+    def _new_shard(self, partition: Partition) -> ShareShard:
+        return ShareShard(partition, self._parts)
+
+    def _loaded(self, shard: ShareShard) -> None:
+        topic_ids = self._parts.image.topic_names
+        for key in list(shard.states):
+            if key.topic_id not in topic_ids and key not in shard.writing:
+                shard.store(key, None, None)
+
+    def _resigned(self, shard: ShareShard) -> None:
+        """Requests wait only for appends, which end with the leader epoch."""
+
+
+def _replaced(stored: Stored, result: Result) -> Stored | ErrorCode:
+    return result if isinstance(result, ErrorCode) else stored.replaced(result)
+
+
+def _error_of(result: Result) -> ErrorCode:
+    return result if isinstance(result, ErrorCode) else ErrorCode.NONE
