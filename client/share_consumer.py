@@ -300,6 +300,13 @@ class ShareConsumer(Client[_Parts]):
         if self._running is not None:
             self._running.fetcher.updated.fire()
 
+    async def take_fetched(self) -> list[ShareRecord]:
+        """For a Worker that pauses or stops, return all records that are fetched or under way."""
+        network, _, fetcher, _ = self._require_running()
+        while (until_ms := fetcher.fetching_until_ms()) > network.now_ms():
+            await fetcher.updated.wait(until_ms)
+        return self._from_buffer(fetcher, len(fetcher.buffer))
+
     def topic_id(self, topic: str) -> bytes:
         """For a Worker, return the id of a topic that it reads; 16 zero bytes if it is unknown."""
         return self._require_running().network.metadata.topic_id(topic)
@@ -343,10 +350,14 @@ class ShareConsumer(Client[_Parts]):
             await asyncio.sleep(0)
         may_fetch, overdue_ms = True, 0
         while self._running is running:
+            if fetcher.errors:
+                raise fetcher.errors.popleft()
             if records := self._from_buffer(fetcher, 1 if count is None else count):
                 if self._is_implicit:
                     takers.take(taker, records, loop)
                 return records
+            if fetcher.errors:
+                continue
             if self._is_interrupted or (count is not None and count <= 0):
                 return []
             self._raise_refusal(running)
@@ -359,14 +370,17 @@ class ShareConsumer(Client[_Parts]):
             until_ms = max(deadline_ms, min(overdue_ms, fetcher.fetching_until_ms()))
             pause_ms = max(network.settings.retry_backoff_ms, 1)
             has_update = await fetcher.updated.wait(min(until_ms, now_ms + pause_ms))
-            if not has_update and not fetcher.buffer and network.now_ms() >= until_ms:
+            if (
+                not (has_update or fetcher.buffer or fetcher.errors)
+                and network.now_ms() >= until_ms
+            ):
                 return []
         raise ClientNotRunning("this share consumer was closed during this call")
 
     def _from_buffer(self, fetcher: ShareFetcher, count: int) -> list[ShareRecord]:
-        """Take records that are still locked; an error comes at a call that has none."""
+        """Take records that are still locked; release those that a deserializer rejects."""
         records: list[ShareRecord] = []
-        while fetcher.buffer and len(records) < count and not fetcher.errors:
+        while fetcher.buffer and len(records) < count:
             record = fetcher.buffer.popleft()
             if not fetcher.holds(record):
                 continue
@@ -380,8 +394,6 @@ class ShareConsumer(Client[_Parts]):
                 )
                 error.__cause__ = cause
                 fetcher.errors.append(error)
-        if fetcher.errors and not records:
-            raise fetcher.errors.popleft()
         return records
 
     def _deserialized(self, record: ShareRecord) -> ShareRecord:

@@ -310,6 +310,17 @@ async def test_the_records_of_a_cancelled_call_go_to_the_next_one(leader):
         assert (await member.getone()).offset == 0
 
 
+async def test_a_worker_gets_the_records_of_a_fetch_that_it_has_cancelled(leader):
+    leader.script += [records(0, 1)]
+    async with member_at(leader, acknowledgement_mode="explicit") as member:
+        call = asyncio.create_task(member.getmany(DEADLINE_MS))
+        await until(lambda: leader.fetches)
+        call.cancel()
+        assert [each.offset for each in await member.take_fetched()] == [0, 1]
+        assert await member.take_fetched() == []
+    assert len(leader.fetches) == 1
+
+
 async def test_a_waiting_call_ends_at_its_timeout_an_interruption_or_the_close(leader):
     async with member_at(leader) as member:
         with pytest.raises(KafkaTimeout):
