@@ -7,6 +7,8 @@ group            the state machine of one classic group: joins, the assignment s
 modern           the shell that consumer groups (KIP-848) and share groups share
 modern_group     their common state machine: members, epochs, sessions, the target assignment
 modern_records   their common records
+share_groups     the shell of share groups, and their work with the share coordinator
+share_group      the state machine of one share group, with `share_assignor` and `share_records`
 timers           one timer for each group
 kind             what every kind of group offers: checks of commits, and its description
 shard            the groups of one partition of `__consumer_offsets`: loading and writing

@@ -10,12 +10,14 @@ operations count only if their records are in the log, which the next coordinato
 """
 
 from collections.abc import Iterator
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
+from ..coordinator.outcome import outcome
 from ..replica.partition import Partition
 from .classic import ClassicGroups
 from .offset_manager import OffsetManager
@@ -25,7 +27,9 @@ from .shard import GroupShard, GroupState
 if TYPE_CHECKING:
     from .modern import ModernGroups
 
-MODERN_KINDS: dict[str, str] = {}
+MODERN_KINDS: dict[str, str] = {
+    "share": ".share_groups:ShareGroups",
+}
 """The module and the subclass of `ModernGroups` for each type of group."""
 
 
@@ -74,6 +78,14 @@ class GroupCoordinator(Coordinator[GroupShard]):
         """Return the groups that this node coordinates, except those that are still loading."""
         return [state for shard in self._current_shards() for state in shard.groups.values()]
 
+    async def delete(self, group_id: str) -> ErrorCode:
+        """Delete a group without members, and all that is stored for it."""
+        delete_records = partial(self.offsets.delete_group, group_id)
+        state = self.find(group_id)
+        if isinstance(state, GroupState) and state.group.summarize().group_type == "share":
+            return await self.modern("share").delete_group(group_id, delete_records)
+        return await outcome(delete_records)
+
     def is_idle(self) -> bool:
         """Return whether all groups are loaded, and all their changes are replicated."""
         groups = self.groups()
@@ -112,3 +124,5 @@ class GroupCoordinator(Coordinator[GroupShard]):
         for group_id, state in list(shard.groups.items()):
             shard.forget(group_id)
             self.classic.resigned(shard, state)
+        for groups in self._modern.values():
+            groups.resigned(shard)

@@ -115,6 +115,9 @@ class ModernGroups(ABC, Generic[GroupT]):
                 group.start(self._timers.now_ms())
                 self.save(shard, state)
 
+    def resigned(self, shard: GroupShard) -> None:
+        """End the work for the groups of a shard, if there can be any besides timers and writes."""
+
     def _group_for(
         self, group_id: str, state: GroupState | None, *, is_joining: bool
     ) -> GroupT | Refusal:

@@ -1,4 +1,4 @@
-"""DeleteGroups: delete groups without members, and their committed offsets."""
+"""DeleteGroups: delete groups without members, and their committed offsets or share state."""
 
 import asyncio
 
@@ -20,15 +20,9 @@ async def handle(
     A group that is named twice is deleted once.
     """
     del exchange
-    loop = asyncio.get_running_loop()
-    ends: dict[str, asyncio.Future[ErrorCode]] = {}
-    for group_id in request.groups_names:
-        if group_id not in ends:
-            ends[group_id] = loop.create_future()
-            context.groups.offsets.delete_group(group_id, ends[group_id].set_result)
-    return DeleteGroupsResponse(
-        results=[_result(group_id, await end) for group_id, end in ends.items()]
-    )
+    group_ids = dict.fromkeys(request.groups_names)
+    errors = await asyncio.gather(*map(context.groups.delete, group_ids))
+    return DeleteGroupsResponse(results=list(map(_result, group_ids, errors)))
 
 
 def _result(group_id: str, error: ErrorCode) -> DeleteGroupsResponseResult:

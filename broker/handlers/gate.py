@@ -189,7 +189,7 @@ def _checks(api_key: int, version: int, requires: Permissions) -> list[tuple[Per
 @functools.cache
 def _name_field(element_class: type[Any]) -> str:
     names = {each.name for each in schema_of(element_class).fields}
-    (name,) = names & {"name", "topic", "group_id", "resource_name"}
+    (name,) = names & {"name", "topic", "topic_name", "group_id", "resource_name"}
     return name
 
 

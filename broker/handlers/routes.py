@@ -159,6 +159,10 @@ _ROWS = (
         needs(DESCRIBE_CONFIGS, CLUSTER)),
     Api("describe_topic_partitions",       (0, 0),  IN_TURN,   LOCAL,      4,
         in_handler(DESCRIBE, TOPIC)),
+    Api("share_group_heartbeat",           (1, 1),  IN_TURN,   LOCAL,     12,
+        needs(READ, GROUP, "group_id") + in_handler(DESCRIBE, TOPIC)),
+    Api("share_group_describe",            (1, 1),  IN_TURN,   LOCAL,     12,
+        needs(DESCRIBE, GROUP, "group_ids") + in_handler(DESCRIBE, TOPIC)),
     Api("initialize_share_group_state",    (0, 0),  PIPELINED, LOCAL,     12,
         needs(CLUSTER_ACTION, CLUSTER)),
     Api("read_share_group_state",          (0, 0),  PIPELINED, LOCAL,     12,
@@ -169,6 +173,12 @@ _ROWS = (
         needs(CLUSTER_ACTION, CLUSTER)),
     Api("read_share_group_state_summary",  (0, 1),  PIPELINED, LOCAL,     12,
         needs(CLUSTER_ACTION, CLUSTER)),
+    Api("describe_share_group_offsets",    (0, 1),  IN_TURN,   LOCAL,     12,
+        needs(DESCRIBE, GROUP, "groups") + in_handler(DESCRIBE, TOPIC)),
+    Api("alter_share_group_offsets",       (0, 0),  IN_TURN,   LOCAL,     12,
+        needs(READ, GROUP, "group_id") + needs(READ, TOPIC, "topics")),
+    Api("delete_share_group_offsets",      (0, 0),  IN_TURN,   LOCAL,     12,
+        needs(DELETE, GROUP, "group_id") + needs(READ, TOPIC, "topics")),
 )
 # fmt: on
 APIS: dict[int, Api] = {int(api.key): api for api in _ROWS}

@@ -64,6 +64,7 @@ def config_cases(api: str, operation: str) -> list[Case]:
 
 FOLLOWER = {"replica_id": 9}
 IN_TRANSACTION = {"records": batch_of(producer=(7, 0, 0), transactional=True)}
+NEW_SHARE_GROUP = {"group_id": "acl-share", "partition_index": 5}
 BY_INDEX = {"partition_indexes": [5]}
 TO_CREATE = {"name": "acl-invalid!", "allow_auto_topic_creation": True}
 CASES = (
@@ -140,6 +141,11 @@ CASES = (
     Case("write_share_group_state", NODES, {"partition": 5}),
     Case("delete_share_group_state", NODES, {"partition": 5}),
     Case("read_share_group_state_summary", NODES, {"partition": 5}),
+    Case("share_group_heartbeat", f"{READ_GROUP}, describe topic", {"member_epoch": 7}),
+    Case("share_group_describe", "describe group", {"group_ids": ["acl-group"]}),
+    Case("describe_share_group_offsets", "describe group, describe topic"),
+    Case("alter_share_group_offsets", f"{READ_GROUP}, read topic", NEW_SHARE_GROUP),
+    Case("delete_share_group_offsets", "delete group, read topic"),
 )
 _VALUES: dict[str, Any] = {
     **dict.fromkeys(("group_id", "key"), "acl-group"),
@@ -164,7 +170,8 @@ _VALUES: dict[str, Any] = {
 def request_of(case: Case, version: int, name: str, topic_id: bytes) -> Any:
     """Return the request for one topic, with one element in each array."""
     names = dict.fromkeys(("name", "topic", "topic_name", "resource_name"), name)
-    values = _VALUES | names | {"topic_id": topic_id, "topic_names": [name]} | case.values
+    lists = dict.fromkeys(("topic_names", "subscribed_topic_names"), (name,))
+    values = _VALUES | names | lists | {"topic_id": topic_id} | case.values
     return _build(request_class(ApiKey[case.api.upper()]), version, values)
 
 

@@ -4,6 +4,7 @@ topics         finds topics, partition leaders and the addresses of brokers
 commits        reads the offsets to commit
 configs        describes and changes options
 security       changes users and ACLs
+share_groups   finds the share groups, if the cluster supports them
 share_states   the partitions in requests to the share coordinator
 transactions   errors for transactional producers
 """

@@ -1,0 +1,144 @@
+"""DescribeShareGroupOffsets: the start offsets of share groups, and their lag.
+
+The lag is the number of unfinished offsets up to the high watermark (KIP-1226). The share
+coordinators know the start offsets and the finished records, and the leaders the high watermarks.
+Both are -1 for a partition that the group has not started. Only the lag is -1 while the leader is
+unavailable.
+"""
+
+import asyncio
+from collections.abc import Iterable
+from functools import partial
+
+from ...protocol.api.describe_share_group_offsets import (
+    DescribeShareGroupOffsetsRequest,
+    DescribeShareGroupOffsetsRequestGroup,
+    DescribeShareGroupOffsetsResponse,
+    DescribeShareGroupOffsetsResponseGroup,
+    DescribeShareGroupOffsetsResponsePartition,
+    DescribeShareGroupOffsetsResponseTopic,
+)
+from ...protocol.api.list_offsets import (
+    LATEST_TIMESTAMP,
+    ListOffsetsRequest,
+    ListOffsetsRequestPartition,
+    ListOffsetsRequestTopic,
+    ListOffsetsResponse,
+)
+from ...protocol.errors import ErrorCode
+from ...protocol.primitives import ZERO_UUID
+from ..coordinator.outcome import outcome
+from ..group.modern_group import Refusal
+from ..group.modern_records import PartitionId, by_topic
+from ..group.share_groups import ShareGroups
+from ..share.state import NO_OFFSET
+from .context import Context
+from .exchange import Exchange
+from .permissions import DESCRIBE, TOPIC, Access
+from .shared.share_groups import share_groups_for, topic_id_of
+
+UNKNOWN = -1
+
+
+async def handle(
+    exchange: Exchange, request: DescribeShareGroupOffsetsRequest, context: Context
+) -> DescribeShareGroupOffsetsResponse:
+    """Return the requested partitions of each group; without a list, all that have a state."""
+    access = exchange.session.access
+    groups = [await _describe_group(each, access, context) for each in request.groups]
+    return DescribeShareGroupOffsetsResponse(groups=groups)
+
+
+async def _describe_group(
+    wanted: DescribeShareGroupOffsetsRequestGroup, access: Access, context: Context
+) -> DescribeShareGroupOffsetsResponseGroup:
+    group_id, names = wanted.group_id, context.controller.image.topic_names
+    groups = share_groups_for(group_id, context)
+    if isinstance(groups, Refusal):
+        return _refused(group_id, groups)
+    group = groups.find(group_id)
+    if isinstance(group, Refusal) and group.error_code != ErrorCode.GROUP_ID_NOT_FOUND:
+        return _refused(group_id, group)
+    if wanted.topics is not None:
+        topics = [(each.topic_name, each.partitions) for each in wanted.topics]
+    else:
+        started = {} if isinstance(group, Refusal) else by_topic(group.initialized)
+        topics = sorted((names[each], started[each]) for each in started if each in names)
+        topics = await access.visible(TOPIC, topics, lambda each: each[0])
+    results = [await _describe_topic(groups, group_id, *each, access, context) for each in topics]
+    return DescribeShareGroupOffsetsResponseGroup(
+        group_id=group_id, topics=results, error_code=ErrorCode.NONE
+    )
+
+
+def _refused(group_id: str, refusal: Refusal) -> DescribeShareGroupOffsetsResponseGroup:
+    return DescribeShareGroupOffsetsResponseGroup(
+        group_id=group_id, topics=[], error_code=refusal.error_code, error_message=refusal.message
+    )
+
+
+async def _describe_topic(
+    groups: ShareGroups,
+    group_id: str,
+    name: str,
+    indexes: Iterable[int],
+    access: Access,
+    context: Context,
+) -> DescribeShareGroupOffsetsResponseTopic:
+    denial = access.refuse(DESCRIBE, TOPIC, name)
+    topic_id = ZERO_UUID if denial else topic_id_of(name, context.controller.image)
+    if topic_id == ZERO_UUID:
+        partitions = [_result(index, denial) for index in indexes]
+    else:
+        partitions = await asyncio.gather(
+            *(_describe_partition(groups, group_id, (topic_id, each), context) for each in indexes)
+        )
+    return DescribeShareGroupOffsetsResponseTopic(
+        topic_name=name, topic_id=topic_id, partitions=partitions
+    )
+
+
+async def _describe_partition(
+    groups: ShareGroups, group_id: str, partition: PartitionId, context: Context
+) -> DescribeShareGroupOffsetsResponsePartition:
+    summary = await groups.summarize(group_id, partition)
+    if isinstance(summary, ErrorCode):
+        return _result(partition[1], summary)
+    result = _result(partition[1], ErrorCode.NONE)
+    result.start_offset, result.leader_epoch = summary.start_offset, summary.leader_epoch
+    if summary.start_offset != NO_OFFSET:
+        end_offset = await _high_watermark(partition, context)
+        if end_offset is not None:
+            result.lag = max(0, end_offset - summary.start_offset - summary.delivery_complete_count)
+    return result
+
+
+def _result(index: int, error: ErrorCode) -> DescribeShareGroupOffsetsResponsePartition:
+    return DescribeShareGroupOffsetsResponsePartition(
+        partition_index=index,
+        start_offset=NO_OFFSET,
+        leader_epoch=UNKNOWN,
+        error_code=error,
+        error_message=error.message if error else None,
+    )
+
+
+async def _high_watermark(partition: PartitionId, context: Context) -> int | None:
+    """Return the high watermark of a partition; None if its leader does not tell it."""
+    topic, index = context.controller.image.topic_by_id(partition[0]), partition[1]
+    if topic is None:
+        return None
+    leader = topic.partitions[index].leader
+    if leader == context.config.node_id:
+        replica = context.replicas.find(topic.name, index)
+        return replica.high_watermark if replica and replica.is_high_watermark_known else None
+    asked = ListOffsetsRequestPartition(partition_index=index, timestamp=LATEST_TIMESTAMP)
+    request = ListOffsetsRequest(
+        topics=[ListOffsetsRequestTopic(name=topic.name, partitions=[asked])]
+    )
+    send = partial(context.coordinators.parts.brokers.send, leader, request, ListOffsetsResponse)
+    response: ListOffsetsResponse | None = await outcome(
+        lambda done: send(done, lambda: topic.partitions[index].leader == leader)
+    )
+    found = None if response is None else response.topics[0].partitions[0]
+    return None if found is None or found.error_code else found.offset

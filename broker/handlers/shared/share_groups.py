@@ -1,0 +1,28 @@
+"""The way from a handler to the share groups, which need the feature `share.version`."""
+
+from ....protocol.errors import ErrorCode
+from ....protocol.primitives import ZERO_UUID
+from ...controller.features import finalized_version
+from ...controller.image import Image
+from ...coordinator.registry import SHARE_VERSION
+from ...group.modern_group import Refusal
+from ...group.share_groups import ShareGroups
+from ..context import Context
+
+
+def share_groups_for(
+    group_id: str, context: Context, if_empty: ErrorCode = ErrorCode.INVALID_GROUP_ID
+) -> ShareGroups | Refusal:
+    """Return the share groups of this node, or why a request for this group is refused."""
+    if not finalized_version(context.controller.image, SHARE_VERSION):
+        message = "share groups need a newer release on all brokers"
+        return Refusal(ErrorCode.UNSUPPORTED_VERSION, message)
+    if not group_id:
+        return Refusal(if_empty, "the group id is empty")
+    return context.groups.modern("share")
+
+
+def topic_id_of(name: str, image: Image) -> bytes:
+    """Return the id of a topic; ZERO_UUID if it does not exist."""
+    topic = image.topics.get(name)
+    return ZERO_UUID if topic is None else topic.topic_id
