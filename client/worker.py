@@ -9,6 +9,8 @@
 Each record is handled at least once: it may be handled again after a crash, a timeout or a
 rebalance. This module starts, runs and stops the parts. When the worker stops, each wait has a time
 limit (work/waits), because the cluster may be down.
+
+Programs for version 0.2.0 may import the names with `as` from here.
 """
 
 import asyncio
@@ -22,19 +24,24 @@ from random import Random
 from types import TracebackType
 from typing import Final
 
+from ..protocol.topic_partition import TopicPartition as TopicPartition
 from .config import suggest_keywords
+from .consume.session import RebalanceListener as RebalanceListener
 from .consumer import Consumer
 from .errors import ClientNotRunning
-from .errors import KafkaError as KafkaError  # Programs may import it from here.
+from .errors import KafkaError as KafkaError
 from .producer import Producer
 from .shared_start import SharedStart
 from .work.clock import REAL_CLOCK, Clock
 from .work.dispatcher import TURN_MS, Source, Until, WorkSettings
 from .work.forwarder import Forwarders
+from .work.handler import CannotStartHandler as CannotStartHandler
 from .work.handler import Handler
+from .work.handler import HandlerTimeout as HandlerTimeout
 from .work.partitions import PartitionSource
 from .work.pauses import Backoff
 from .work.real_time import monotonic_s
+from .work.results import WorkStatistics as WorkStatistics
 from .work.runners import Concurrency, Inline, require_fitting, slots_of
 
 log = logging.getLogger(__name__)
