@@ -12,6 +12,8 @@ error_response        the response to a request that fails before its handler
 exchange              the request in progress, its session and its response
 context               the parts of the broker that handlers use
 forwarding            requests that only the active controller can handle
+follower_fetch        the Fetch requests of followers
+fetch_responses       the parts of a Fetch response that consumers and followers share
 produce_shortcut      a fast path for Produce requests that resemble the previous one
 produce_transaction   Produce requests that begin a transaction in a partition
 shared/               topic lookup, endpoints and config entries for several handlers

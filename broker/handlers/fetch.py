@@ -21,33 +21,19 @@ add to the response.
 **Permissions** are checked whenever a partition is read, so they also hold for requests that wait
 and for partitions that only the session names. A session belongs to the principal that opened it.
 
-**Followers** fetch like consumers, but up to the end of the log. The offset that a follower asks
-for means that it has flushed all earlier records. The leader notes this before it reads anything.
-If the follower is in another leader epoch, or its log diverges, the response only reports that.
-With records it gets `leading.purged_offset_for` in `snapshot_id`, a field that Kafka uses only
-for its metadata log: up to there, this log is a snapshot, which cannot continue an older copy.
+The fetches of followers are handled in `follower_fetch.py`.
 """
-
-import logging
 
 from ...protocol.api.fetch import (
     READ_COMMITTED,
     AbortedTransaction,
-    CurrentLeader,
-    EpochEndOffset,
     FetchRequest,
     FetchResponse,
     FetchResponsePartition,
     FetchResponseTopic,
-    NodeEndpoint,
-    ReplicaState,
-    SnapshotId,
 )
 from ...protocol.errors import ErrorCode
 from ..controller.image import TopicImage
-from ..log.files import StorageError
-from ..log.log import OffsetOutOfRange
-from ..log.scan import CorruptLog
 from ..log.segment import FileSlice
 from ..replica import leading
 from ..replica.fetch_sessions import (
@@ -59,29 +45,28 @@ from ..replica.fetch_sessions import (
 )
 from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
+from . import follower_fetch
 from .context import Context
 from .exchange import Exchange
-from .permissions import CLUSTER, CLUSTER_ACTION, FULL_ACCESS, READ, TOPIC, Access
-from .shared.topics import LeaderHints, find_replica, find_topic, unreadable
+from .fetch_responses import (
+    MAX_WAIT_MS,
+    NO_EPOCH,
+    READ_ERRORS,
+    add_leaders,
+    diverging,
+    failed_read,
+    refusal,
+)
+from .permissions import FULL_ACCESS, READ, TOPIC, Access
+from .shared.topics import find_replica, find_topic
 
-MAX_WAIT_MS = 3_600_000
 FIRST_VERSION_WITH_TOPIC_IDS = 13
-FIRST_VERSION_WITH_ENDPOINTS = 16
-NO_OFFSET = -1
-NO_EPOCH = -1
-_OTHER_LEADER = frozenset(
-    map(int, (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH))
-)
-_NO_SUCH_TOPIC = (
-    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-    ErrorCode.UNKNOWN_TOPIC_ID,
-    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-)
-log = logging.getLogger("minikafka.fetch")
 
 
 def handle(exchange: Exchange, request: FetchRequest, context: Context) -> FetchResponse | None:
     """Read the wanted partitions; return the response, or None to wait for more records."""
+    if request.replica_state.replica_id >= 0 or request.replica_id >= 0:
+        return follower_fetch.handle(exchange, request, context)
     session = _open_session(exchange, request, context)
     if isinstance(session, ErrorCode):
         return FetchResponse(error_code=session, responses=[])
@@ -100,7 +85,7 @@ def _open_session(
     uses_topic_ids = exchange.version >= FIRST_VERSION_WITH_TOPIC_IDS
     if _is_full(request):
         sessions.close_own(request.session_id, principal)
-        session = FetchSession(uses_topic_ids, _follower_of(request) is not None, principal)
+        session = FetchSession(uses_topic_ids, principal)
         session.update(request.topics)
         return session
     found = sessions.find(request.session_id, request.session_epoch, uses_topic_ids, principal)
@@ -113,16 +98,6 @@ def _open_session(
 
 def _is_full(request: FetchRequest) -> bool:
     return request.session_epoch in (INITIAL_EPOCH, FINAL_EPOCH)
-
-
-def _follower_of(request: FetchRequest) -> ReplicaState | None:
-    """Return the id and broker epoch (-1: not sent) of the follower that sent the request.
-
-    Returns None if a consumer sent it.
-    """
-    if request.replica_state.replica_id >= 0:
-        return request.replica_state
-    return ReplicaState(replica_id=request.replica_id) if request.replica_id >= 0 else None
 
 
 class Fetch:
@@ -190,8 +165,7 @@ class Fetch:
     def respond(self) -> FetchResponse:
         """Return the response, and note in the session what the client knows from it."""
         session, replicas = self._session, self._context.replicas
-        wants_session = self._is_full and self._request.session_epoch == INITIAL_EPOCH
-        if wants_session and not session.is_followers:
+        if self._request.session_epoch == INITIAL_EPOCH:
             self._context.fetch_sessions.keep(session, replicas.now_ms())
         topics: list[FetchResponseTopic] = []
         has_errors = False
@@ -206,25 +180,9 @@ class Fetch:
         if session.id == NO_SESSION:
             session.close()
         response = FetchResponse(session_id=session.id, responses=topics)
-        if has_errors and self._exchange.version >= FIRST_VERSION_WITH_ENDPOINTS:
-            self._add_leaders(response)
+        if has_errors:
+            add_leaders(response, self._exchange, self._context)
         return response
-
-    def _add_leaders(self, response: FetchResponse) -> None:
-        """Add to the response the leaders of partitions that this node does not lead (KIP-951)."""
-        hints = LeaderHints(self._exchange, self._context)
-        for topic in response.responses:
-            for partition in topic.partitions:
-                if partition.error_code in _OTHER_LEADER:
-                    index = partition.partition_index
-                    leader_id, epoch = hints.leader_of(topic.topic, topic.topic_id, index)
-                    partition.current_leader = CurrentLeader(
-                        leader_id=leader_id, leader_epoch=epoch
-                    )
-        response.node_endpoints = [
-            NodeEndpoint(node_id=each.node_id, host=each.host, port=each.port)
-            for each in hints.endpoints()
-        ]
 
 
 def _cancel(replicas: ReplicaManager, session: FetchSession, number: int) -> None:
@@ -246,7 +204,6 @@ class PartitionReader:
         "_available",
         "_available_bytes",
         "_context",
-        "_follower",
         "_left_bytes",
         "_min_bytes",
         "_must_respond",
@@ -261,8 +218,7 @@ class PartitionReader:
         self.responses: list[tuple[SessionPartition, FetchResponsePartition]] = []
         self._context = context
         self._access = access
-        self._follower = _follower_of(request)
-        self._reads_committed = request.isolation_level == READ_COMMITTED and self._follower is None
+        self._reads_committed = request.isolation_level == READ_COMMITTED
         self._must_respond = False
         self._min_bytes = min(request.min_bytes, max_bytes)
         self._left_bytes = max_bytes
@@ -288,32 +244,21 @@ class PartitionReader:
         """Read one partition, add the result to the response, and watch for changes."""
         partition = self._find(wanted)
         if isinstance(partition, ErrorCode):
-            self._refuse(wanted, partition)
+            self._refuse(wanted, refusal(wanted.asked, partition))
             return
         offset = wanted.asked.fetch_offset
         max_bytes = min(wanted.asked.partition_max_bytes, self._left_bytes)
         try:
-            diverging = leading.diverging_end(partition, wanted.asked.last_fetched_epoch, offset)
-            if diverging is not None:
-                self._report_diverging(wanted, partition, *diverging)
+            if end := leading.diverging_end(partition, wanted.asked.last_fetched_epoch, offset):
+                self._refuse(wanted, diverging(partition, *end))
                 return
-            if self._follower is not None:
-                error = self._note_progress(self._follower, partition, offset)
-                if error:
-                    self._refuse(wanted, error)
-                    return
             wanted.watch(partition)
             # Read only once: a flush may raise them, and the response must be consistent.
             high_watermark = partition.high_watermark
             last_stable_offset = partition.last_stable_offset
             records = self._slice(wanted, partition, max_bytes, self._read_bytes == 0)
-        except OffsetOutOfRange:
-            self._refuse(wanted, ErrorCode.OFFSET_OUT_OF_RANGE, partition.log.log_start_offset)
-            return
-        except (CorruptLog, StorageError) as error:
-            log.error("cannot read %s at offset %d: %s", partition, offset, error)
-            partition.counters.failed_fetches += 1
-            self._refuse(wanted, unreadable(error))
+        except READ_ERRORS as error:
+            self._refuse(wanted, failed_read(wanted.asked, partition, error))
             return
         if records is not None:
             self._read_bytes += len(records)
@@ -329,12 +274,6 @@ class PartitionReader:
             aborted_transactions=self._aborted(partition, offset, records),
             records=records if records is not None else b"",  # pyright: ignore[reportArgumentType]
         )
-        if self._follower is not None and records is not None:
-            is_empty = wanted.asked.last_fetched_epoch == NO_EPOCH
-            purged = leading.purged_offset_for(
-                partition, self._follower.replica_id, is_empty=is_empty
-            )
-            response.snapshot_id = SnapshotId(end_offset=purged)
         self.responses.append((wanted, response))
 
     def _aborted(
@@ -359,7 +298,7 @@ class PartitionReader:
         wanted.watch(partition)
         try:
             self._slice(wanted, partition, wanted.asked.partition_max_bytes, at_least_one=True)
-        except (OffsetOutOfRange, CorruptLog, StorageError):
+        except READ_ERRORS:
             self._must_respond = True
 
     def _find(self, wanted: SessionPartition) -> Partition | ErrorCode:
@@ -373,36 +312,16 @@ class PartitionReader:
         if isinstance(partition, Unserved):
             return partition.error_code
         known_epoch = max(wanted.asked.current_leader_epoch, NO_EPOCH)
-        if self._follower is not None and known_epoch == NO_EPOCH:
-            return ErrorCode.FENCED_LEADER_EPOCH
         return partition.refuse_as_leader(known_epoch) or partition
 
     def _is_denied(self, wanted: SessionPartition, topic: TopicImage | ErrorCode) -> bool:
-        if self._follower is not None:
-            return bool(self._access.refuse(CLUSTER_ACTION, CLUSTER))
         if topic is ErrorCode.UNKNOWN_TOPIC_ID:
             return False
         name = wanted.topic if isinstance(topic, ErrorCode) else topic.name
         return bool(self._access.refuse(READ, TOPIC, name))
 
-    def _note_progress(
-        self, follower: ReplicaState, partition: Partition, offset: int
-    ) -> ErrorCode:
-        """Record that a follower has flushed all records below `offset`.
-
-        Returns an error if the fetch does not count, for example from an older broker epoch.
-        """
-        log = partition.log
-        if not log.log_start_offset <= offset <= log.written_offset:
-            raise OffsetOutOfRange(offset, log.log_start_offset, log.written_offset)
-        return self._context.replicas.follower_fetched(
-            partition, follower.replica_id, follower.replica_epoch, offset
-        )
-
     def _end(self, partition: Partition) -> int:
         """Return the offset at which this reader must stop."""
-        if self._follower is not None:
-            return partition.log.written_offset
         return partition.last_stable_offset if self._reads_committed else partition.high_watermark
 
     def _slice(
@@ -423,32 +342,6 @@ class PartitionReader:
         self._available[wanted] = size_bytes
         return records
 
-    def _report_diverging(
-        self, wanted: SessionPartition, partition: Partition, epoch: int, end_offset: int
-    ) -> None:
-        """Add a response with the offset at which the reader's log diverges from ours (KIP-595)."""
+    def _refuse(self, wanted: SessionPartition, response: FetchResponsePartition) -> None:
         self._must_respond = True
-        response = FetchResponsePartition(
-            partition_index=wanted.asked.partition,
-            error_code=ErrorCode.NONE,
-            high_watermark=partition.high_watermark,
-            last_stable_offset=partition.last_stable_offset,
-            log_start_offset=partition.log.log_start_offset,
-            diverging_epoch=EpochEndOffset(epoch=epoch, end_offset=end_offset),
-            records=b"",
-        )
-        self.responses.append((wanted, response))
-
-    def _refuse(
-        self, wanted: SessionPartition, error_code: ErrorCode, log_start_offset: int = NO_OFFSET
-    ) -> None:
-        self._must_respond = True
-        response = FetchResponsePartition(
-            partition_index=wanted.asked.partition,
-            error_code=error_code,
-            high_watermark=NO_OFFSET,
-            log_start_offset=log_start_offset,
-            aborted_transactions=[] if error_code in _NO_SUCH_TOPIC else None,  # As Kafka does.
-            records=b"",
-        )
         self.responses.append((wanted, response))

@@ -26,14 +26,13 @@ partitions. If it is full, a new session replaces one that was unused for two mi
 smaller one that is at least two minutes old. If there is neither, the client has to fetch without a
 session.
 
-Followers do not get sessions, although in Kafka these matter more than those of consumers.
+Followers have sessions of their own, see `follower_sessions.py`.
 """
 
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
-from .counters import PartitionCounters
 
 if TYPE_CHECKING:
     from random import Random
@@ -45,7 +44,6 @@ if TYPE_CHECKING:
         ForgottenTopic,
     )
     from .partition import Partition
-    from .purgatory import Watcher
 
 NO_SESSION = 0
 INITIAL_EPOCH = 0
@@ -97,12 +95,12 @@ class SessionPartition:
         if self._watched is not partition:
             self.unwatch()
             self._watched = self.partition = partition
-            self._watchers(partition)[self] = None
+            partition.watchers[self] = None
 
     def unwatch(self) -> None:
         """Undo `watch`: the partition no longer calls `moved`."""
         if self._watched is not None:
-            self._watchers(self._watched).pop(self, None)
+            self._watched.watchers.pop(self, None)
             self._watched = None
 
     def moved(self) -> "FetchSession":
@@ -111,9 +109,6 @@ class SessionPartition:
         self.session.moved[self] = None
         self.session.newly_moved.append(self)
         return self.session
-
-    def _watchers(self, partition: "Partition") -> "dict[Watcher, None]":
-        return partition.end_watchers if self.session.is_followers else partition.watchers
 
 
 class FetchSession:
@@ -125,7 +120,6 @@ class FetchSession:
         "created_ms",
         "epoch",
         "id",
-        "is_followers",
         "is_waiting",
         "last_used_ms",
         "moved",
@@ -134,14 +128,10 @@ class FetchSession:
         "uses_topic_ids",
     )
 
-    def __init__(
-        self, uses_topic_ids: bool, is_followers: bool = False, principal: str = ""
-    ) -> None:
+    def __init__(self, uses_topic_ids: bool, principal: str = "") -> None:
         self.principal = principal
         """Who has opened the session; for others it does not exist."""
         self._acls_version = -1
-        self.is_followers = is_followers
-        """Whether a follower fetches: it reads up to the log's end, not the high watermark."""
         self.id = NO_SESSION
         self.epoch = INITIAL_EPOCH
         self.uses_topic_ids = uses_topic_ids
@@ -192,7 +182,9 @@ class FetchSession:
         size_bytes = len(answer.records or b"")
         has_records = size_bytes > 0
         if partition.partition is not None:
-            self._count_fetch(partition.partition.counters, size_bytes)
+            counters = partition.partition.counters
+            counters.fetches += 1
+            counters.bytes_out += size_bytes
         is_news = (
             has_records
             or answer.error_code != 0
@@ -208,13 +200,6 @@ class FetchSession:
         elif not answer.error_code and partition.asked.fetch_offset >= answer.high_watermark:
             del self.moved[partition]
         return is_news
-
-    def _count_fetch(self, counters: PartitionCounters, size_bytes: int) -> None:
-        if self.is_followers:
-            counters.replicated_bytes_out += size_bytes
-        else:
-            counters.fetches += 1
-            counters.bytes_out += size_bytes
 
     def take_newly_moved(self) -> list[SessionPartition]:
         """Return the partitions that may have new records since the last call."""

@@ -21,18 +21,22 @@ Removed records that may have been acknowledged are kept beside the log, see `as
 A response counts only if the partition still has the leader epoch and the end offset that it had at
 the time of the request.
 
-A response has a maximum size, and the leader fills it in the order of the request. So a partition
-moves to the end of the next request after it has returned records.
+In a fetch session (KIP-227), the leader remembers the last request for each partition. So the
+fetcher looks only at partitions that may have changed: it names those whose state is new, and lets
+the leader forget those that have to pause. After an error, and with a leader of version 0.2.0,
+which grants no session, the request names all partitions.
 
-`Throttle` limits the rate for replicas that a reassignment adds (KIP-73). These are fetched before
+A response has a maximum size, and without a session the leader fills it in the order of the
+request. So a partition moves to the end of the next request after it has returned records.
+
+`Throttle` limits the rate for replicas that a reassignment adds (KIP-73). These are named before
 the others, because the first partition of a response returns at least one whole batch.
-
-Fetch sessions (KIP-227) are not used, so each request names every partition.
 """
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 from ...protocol.api.fetch import (
@@ -41,6 +45,7 @@ from ...protocol.api.fetch import (
     FetchRequestTopic,
     FetchResponse,
     FetchResponsePartition,
+    ForgottenTopic,
     ReplicaState,
 )
 from ...protocol.errors import ErrorCode, KafkaError, error_class
@@ -52,6 +57,7 @@ from ..log.files import Files, StorageError, StorageFailed
 from ..log.scan import CorruptLog
 from ..process import WallClock
 from . import aside, following
+from .fetch_sessions import INITIAL_EPOCH, MAX_INT32, NO_SESSION
 from .following import StaleCopy, UnsoundBatch
 from .manager import ReplicaManager
 from .partition import NO_LEADER, Partition
@@ -151,7 +157,7 @@ class ReplicaFetcher:
         return is_added and self.throttle.is_on
 
     def _remove(self, leader_id: int, leader: "LeaderFetcher", partition: Partition) -> None:
-        del leader.partitions[partition]
+        leader.remove(partition)
         if not leader.partitions:
             del self._leaders[leader_id]
             task = leader.stop()
@@ -165,6 +171,7 @@ class RequestedPartition(NamedTuple):
     partition: Partition
     leader_epoch: int
     offset: int
+    last_epoch: int
     max_bytes: int
     is_throttled: bool
 
@@ -181,7 +188,12 @@ class RequestedPartition(NamedTuple):
         if partition.log.flushed_offset < offset:
             return None
         return RequestedPartition(
-            partition, partition.leader_epoch, offset, max_bytes, is_throttled
+            partition,
+            partition.leader_epoch,
+            offset,
+            partition.epochs.latest,
+            max_bytes,
+            is_throttled,
         )
 
     @property
@@ -202,10 +214,40 @@ class RequestedPartition(NamedTuple):
             partition=partition.index,
             current_leader_epoch=self.leader_epoch,
             fetch_offset=self.offset,
-            last_fetched_epoch=partition.epochs.latest,
+            last_fetched_epoch=self.last_epoch,
             log_start_offset=partition.log.log_start_offset,
             partition_max_bytes=self.max_bytes,
         )
+
+
+class SessionCopy:
+    """The follower's copy of its fetch session: what the leader remembers of the requests."""
+
+    def __init__(self) -> None:
+        self.id, self.epoch = NO_SESSION, INITIAL_EPOCH
+        self.asked: dict[tuple[bytes, int], RequestedPartition] = {}
+        """The partitions by topic id and index."""
+
+    def update(
+        self, changed: Mapping[Partition, bool], due: Mapping[Partition, RequestedPartition]
+    ) -> tuple[list[FetchRequestTopic], list[ForgottenTopic]]:
+        """Return what a request names and forgets: of `changed`, only `due` is fetched."""
+        topics: dict[bytes, FetchRequestTopic] = {}
+        for partition, wanted in due.items():
+            topic_id, _ = key = partition.topic_id, partition.index
+            if changed[partition] or self.asked.get(key) != wanted:
+                self.asked[key] = wanted
+                if topic_id not in topics:
+                    topics[topic_id] = FetchRequestTopic(topic_id=topic_id, partitions=[])
+                topics[topic_id].partitions.append(wanted.request())
+        forgotten: list[ForgottenTopic] = []
+        for partition in changed:
+            if partition not in due:
+                topic_id, index = key = partition.topic_id, partition.index
+                if key in self.asked and self.asked[key].partition is partition:
+                    del self.asked[key]
+                    forgotten.append(ForgottenTopic(topic_id=topic_id, partitions=[index]))
+        return list(topics.values()), forgotten
 
 
 class LeaderFetcher:
@@ -218,6 +260,9 @@ class LeaderFetcher:
         self.partitions: dict[Partition, float] = {}
         """The partitions in the order of the next request, each with the end of its pause in loop
         time."""
+        self._session = SessionCopy()
+        self._changed: dict[Partition, bool] = {}
+        """The partitions that may differ from the session; True: name it even if it does not."""
         self._leader_id = leader_id
         self._owner = owner
         self._connection: Connection | None = None
@@ -231,9 +276,15 @@ class LeaderFetcher:
         """Fetch another partition from this leader, starting at once."""
         is_new = partition not in self.partitions
         self.partitions[partition] = 0.0
+        self._changed[partition] = True
         if is_new and self._connection is not None and self._connection.waiting_count:
             self._reconnects_at_once = True
             self._connection.abort("another partition is followed")
+
+    def remove(self, partition: Partition) -> None:
+        """Stop fetching a partition; the next request tells the leader."""
+        del self.partitions[partition]
+        self._changed[partition] = True
 
     def stop(self) -> "asyncio.Task[None]":
         """Stop fetching from this leader; return the task, which ends soon."""
@@ -280,89 +331,98 @@ class LeaderFetcher:
     async def _fetch_once(self) -> None:
         """Flush the fetched records, send one Fetch request, and append the new records."""
         owner = self._owner
-        unflushed = [each for each in self.partitions if each.log.needs_flush]
+        if self._session.id == NO_SESSION:
+            self._session = SessionCopy()
+            self._changed = dict.fromkeys(self.partitions, True)
+        unflushed = [each for each in self._changed if each.log.needs_flush and not each.is_removed]
         if unflushed:
             await owner.replicas.flush(*unflushed)
-        connection = await self._connect()
-        asked = self._due_partitions(owner.loop.time())
-        if not asked:
+        connection = self._connection or await self._connect()
+        request, session = self._next_request(), self._session
+        if not session.asked and session.id == NO_SESSION:
             await asyncio.sleep(owner.config.replica_fetch_backoff_ms / 1000)
             return
-        request = self._request(asked)
         timeout_ms = request.max_wait_ms + ANSWER_TIMEOUT_MS
-        response = await connection.request(request, FetchResponse, timeout_ms)
+        response = await connection.submit(request, FetchResponse, timeout_ms)
         if response.error_code:
             raise KafkaError.of(response.error_code)
-        by_name = {(each.partition.topic_id, each.partition.index): each for each in asked}
+        session.id = response.session_id if session.asked else NO_SESSION
+        session.epoch = session.epoch % MAX_INT32 + 1
         for topic in response.responses:
             for answer in topic.partitions:
-                found = by_name.get((topic.topic_id, answer.partition_index))
+                found = session.asked.get((topic.topic_id, answer.partition_index))
                 if found is None:
                     continue
+                self._changed.setdefault(found.partition, False)
                 if found.is_throttled:
                     owner.throttle.spend(len(answer.records or b""))
                 if found.is_current and found.partition in self.partitions:
                     self._apply(found.partition, answer)
 
     async def _connect(self) -> Connection:
-        if self._connection is None or self._connection.is_closed:
-            owner = self._owner
-            address = owner.address_of(self._leader_id)
-            if address is None:
-                raise BrokerNotAvailable(f"the address of broker {self._leader_id} is unknown")
-            self._connection = await owner.connector.connect(
-                *address,
-                client_id=f"broker-{owner.config.node_id}{CLIENT_ID_END}",
-                timeout_ms=CONNECT_TIMEOUT_MS,
-            )
+        owner = self._owner
+        address = owner.address_of(self._leader_id)
+        if address is None:
+            raise BrokerNotAvailable(f"the address of broker {self._leader_id} is unknown")
+        client_id = f"broker-{owner.config.node_id}{CLIENT_ID_END}"
+        self._connection = await owner.connector.connect(
+            *address, client_id=client_id, timeout_ms=CONNECT_TIMEOUT_MS
+        )
         return self._connection
 
     def _disconnect(self) -> None:
+        self._session.id = NO_SESSION
         if self._connection is not None:
             self._connection.abort("nothing more is fetched here")
             self._connection = None
 
-    def _due_partitions(self, now_s: float) -> list[RequestedPartition]:
-        """Return the partitions for the next request: not paused, flushed, within the throttle."""
-        owner, max_bytes = self._owner, self._owner.config.replica_fetch_max_bytes
-        due = [each for each, not_before_s in self.partitions.items() if not_before_s <= now_s]
-        if not owner.has_current_metadata:  # An old leader must not judge records of newer epochs.
-            due = [each for each in due if each.epochs.latest <= each.leader_epoch]
-        throttled = [each for each in due if owner.is_throttled(each)]
-        asked: list[RequestedPartition | None] = []
-        if throttled:
-            due = [each for each in due if not owner.is_throttled(each)]
-            share_bytes = min(owner.throttle.share_bytes(len(throttled), now_s), max_bytes)
-            if share_bytes:
-                asked += [
-                    RequestedPartition.of(each, share_bytes, is_throttled=True)
-                    for each in throttled
-                ]
-        asked += [RequestedPartition.of(each, max_bytes) for each in due]
-        return [each for each in asked if each is not None]
-
-    def _request(self, asked: list[RequestedPartition]) -> FetchRequest:
-        config = self._owner.config
-        topics: dict[bytes, FetchRequestTopic] = {}
-        for each in asked:
-            topic_id = each.partition.topic_id
-            topic = topics.get(topic_id)
-            if topic is None:
-                topic = topics[topic_id] = FetchRequestTopic(topic_id=topic_id, partitions=[])
-            topic.partitions.append(each.request())
+    def _next_request(self) -> FetchRequest:
+        """Return a request that tells the leader about the changed partitions."""
+        owner, config = self._owner, self._owner.config
+        changed, self._changed = self._changed, {}
+        due, session = self._due_partitions(changed), self._session
+        topics, forgotten = session.update(changed, due)
+        for partition in changed:
+            if partition in self.partitions and (partition.adding or partition not in due):
+                self._changed[partition] = False  # Time ends its pause, or changes its throttle.
         # The request ends early enough to include the paused partitions after their pause.
-        has_pauses = len(asked) < len(self.partitions)
+        has_pauses = len(session.asked) < len(self.partitions)
         return FetchRequest(
             replica_state=ReplicaState(
-                replica_id=config.node_id, replica_epoch=self._owner.broker_epoch()
+                replica_id=config.node_id, replica_epoch=owner.broker_epoch()
             ),
             max_wait_ms=(
                 config.replica_fetch_backoff_ms if has_pauses else config.replica_fetch_wait_max_ms
             ),
             min_bytes=1,
             max_bytes=config.replica_fetch_response_max_bytes,
-            topics=list(topics.values()),
+            session_id=session.id,
+            session_epoch=session.epoch,
+            topics=topics,
+            forgotten_topics_data=forgotten,
         )
+
+    def _due_partitions(self, changed: Iterable[Partition]) -> dict[Partition, RequestedPartition]:
+        """Return those to fetch now: not paused, flushed, and within the throttle."""
+        owner, max_bytes = self._owner, self._owner.config.replica_fetch_max_bytes
+        now_s, throttled = owner.loop.time(), list[Partition]()
+        due: dict[Partition, RequestedPartition] = {}
+        for each in changed:
+            if self.partitions.get(each, inf) > now_s:
+                continue
+            if each.epochs.latest > each.leader_epoch and not owner.has_current_metadata:
+                continue  # An old leader must not judge records of newer epochs.
+            if each.adding and owner.is_throttled(each):
+                throttled.append(each)
+            elif wanted := RequestedPartition.of(each, max_bytes):
+                due[each] = wanted
+        if throttled and (share_bytes := owner.throttle.share_bytes(len(throttled), now_s)):
+            max_bytes = min(share_bytes, max_bytes)
+            first = (
+                RequestedPartition.of(each, max_bytes, is_throttled=True) for each in throttled
+            )
+            return {each.partition: each for each in first if each is not None} | due
+        return due
 
     def _apply(self, partition: Partition, answer: FetchResponsePartition) -> None:
         owner = self._owner

@@ -94,7 +94,7 @@ class Housekeeping:
         answers = [delete_records(partition, offset) for partition, offset in wanted]
         self._store.save_log_starts(partition for partition, _ in wanted)
         for partition, _ in wanted:
-            self._replicas.moved(partition)
+            self._replicas.start_moved(partition)
         return answers
 
     async def delete_old_segments(self) -> None:
@@ -153,7 +153,7 @@ class Housekeeping:
                 first.next_offset - 1,
                 first.size_bytes,
             )
-            self._replicas.moved(partition)
+            self._replicas.start_moved(partition)
 
     def _warn_of_future(self, partition: Partition) -> bool:
         """Log a warning and return True if wrong timestamps keep retention from deleting."""

@@ -118,6 +118,11 @@ class Follower:
         self._fetched_ms = now_ms
         self._leader_end_offset = leader_end_offset
 
+    def stayed_at(self, offset: int, until_ms: int) -> None:
+        """Record that the follower was still fetching from `offset`, the leader's end."""
+        if offset == self.log_end_offset:
+            self.caught_up_ms = max(self.caught_up_ms, until_ms)
+
     def is_caught_up(self, leader_end_offset: int, max_lag_ms: int, now_ms: int) -> bool:
         """Whether the follower has all records, or had them within the last `max_lag_ms`."""
         return self.log_end_offset == leader_end_offset or now_ms - self.caught_up_ms <= max_lag_ms

@@ -30,6 +30,7 @@ from ..process import stopwatch_s
 from ..refusal_log import RefusalLog
 from . import appending, leading
 from .counters import PartitionCounters, add_up
+from .follower_sessions import FollowerSessions
 from .in_sync import IsrProposal
 from .partition import AppendResult, Partition
 from .purgatory import Purgatory, Wait, finish
@@ -82,6 +83,7 @@ class ReplicaManager:
         """Whether a partition has more than MAX_UNFLUSHED_BYTES, so that appends must wait."""
         self.is_suspended = False
         """Whether this node has stopped leading partitions because it has no lease."""
+        self.follower_sessions = FollowerSessions()
         self.flush_times = Durations()
         self.former_counters = PartitionCounters()
         """The totals of partitions that this node no longer has."""
@@ -252,6 +254,11 @@ class ReplicaManager:
             for watcher in watchers:
                 self._purgatory.notify(watcher.moved())
         self._purgatory.notify(partition)
+
+    def start_moved(self, partition: Partition) -> None:
+        """Notify readers and followers that the oldest records were deleted."""
+        self.moved(partition)
+        self._notify_followers(partition)
 
     def count_waiting(self, partition: Partition) -> int:
         """Return the number of requests that wait for the acknowledgement of their records."""

@@ -36,6 +36,7 @@ RAFT_LOG = "tests/broker/raft/test_raft_log.py"
 DECIDE_ISR = "tests/broker/controller/test_isr.py"
 LEADERSHIP = "tests/broker/controller/test_partitions.py"
 FETCHER = "tests/broker/replica/test_fetcher.py"
+FOLLOWER_SESSIONS = "tests/broker/replica/test_follower_sessions.py"
 GROUP = "tests/broker/group/test_group.py"
 MOVES = "tests/broker/group/test_moves.py"
 TRANSACTION = "tests/broker/transaction/test_transaction.py"
@@ -471,6 +472,20 @@ MUTATIONS = (
         REPLICATION,
     ),
     _mutation(
+        "an idle partition forgets that its follower kept fetching",
+        "broker/replica/follower_sessions.py",
+        "self._settled.stayed_at(self.asked.fetch_offset, session.requested_ms)",
+        "pass",
+        FOLLOWER_SESSIONS,
+    ),
+    _mutation(
+        "a follower outside the ISR is left out of its fetches",
+        "broker/replica/follower_sessions.py",
+        " or replica_id not in partition.isr",
+        "",
+        FOLLOWER_SESSIONS,
+    ),
+    _mutation(
         "no broker epoch check on ISR expansion",
         "broker/replica/in_sync.py",
         "            and broker.epoch == follower.broker_epoch\n",
@@ -704,8 +719,8 @@ MUTATIONS = (
     ),
     _mutation(
         "acls: a consumer fetches as a follower",
-        "broker/handlers/fetch.py",
-        "return bool(self._access.refuse(CLUSTER_ACTION, CLUSTER))",
+        "broker/handlers/follower_fetch.py",
+        "return access is not FULL_ACCESS and bool(access.refuse(CLUSTER_ACTION, CLUSTER))",
         "return False",
         PERMISSIONS,
     ),

@@ -12,7 +12,7 @@ lets all brokers apply all records. Proposed ISR changes wait in `proposals`. `a
 acknowledgements, and `check` compares them with the logs.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from random import Random
 from types import SimpleNamespace
 from typing import Any
@@ -34,12 +34,11 @@ from minikafka.broker.controller.records import (
     TopicConfigsChanged,
     TopicCreated,
 )
-from minikafka.broker.handlers.fetch import PartitionReader
-from minikafka.broker.handlers.permissions import FULL_ACCESS
+from minikafka.broker.handlers import follower_fetch
+from minikafka.broker.handlers.exchange import Session
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.raft.records import MetadataRecord
 from minikafka.broker.replica import appending, leading
-from minikafka.broker.replica.fetch_sessions import FetchSession
 from minikafka.broker.replica.fetcher import RequestedPartition, apply_response
 from minikafka.broker.replica.in_sync import IsrProposal
 from minikafka.broker.replica.manager import ReplicaManager
@@ -50,6 +49,7 @@ from minikafka.protocol.api.fetch import (
     FetchRequest,
     FetchRequestPartition,
     FetchRequestTopic,
+    FetchResponse,
     FetchResponsePartition,
     ReplicaState,
 )
@@ -318,30 +318,34 @@ class World:
 
     def answer(self, question: Question) -> FetchResponsePartition:
         """Return the response of the receiving broker."""
+        return self.respond(question).responses[0].partitions[0]
+
+    def respond(self, question: Question, **fields: Any) -> FetchResponse:
+        """Return the whole response; `fields` replace those of the request."""
         broker = self.brokers[question.leader_id]
-        replica_state = ReplicaState(
-            replica_id=question.follower_id, replica_epoch=question.broker_epoch
-        )
-        topic = FetchRequestTopic(topic_id=TOPIC_ID, partitions=[question.partition])
         request = FetchRequest(
-            replica_state=replica_state, max_wait_ms=0, min_bytes=1, topics=[topic]
+            replica_state=ReplicaState(
+                replica_id=question.follower_id, replica_epoch=question.broker_epoch
+            ),
+            max_wait_ms=0,
+            min_bytes=1,
+            topics=[FetchRequestTopic(topic_id=TOPIC_ID, partitions=[question.partition])],
         )
-        session = FetchSession(True, True)
-        session.update([topic])
         context = SimpleNamespace(
             config=self.config,
             controller=SimpleNamespace(image=broker.image),
             replicas=broker.replicas,
         )
-        reader = PartitionReader(request, context, FULL_ACCESS)  # type: ignore[arg-type]
-        for wanted in list(session.moved):
-            reader.read(wanted)
-        session.close()
-        answer = reader.responses[0][1]
-        if answer.records:  # As received: bytes, not a slice of a file.
-            answer.records = memoryview(answer.records.read())  # type: ignore[attr-defined]
+        exchange = SimpleNamespace(session=Session(""), version=15)
+        request = replace(request, **fields)
+        response = follower_fetch.handle(exchange, request, context)  # type: ignore[arg-type]
+        assert response is not None
+        for topic in response.responses:
+            for answer in topic.partitions:
+                if answer.records:  # As received: bytes, not a slice of a file.
+                    answer.records = memoryview(answer.records.read())  # type: ignore[attr-defined]
         self.collect(question.leader_id)
-        return answer
+        return response
 
     def hear(self, question: Question, answer: FetchResponsePartition) -> bool:
         """Apply the response and flush; return False if it came too late."""

@@ -1,6 +1,7 @@
 """Followers fetch over real connections from a real node; the rate limit of a reassignment."""
 
 import asyncio
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -12,6 +13,7 @@ from hypothesis import strategies as st
 
 from minikafka.broker.config import BrokerConfig, TopicConfig, format_address
 from minikafka.broker.controller.image import BrokerImage, PartitionImage
+from minikafka.broker.handlers.follower_fetch import FollowerFetch
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.replica import appending, aside
@@ -22,7 +24,7 @@ from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
-from ...waiting import DEADLINE_S, until
+from ...waiting import until
 from ..in_process import ServedNode, SetClock, batch_of, serving
 from .unreliable_files import FULL
 
@@ -147,6 +149,60 @@ async def test_acks_all_waits_for_the_follower(tmp_path: Path) -> None:
         assert follower.loop.time() - before_s < FETCH_WAIT_S
 
 
+def follow_in_sync(follower: FollowerNode, index: int) -> Partition:
+    """Let broker 2 follow a partition as a member of its ISR."""
+    node = follower.leader.node
+    lead_with_follower(follower.leader, index)
+    image = PartitionImage(index, (1, FOLLOWER), (1, FOLLOWER), 1, 1, 2)
+    led = follower.leader.partition("orders", index)
+    led.lead(image, node._controller.image.brokers, node._replicas.now_ms())
+    return follower.follow(index, image)
+
+
+async def count_calls(leader: ServedNode) -> int:
+    """Return how many functions leader and follower call to replicate one record."""
+    files: list[str] = []
+    sys.setprofile(lambda frame, *_: files.append(frame.f_code.co_filename))
+    try:
+        assert (await leader.produce("orders", batch_of(b"a"))).error_code == ErrorCode.NONE
+    finally:
+        sys.setprofile(None)
+    return sum("/broker/" in each or "Fetch" in each for each in files)
+
+
+async def test_idle_partitions_add_no_work_to_a_replicated_write(tmp_path: Path) -> None:
+    async with following(tmp_path, partitions=30) as follower:
+        follow_in_sync(follower, 0)
+        alone = min([await count_calls(follower.leader) for _ in range(4)])
+        for index in range(1, 30):
+            follow_in_sync(follower, index)
+        beside_idle = min([await count_calls(follower.leader) for _ in range(4)])
+        assert beside_idle <= alone * 1.02
+        await follower.leader.produce("orders", batch_of(b"b"), index=17)
+        assert values(follower.replicas.partitions["orders", 17]) == [b"b"]
+
+
+async def test_a_leader_that_grants_no_session_gets_full_requests(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(FollowerFetch, "may_have_session", lambda _: False)
+    async with following(tmp_path, partitions=2) as follower:
+        partitions = [follow_in_sync(follower, index) for index in (0, 1)]
+        for index in (0, 0, 1):
+            await follower.leader.produce("orders", batch_of(b"a"), index=index)
+        assert [values(each) for each in partitions] == [[b"a", b"a"], [b"a"]]
+
+
+async def test_a_partition_that_is_no_longer_followed_leaves_the_session(tmp_path: Path) -> None:
+    async with following(tmp_path, partitions=2) as follower:
+        _, other = (follow_in_sync(follower, index) for index in (0, 1))
+        await follower.leader.produce("orders", batch_of(b"a"))
+        follower.fetcher.forget(other)
+        await follower.leader.produce("orders", batch_of(b"b"))
+        session = follower.leader.node._replicas.follower_sessions.by_follower[FOLLOWER]
+        assert [index for *_, index in session.partitions] == [0]
+
+
 async def test_a_new_follower_does_not_wait_for_the_pending_response(tmp_path: Path) -> None:
     async with following(tmp_path, partitions=2) as follower:
         leader = follower.leader
@@ -185,7 +241,7 @@ async def test_a_follower_retries_until_the_leader_knows_its_epoch(
         await leader.produce("orders", batch_of(b"a"))
         image = PartitionImage(0, (1, FOLLOWER), (1,), 1, 7, 7)
         partition = follower.follow(0, image)
-        await asyncio.wait_for(follower.fetcher._leaders[1]._connect(), DEADLINE_S)
+        await until(lambda: follower.fetcher._leaders[1].partitions[partition] > 0)
         assert partition.log.log_end_offset == 0
         lead_with_follower(leader, leader_epoch=7)
         await until(lambda: partition.log.log_end_offset == 1)

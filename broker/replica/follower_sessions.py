@@ -1,0 +1,160 @@
+"""The fetch sessions (KIP-227) that a leader keeps for its followers. PURE.
+
+They work like those of consumers (`fetch_sessions.py`), so an idle partition costs a fetch nothing.
+But a follower's fetch also tells the leader how far the follower is. A partition is therefore
+*settled*, and left out of all work, only when further fetches could change nothing:
+
+    the follower has all records      and knows that the high watermark has reached them
+    it is in the committed ISR        otherwise each fetch is a chance to join
+
+Each request of the session confirms that the follower is still caught up in all settled partitions.
+The leader notes this in a partition only when it moves, which is when the follower begins to lag.
+
+Each follower has one session, which consumers cannot displace. It ends with the follower's next
+full request, and does not outlast its broker epoch.
+"""
+
+from typing import TYPE_CHECKING
+
+from ...protocol.errors import ErrorCode
+from .fetch_sessions import (
+    FINAL_EPOCH,
+    INITIAL_EPOCH,
+    MAX_INT32,
+    NO_RESPONSE,
+    NO_SESSION,
+    Key,
+)
+
+if TYPE_CHECKING:
+    from ...protocol.api.fetch import FetchRequest, FetchRequestPartition, FetchResponsePartition
+    from .in_sync import Follower
+    from .partition import Partition
+
+MAX_PARTITIONS = 1_000_000
+"""A session with more partitions than this cannot be continued."""
+
+Owner = tuple[int, int, str]
+"""Who fetches: the follower's broker id, its broker epoch, and its principal."""
+
+
+class FollowedPartition:
+    """A partition of a follower's session: the latest request for it, and the latest response."""
+
+    __slots__ = ("_session", "_settled", "asked", "key", "partition", "told")
+
+    def __init__(
+        self, session: "FollowerSession", key: Key, asked: "FetchRequestPartition"
+    ) -> None:
+        self.key = key
+        self.asked = asked
+        self.told: tuple[int, int] = NO_RESPONSE, NO_RESPONSE
+        """The high watermark and the log start that the follower knows."""
+        self.partition: Partition | None = None
+        """The partition that has accepted the follower's offset."""
+        self._session = session
+        self._settled: Follower | None = None
+        """The follower's progress, while the partition is settled."""
+
+    def settle_if_idle(self) -> None:
+        """Leave the partition out of further fetches if they could change nothing."""
+        partition, replica_id = self.partition, self._session.owner[0]
+        if partition is None or partition.in_sync is None or replica_id not in partition.isr:
+            return
+        if self.asked.fetch_offset == self.told[0] == partition.log.written_offset:
+            self._settled = partition.in_sync.followers[replica_id]
+            del self._session.moved[self]
+
+    def moved(self) -> "FollowerSession":
+        """Note a change of the log or the role; return the key under which a request may wait."""
+        session = self._session
+        if self._settled is not None:
+            self._settled.stayed_at(self.asked.fetch_offset, session.requested_ms)
+            self._settled = None
+        session.moved[self] = None
+        return session
+
+    def leave(self) -> None:
+        """Stop watching the partition, which is removed from the session."""
+        del self.moved().moved[self]
+        if self.partition is not None:
+            self.partition.end_watchers.pop(self, None)
+
+
+class FollowerSession:
+    """The partitions that one follower fetches; without an id it lasts for one fetch only."""
+
+    __slots__ = ("epoch", "id", "moved", "owner", "partitions", "requested_ms")
+
+    def __init__(self, owner: Owner) -> None:
+        self.owner = owner
+        self.id, self.epoch = NO_SESSION, INITIAL_EPOCH
+        self.requested_ms = 0
+        """When the last request arrived (monotonic)."""
+        self.partitions: dict[Key, FollowedPartition] = {}
+        self.moved: dict[FollowedPartition, None] = {}
+        """The partitions that are not settled, in the order in which they get records."""
+
+    def update(self, request: "FetchRequest", now_ms: int) -> None:
+        """Add, change and remove partitions as the session's next request says.
+
+        The response has each partition that the request names: it shows that the logs match.
+        """
+        partitions = self.partitions
+        for topic in request.topics:
+            for asked in topic.partitions:
+                key = topic.topic, topic.topic_id, asked.partition
+                followed = partitions.get(key)
+                if followed is None:
+                    followed = partitions[key] = FollowedPartition(self, key, asked)
+                followed.moved()
+                followed.asked, followed.told = asked, (NO_RESPONSE, NO_RESPONSE)
+        for topic in request.forgotten_topics_data:
+            for index in topic.partitions:
+                if followed := partitions.pop((topic.topic, topic.topic_id, index), None):
+                    followed.leave()
+        self.epoch = self.epoch % MAX_INT32 + 1
+        self.requested_ms = now_ms
+
+    def note_answer(self, followed: FollowedPartition, answer: "FetchResponsePartition") -> bool:
+        """Store what the follower learns about a partition; return whether that is news."""
+        known, followed.told = followed.told, (answer.high_watermark, answer.log_start_offset)
+        if answer.records:
+            self.moved[followed] = self.moved.pop(followed)
+            return True
+        if answer.error_code or answer.diverging_epoch.epoch >= 0:
+            return True
+        followed.settle_if_idle()
+        return followed.told != known
+
+    def close(self) -> None:
+        """Stop watching partitions, and free the memory without waiting for garbage collection."""
+        for followed in self.partitions.values():
+            followed.leave()
+        self.partitions.clear()
+
+
+class FollowerSessions:
+    """The sessions of the followers that fetch from this node."""
+
+    def __init__(self) -> None:
+        self.by_follower: dict[int, FollowerSession] = {}
+        self._last_id = NO_SESSION
+
+    def find(self, request: "FetchRequest", owner: Owner) -> FollowerSession | ErrorCode:
+        """Return the session that a request continues, a new one without an id, or an error."""
+        if request.session_epoch in (INITIAL_EPOCH, FINAL_EPOCH):
+            return FollowerSession(owner)
+        session = self.by_follower.get(owner[0])
+        if session is None or session.id != request.session_id or session.owner != owner:
+            return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
+        if session.epoch != request.session_epoch or len(session.partitions) > MAX_PARTITIONS:
+            return ErrorCode.INVALID_FETCH_SESSION_EPOCH
+        return session
+
+    def keep(self, session: FollowerSession) -> None:
+        """Give a new session an id, and close the previous one of its follower."""
+        if previous := self.by_follower.get(session.owner[0]):
+            previous.close()
+        session.id = self._last_id = self._last_id % MAX_INT32 + 1
+        self.by_follower[session.owner[0]] = session
