@@ -228,10 +228,11 @@ class ShareFetcher:
         response, now_ms = _response_of(answer), self._network.now_ms()
         leader.overdue_ms, self.last_error = None, None
         self.updated.fire()
+        if self.updated.is_closed:
+            return
         if isinstance(response, KafkaError):
-            if not self.updated.is_closed:
-                leader.connection.abort(f"the share session has ended: {response}")
-                self._retry(leader.node_id, response)
+            leader.connection.abort(f"the share session has ended: {response}")
+            self._retry(leader.node_id, response)
             return
         self.lock_timeout_ms = response.acquisition_lock_timeout_ms or self.lock_timeout_ms
         # Not from now on: this process may have stood still while the response was waiting.
