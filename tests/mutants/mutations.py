@@ -49,6 +49,7 @@ PERMISSIONS = "tests/broker/handlers/test_permissions.py"
 CONTROL_SECURITY = "tests/broker/network/test_control_security.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
 SASL = "tests/broker/security/test_authentication.py"
+SHARE_CONSUMER = "tests/client/test_share_consumer_sessions.py"
 TLS = "tests/broker/security/test_tls.py"
 PRINCIPALS = "tests/broker/security/test_principals.py"
 SHORT_WRITE = f"{LOG_FAULTS}[write-ENOSPC-after 40 bytes-fsync]"
@@ -933,6 +934,27 @@ MUTATIONS = (
         "if error := self._permissions.refuse(DESCRIBE, kind, name):",
         "if error := None:",
         f"{CONTROL_SECURITY}::test_a_client_needs_describe_on_the_cluster_or_on_the_topic",
+    ),
+    _mutation(
+        "share consumer: a corrupt batch is acknowledged as a gap",
+        "client/share/acquired.py",
+        "self.skip_to(header.next_offset, RELEASE)",
+        "self.skip_to(header.next_offset, GAP)",
+        f"{SHARE_CONSUMER}::test_a_corrupt_batch_raises_once_and_is_released",
+    ),
+    _mutation(
+        "share consumer: a record is handed out after its lock has expired",
+        "client/share/session.py",
+        " and now_ms < lock.expires_ms",
+        "",
+        f"{SHARE_CONSUMER}::test_a_buffered_record_is_not_handed_out_after_its_lock_has_expired",
+    ),
+    _mutation(
+        "share consumer: the record at which a loop was left is accepted",
+        "client/share/takers.py",
+        " and their_loop in (None, loop)",
+        "",
+        "tests/client/share/test_takers.py",
     ),
     _mutation(
         "nodes: every SASL user is a node",

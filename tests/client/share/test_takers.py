@@ -1,0 +1,35 @@
+"""Only a taker that has finished its records accepts them."""
+
+import pytest
+
+from minikafka.client.share.takers import Takers
+from minikafka.protocol.api.share_acknowledge import ACCEPT, RELEASE
+
+OUTCOMES = {"running": None, "returned": True, "raised": False}
+
+
+@pytest.mark.parametrize(
+    ("taker", "its_loop", "next_loop", "kinds"),
+    [
+        ("caller", None, None, [ACCEPT]),
+        ("caller", "loop", "loop", [ACCEPT]),
+        ("caller", "loop", "new loop", [RELEASE]),
+        ("caller", "loop", None, [RELEASE]),
+        ("running", None, None, []),
+        ("returned", None, None, [ACCEPT]),
+        ("returned", "loop", None, [RELEASE]),
+        ("raised", None, None, [RELEASE]),
+    ],
+)
+def test_the_next_call_settles_the_records_that_nobody_processes(taker, its_loop, next_loop, kinds):
+    takers = Takers(OUTCOMES.get)
+    takers.take(taker, ["record"], its_loop)
+    assert [kind for _, kind in takers.finish("caller", next_loop)] == kinds
+    assert list(takers.finish("caller", next_loop)) == []
+
+
+def test_a_commit_in_a_loop_accepts_what_the_program_has_not_acknowledged():
+    takers = Takers(OUTCOMES.get)
+    takers.take("caller", ["rejected", "processed"], "loop")
+    takers.discard("rejected")
+    assert list(takers.commit("caller")) == [("processed", ACCEPT)]
