@@ -43,6 +43,8 @@ class NodeParts:
     """Creates an internal topic; returns when `image` has it, or after a failure."""
     coordinator_of: Callable[[str], Any]
     """Returns this node's coordinator for an internal topic; see `Coordinators.start`."""
+    metadata_version: int = 0
+    """Rises with each change of `image`."""
     _brokers: "Brokers | None" = field(default=None, init=False)
 
     @property
@@ -58,7 +60,8 @@ class NodeParts:
         return self._brokers
 
     def metadata_changed(self) -> None:
-        """End the requests to brokers that no longer lead their partitions."""
+        """Count the change, and end the requests to brokers that have lost their partitions."""
+        self.metadata_version += 1
         if self._brokers is not None:
             self._brokers.leaders_changed()
 

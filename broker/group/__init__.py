@@ -9,6 +9,11 @@ modern_group     their common state machine: members, epochs, sessions, the targ
 modern_records   their common records
 share_groups     the shell of share groups, and their work with the share coordinator
 share_group      the state machine of one share group, with `share_assignor` and `share_records`
+consumer         serves consumer groups, and changes groups between the two protocols
+consumer_group   their state machine: one owner for each partition, static members, regexes
+mixed_group      classic members in a consumer group, and the conversion of a group
+consumer_records their records
+server_assignors their assignors, `uniform` and `range`
 timers           one timer for each group
 kind             what every kind of group offers: checks of commits, and its description
 shard            the groups of one partition of `__consumer_offsets`: loading and writing

@@ -62,7 +62,7 @@ class ClassicGroups:
 
     def new_group(self, group_id: str) -> Group:
         """Return a group without members."""
-        return Group(group_id, self._limits, self._new_id)
+        return Group(group_id, self._limits, self.new_id)
 
     def join(self, group_id: str, join: Join) -> None:
         """Add a member to a group; `join.handle` is called with the resulting `Joined`."""
@@ -84,7 +84,7 @@ class ClassicGroups:
             return
         self._perform(found, found.group.sync(sync, self._timers.now_ms()))
 
-    def heartbeat(self, group_id: str, identity: Identity) -> ErrorCode:
+    def classic_heartbeat(self, group_id: str, identity: Identity) -> ErrorCode:
         """Extend a member's session; the error code says whether it must join again."""
         found = self._find_joined(group_id)
         if isinstance(found, ErrorCode):
@@ -126,6 +126,14 @@ class ClassicGroups:
         if (found := _as_classic(shard, state)) is not None:
             self._perform(found, found.group.resign())
 
+    def retire(self, shard: GroupShard, state: GroupState, group: Group) -> None:
+        """Ask the waiting members of a group that has become a consumer group to join again."""
+        self._perform(_Found(shard, state, group), group.resign(ErrorCode.REBALANCE_IN_PROGRESS))
+
+    def take_over(self, shard: GroupShard, state: GroupState, group: Group) -> None:
+        """Serve a group that was a consumer group."""
+        self._perform(_Found(shard, state, group), group.elect_leader(self._timers.now_ms()))
+
     def _find_joined(self, group_id: str) -> _Found | ErrorCode:
         """Return the group of a request that names a member, or an error.
 
@@ -136,7 +144,8 @@ class ClassicGroups:
             return shard
         return _as_classic(shard, shard.groups.get(group_id)) or ErrorCode.UNKNOWN_MEMBER_ID
 
-    def _new_id(self, prefix: str) -> str:
+    def new_id(self, prefix: str) -> str:
+        """Return a new member id."""
         number = self._random.getrandbits(8 * MEMBER_ID_BYTES).to_bytes(MEMBER_ID_BYTES, "big")
         text = number.hex()
         return f"{prefix}-{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
@@ -181,4 +190,5 @@ class ClassicGroups:
         def tick(now_ms: int) -> None:
             self._perform(found, found.group.tick(now_ms))
 
-        self._timers.schedule(found.shard, found.state, found.group.deadline_ms(), tick)
+        if found.state.group is found.group:
+            self._timers.schedule(found.shard, found.state, found.group.deadline_ms(), tick)

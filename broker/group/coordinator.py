@@ -25,10 +25,12 @@ from .records import GROUP_TYPES, ModernKey
 from .shard import GroupShard, GroupState
 
 if TYPE_CHECKING:
+    from .consumer import ConsumerGroups
     from .modern import ModernGroups
 
 MODERN_KINDS: dict[str, str] = {
     "share": ".share_groups:ShareGroups",
+    "consumer": ".consumer:ConsumerGroups",
 }
 """The module and the subclass of `ModernGroups` for each type of group."""
 
@@ -56,6 +58,19 @@ class GroupCoordinator(Coordinator[GroupShard]):
             create = getattr(import_module(module, __package__), name)
             self._modern[group_type] = create(self._parts, self._shard_of)
         return self._modern[group_type]
+
+    @property
+    def consumer(self) -> "ConsumerGroups":
+        """Serves the members of consumer groups."""
+        return self.modern("consumer")
+
+    def classic_of(self, group_id: str) -> "ClassicGroups | ConsumerGroups":
+        """Return the part that serves a request of the classic protocol for this group."""
+        if "consumer" in self._modern:
+            state = self.find(group_id)
+            if isinstance(state, GroupState) and self.consumer.group_of(state) is not None:
+                return self.consumer
+        return self.classic
 
     def log_of(self, group_id: str) -> Partition | ErrorCode:
         """Return the partition of `__consumer_offsets` that stores a group, or an error."""

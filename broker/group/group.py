@@ -330,6 +330,11 @@ class Group:
             return ErrorCode.NONE
         return self._check_identity(identity)
 
+    def check_fetch(self, identity: Identity) -> ErrorCode:
+        """Return NONE: any client may read the offsets of a classic group."""
+        del identity
+        return ErrorCode.NONE
+
     def subscribed_topics(self) -> set[str] | None:
         """Return the topics that the members subscribe to; None if they are not consumers.
 
@@ -421,10 +426,15 @@ class Group:
         self._pending.clear()
         return ErrorCode.NONE
 
-    def resign(self) -> list[Effect]:
-        """Stop coordinating: answer all waiting requests with NOT_COORDINATOR."""
+    def elect_leader(self, now_ms: int) -> list[Effect]:
+        """Rebalance a former consumer group: only a leader that has assigned watches the topics."""
+        self._add_reason("the group", "has only classic members")
+        return self._rebalance(now_ms)
+
+    def resign(self, error: ErrorCode = ErrorCode.NOT_COORDINATOR) -> list[Effect]:
+        """Stop serving the group, and answer all waiting requests with an error."""
         members = self.roster.members.values()
-        effects = [self._answer_waiting(member, ErrorCode.NOT_COORDINATOR) for member in members]
+        effects = [self._answer_waiting(member, error) for member in members]
         self.state = State.DEAD
         return [effect for each in effects for effect in each]
 

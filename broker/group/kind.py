@@ -83,6 +83,10 @@ class AnyGroup(Protocol):
         """Return NONE if a producer may commit these offsets for a member (TxnOffsetCommit)."""
         ...
 
+    def check_fetch(self, identity: Identity) -> ErrorCode:
+        """Return NONE if the sender may read the committed offsets (OffsetFetch)."""
+        ...
+
     def subscribed_topics(self) -> set[str] | None:
         """Return the topics that the members subscribe to; None if the protocol hides them."""
         ...

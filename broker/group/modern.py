@@ -63,7 +63,7 @@ class ModernGroups(ABC, Generic[GroupT]):
                 answer(reply)
                 return
             state = shard.state_of(group_id)
-            replaced = state.replace_group(group)
+            replaced = self._replace(shard, state, group)
         self.save(shard, state, lambda error: answer(Refusal(error) if error else reply), replaced)
 
     def find(self, group_id: str) -> GroupT | Refusal:
@@ -123,7 +123,9 @@ class ModernGroups(ABC, Generic[GroupT]):
     ) -> GroupT | Refusal:
         """Return the group of a request. A new one is not in the shard yet."""
         if state is not None and (group := self.group_of(state)) is not None:
-            group.refresh_topics()
+            if state.metadata_version != self._parts.metadata_version:
+                state.metadata_version = self._parts.metadata_version
+                group.refresh_topics()
             return group
         if not is_joining:
             return self._not_found(state)
@@ -132,6 +134,11 @@ class ModernGroups(ABC, Generic[GroupT]):
     def _convert(self, state: GroupState) -> GroupT | Refusal:
         """Return a group that replaces one of another kind if a join succeeds."""
         return self._not_found(state)
+
+    def _replace(self, shard: GroupShard, state: GroupState, group: GroupT) -> list[bytes]:
+        """Put a new group into the shard; return the keys of the records that it replaces."""
+        del shard
+        return state.replace_group(group)
 
     def _not_found(self, state: GroupState | None) -> Refusal:
         kind = self.group_class.group_type

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, NamedTuple, TypeVar
 
 from ...protocol.consumer_protocol import decode_versioned
 from ...protocol.errors import ErrorCode
-from .kind import MAX_REASONS, AnyGroup, GroupSummary, loggable
+from .kind import MAX_REASONS, AnyGroup, GroupSummary, Identity, loggable
 from .modern_records import (
     PartitionId,
     RecordTypes,
@@ -291,6 +291,11 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
         """Whether the group has no members: clients choose their ids, so none is reserved."""
         return not self.members
 
+    def check_fetch(self, identity: Identity) -> ErrorCode:
+        """Return GROUP_ID_NOT_FOUND, unless this kind of group has committed offsets."""
+        del identity
+        return ErrorCode.GROUP_ID_NOT_FOUND
+
     def subscribed_topics(self) -> set[str]:
         """Return the topics that the members subscribe to, also those that do not exist."""
         return set(self._subscribed)
@@ -476,12 +481,15 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
 
     def _record_order(
         self, record_type: int, name: str | None, *, is_deleted: bool
-    ) -> tuple[int, str]:
-        """Order records as Kafka needs them: tombstones first, of parts before their whole."""
+    ) -> tuple[bool, int, str]:
+        """Order records: tombstones first, of the parts before the whole, as Kafka needs them."""
         types = self.record_types
-        order = types.group, types.member, types.target_epoch, types.target, types.current
-        rank = 1 + (order.index(record_type) if record_type in order else 1)
-        return -rank if is_deleted else rank, f"{record_type} {name}"
+        if is_deleted:
+            order = types.current, types.target, types.target_epoch, types.member, None, types.group
+        else:  # The group epoch is first, so that any start of the records causes an assignment.
+            order = types.group, types.member, None, types.target, types.target_epoch, types.current
+        rank = order.index(record_type if record_type in order else None)
+        return not is_deleted, rank, name or ""
 
     def _stored_value(self, record_type: int, name: str | None) -> Any:
         types = self.record_types

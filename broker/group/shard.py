@@ -129,7 +129,13 @@ class GroupShard(CompactedShard):
             for done in save.waiting:
                 done(save.error)
 
-        self.append(entries, appended, answer)
+        def part_appended(error: ErrorCode) -> None:
+            self.is_outdated |= bool(error)
+
+        *parts, last = _batches(entries, self.partition.config.max_message_bytes // 2)
+        for part in parts:
+            self.append(part, part_appended)
+        self.append(last, appended, answer)
 
     def begin_transaction(self, producer_id: int, group_id: str) -> None:
         """Note that a producer commits offsets of this group in its transaction."""
@@ -165,6 +171,20 @@ class GroupShard(CompactedShard):
         state.is_saved = True
         if saved.current_state_timestamp >= 0:
             state.empty_since_ms = saved.current_state_timestamp
+
+
+def _batches(entries: Sequence[KeyValue], max_bytes: int) -> list[list[KeyValue]]:
+    """Split records into batches; only the assignment of a very large group needs several."""
+    batches: list[list[KeyValue]] = [[]]
+    size_bytes = 0
+    for key, value in entries:
+        record_bytes = len(key) + len(value or b"")
+        if size_bytes and size_bytes + record_bytes > max_bytes:
+            batches.append([])
+            size_bytes = 0
+        batches[-1].append((key, value))
+        size_bytes += record_bytes
+    return batches
 
 
 FindShard: TypeAlias = Callable[[str], GroupShard | ErrorCode]

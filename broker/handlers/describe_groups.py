@@ -1,6 +1,6 @@
 """DescribeGroups: the state and the members of groups, with their assignments.
 
-An unknown group is Dead, which is not an error up to version 5.
+An unknown group, or one that is not classic, is Dead, which is not an error up to version 5.
 """
 
 from ...protocol.api.describe_groups import (
@@ -10,7 +10,7 @@ from ...protocol.api.describe_groups import (
     DescribeGroupsResponseMember,
 )
 from ...protocol.errors import ErrorCode
-from ..group.group import State
+from ..group.group import Group, State
 from ..group.kind import MemberDescription
 from .context import Context
 from .exchange import Exchange
@@ -36,7 +36,7 @@ def _describe(group_id: str, version: int, context: Context) -> DescribeGroupsRe
     found = context.groups.find(group_id)
     if isinstance(found, ErrorCode):
         return _absent(group_id, "", found)
-    if found is None:
+    if found is None or not isinstance(found.group, Group):
         error = ErrorCode.NONE
         if version >= FIRST_VERSION_WITH_NOT_FOUND:
             error = ErrorCode.GROUP_ID_NOT_FOUND

@@ -11,5 +11,7 @@ def handle(exchange: Exchange, request: HeartbeatRequest, context: Context) -> H
     del exchange
     identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
     return HeartbeatResponse(
-        error_code=context.groups.classic.heartbeat(request.group_id, identity)
+        error_code=context.groups.classic_of(request.group_id).classic_heartbeat(
+            request.group_id, identity
+        )
     )

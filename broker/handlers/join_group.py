@@ -52,7 +52,7 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
         can_skip_assignment=exchange.version >= FIRST_VERSION_THAT_SKIPS,
     )
     exchange.when_lost(lambda: context.groups.classic.connection_lost(request.group_id, answer))
-    context.groups.classic.join(request.group_id, join)
+    context.groups.classic_of(request.group_id).join(request.group_id, join)
 
 
 def _response(joined: Joined, version: int) -> JoinGroupResponse:

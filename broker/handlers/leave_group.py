@@ -18,11 +18,12 @@ def handle(exchange: Exchange, request: LeaveGroupRequest, context: Context) -> 
 
     The response has one error for the whole request, or a result for each member.
     """
+    groups = context.groups.classic_of(request.group_id)
     if exchange.version < FIRST_VERSION_WITH_MEMBERS:
-        left = context.groups.classic.leave(request.group_id, [Identity(request.member_id)])
+        left = groups.leave(request.group_id, [Identity(request.member_id)])
         return LeaveGroupResponse(error_code=left if isinstance(left, ErrorCode) else left[0])
     leaving = [Identity(each.member_id, each.group_instance_id) for each in request.members]
-    left = context.groups.classic.leave(request.group_id, leaving)
+    left = groups.leave(request.group_id, leaving)
     if isinstance(left, ErrorCode):
         return LeaveGroupResponse(error_code=left)
     return LeaveGroupResponse(

@@ -2,7 +2,8 @@
 
 Unknown groups, and partitions without a committed offset, are not errors: their offset is -1. A
 consumer that asks for stable offsets gets UNSTABLE_OFFSET_COMMIT for partitions whose offset an
-open transaction may still change, and asks again (KIP-447).
+open transaction may still change, and asks again (KIP-447). A member of a consumer group
+names itself, and must have its current epoch (KIP-848).
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -22,6 +23,7 @@ from ...protocol.api.offset_fetch import (
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..controller.image import Image, TopicImage
+from ..group.kind import Identity
 from ..group.offsets import NO_EPOCH, CommittedOffset, Offsets, TopicPartition
 from .context import Context
 from .exchange import Exchange
@@ -76,7 +78,7 @@ def handle(
                 for group in request.groups
             ]
         )
-    error, found = _find(request.group_id, request.require_stable, access, context)
+    error, found = _find(request.group_id, Identity(""), request.require_stable, access, context)
     topics = request.topics
     if topics is None:
         asked = found.by_topic()
@@ -101,11 +103,13 @@ def handle(
 
 
 def _find(
-    group_id: str, require_stable: bool, access: Access, context: Context
+    group_id: str, sender: Identity, require_stable: bool, access: Access, context: Context
 ) -> tuple[ErrorCode, GroupOffsets]:
     found = context.groups.find(group_id)
     if isinstance(found, ErrorCode):
         return found, GroupOffsets(Offsets(), access)
+    if found is not None and (error := found.group.check_fetch(sender)):
+        return error, GroupOffsets(Offsets(), access)
     offsets = Offsets() if found is None else found.offsets
     return ErrorCode.NONE, GroupOffsets(
         offsets, access, offsets.pending() if require_stable else ()
@@ -127,7 +131,8 @@ def _old_partition(
 def _fetch_group(
     group: OffsetFetchRequestGroup, require_stable: bool, exchange: Exchange, context: Context
 ) -> OffsetFetchResponseGroup:
-    error, found = _find(group.group_id, require_stable, exchange.session.access, context)
+    sender = Identity(group.member_id or "", None, group.member_epoch)
+    error, found = _find(group.group_id, sender, require_stable, exchange.session.access, context)
     if error:
         return OffsetFetchResponseGroup(group_id=group.group_id, topics=[], error_code=error)
     return OffsetFetchResponseGroup(

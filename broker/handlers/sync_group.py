@@ -30,4 +30,4 @@ def handle(exchange: Exchange, request: SyncGroupRequest, context: Context) -> N
     identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
     assignments = {each.member_id: bytes(each.assignment) for each in request.assignments}
     sync = Sync(answer, identity, request.protocol_type, request.protocol_name, assignments)
-    context.groups.classic.sync(request.group_id, sync)
+    context.groups.classic_of(request.group_id).sync(request.group_id, sync)

@@ -39,6 +39,7 @@ FIRST_VERSION_WITH_LOADING = 2
 FIRST_VERSION_WITH_ABORTABLE = 4
 FIRST_VERSION_THAT_ADDS = 5
 """The first version whose clients leave it to the broker to add the partition."""
+FIRST_VERSION_WITH_STALE = 6
 
 
 def handle(exchange: Exchange, request: TxnOffsetCommitRequest, context: Context) -> None:
@@ -60,6 +61,8 @@ def handle(exchange: Exchange, request: TxnOffsetCommitRequest, context: Context
         is_loading = code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         if is_loading and exchange.version < FIRST_VERSION_WITH_LOADING:
             code = ErrorCode.COORDINATOR_NOT_AVAILABLE
+        if code is ErrorCode.STALE_MEMBER_EPOCH and exchange.version < FIRST_VERSION_WITH_STALE:
+            code = ErrorCode.ILLEGAL_GENERATION
         requested.finish(code)
         exchange.answer(TxnOffsetCommitResponse(topics=topics))
 

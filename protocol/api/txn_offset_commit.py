@@ -10,7 +10,7 @@ commits (KIP-98), so that a program which reads, processes and writes handles ea
         offsets of former members (KIP-447)
     v4  same fields; the client understands TRANSACTION_ABORTABLE (KIP-890)
     v5  same fields; adds the group to the transaction, without AddOffsetsToTxn (KIP-890)
-    v6  topics by id
+    v6  topics by id; the client understands STALE_MEMBER_EPOCH (KIP-1319)
 """
 
 from ..codec import array, field, message, struct

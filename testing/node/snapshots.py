@@ -284,5 +284,5 @@ async def _remove_members(node: TestedNode) -> None:
         members = [
             Identity(each.member_id, each.instance_id) for each in state.group.describe().members
         ]
-        groups.classic.leave(state.group.group_id, members)
+        groups.classic_of(state.group.group_id).leave(state.group.group_id, members)
     await wait_for_writes(groups)

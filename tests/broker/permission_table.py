@@ -134,6 +134,12 @@ CASES = (
     Case("unregister_broker", "alter cluster"),
     Case("describe_transactions", "describe transactional-id"),
     Case("list_transactions", ""),
+    Case(
+        "consumer_group_heartbeat",
+        f"{READ_GROUP}, describe topic",
+        {"subscribed_topic_names": [TOPIC], "member_epoch": 7},
+    ),
+    Case("consumer_group_describe", "describe group", {"group_ids": ["acl-group"]}),
     Case("list_config_resources", "describe-configs cluster"),
     Case("describe_topic_partitions", "describe topic"),
     Case("initialize_share_group_state", NODES, {"partition": 5}),

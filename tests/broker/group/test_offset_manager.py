@@ -41,7 +41,9 @@ async def test_another_kind_of_group_checks_commits_its_own_way(node: ServedNode
 
     assert [await commit(0), await commit(1)] == [ErrorCode.NONE, ErrorCode.STALE_MEMBER_EPOCH]
     assert (state.offsets.find("orders", 0).offset, state.offsets.find("orders", 1)) == (7, None)
-    assert groups.classic.heartbeat(GROUP, Identity("member")) is ErrorCode.UNKNOWN_MEMBER_ID
+    assert (
+        groups.classic.classic_heartbeat(GROUP, Identity("member")) is ErrorCode.UNKNOWN_MEMBER_ID
+    )
     for types, states in (
         ([], ["Reconciling"]),
         (["Consumer"], ["Reconciling"]),

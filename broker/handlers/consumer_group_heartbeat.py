@@ -1,0 +1,126 @@
+"""ConsumerGroupHeartbeat: join a consumer group, stay in it, or leave it (KIP-848).
+
+This handler checks the request; `group/consumer_group.py` has the rules of the group. In version 0
+the coordinator may choose the member id. Version 1 adds regular expressions.
+"""
+
+from functools import partial
+
+from ...protocol.api.consumer_group_heartbeat import (
+    JOIN_EPOCH,
+    STATIC_LEAVE_EPOCH,
+    ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse,
+    ConsumerGroupHeartbeatResponseAssignment,
+    ConsumerGroupHeartbeatResponseTopic,
+)
+from ...protocol.errors import ErrorCode
+from ...protocol.patterns import InvalidPattern
+from ..group.consumer_group import ConsumerHeartbeat, matcher
+from ..group.modern_group import Refusal, Reply
+from ..group.modern_records import by_topic, partition_ids
+from .context import Context
+from .exchange import Exchange
+from .permissions import DESCRIBE, TOPIC
+from .shared.consumer_groups import refuse_unless_enabled
+
+FIRST_VERSION_WITH_OWN_ID = 1
+UNCHANGED_TIMEOUT = -1
+
+
+def handle(exchange: Exchange, request: ConsumerGroupHeartbeatRequest, context: Context) -> None:
+    """Pass a valid request to the group coordinator, which responds now or later."""
+
+    def answer(reply: Reply | Refusal) -> None:
+        exchange.answer(_response(reply))
+
+    if refusal := refuse_unless_enabled(context) or _check(request, exchange, context):
+        answer(refusal)
+        return
+    names, owned = request.subscribed_topic_names, request.topic_partitions
+    timeout_ms, regex = request.rebalance_timeout_ms, request.subscribed_topic_regex
+    if request.member_epoch == JOIN_EPOCH:  # It must not inherit a part of an old subscription.
+        names, regex = names or [], regex or ""
+    heartbeat = ConsumerHeartbeat(
+        member_id=request.member_id or context.groups.classic.new_id(exchange.client_id),
+        epoch=request.member_epoch,
+        client_id=exchange.client_id,
+        client_host=f"/{exchange.client_host}",
+        rack_id=request.rack_id,
+        topic_names=None if names is None else frozenset(names),
+        instance_id=request.instance_id,
+        rebalance_timeout_ms=None if timeout_ms == UNCHANGED_TIMEOUT else timeout_ms,
+        regex=regex,
+        assignor=request.server_assignor,
+        owned=None if owned is None else partition_ids(owned),
+        may_describe=partial(exchange.session.access.allows, DESCRIBE, TOPIC),
+    )
+    context.groups.consumer.heartbeat(request.group_id, heartbeat, answer)
+
+
+def _check(
+    request: ConsumerGroupHeartbeatRequest, exchange: Exchange, context: Context
+) -> Refusal | None:
+    for name in request.subscribed_topic_names or ():
+        if error := exchange.session.access.refuse(DESCRIBE, TOPIC, name):
+            return Refusal(error)
+    if fault := _fault(request, exchange.version):
+        return Refusal(ErrorCode.INVALID_REQUEST, fault)
+    assignor, assignors = request.server_assignor, context.groups.consumer.assignors
+    if assignor is not None and assignor not in assignors:
+        message = f"the assignor {assignor[:100]!r} is not one of {', '.join(assignors)}"
+        return Refusal(ErrorCode.UNSUPPORTED_ASSIGNOR, message)
+    try:
+        matcher(request.subscribed_topic_regex or "")
+    except InvalidPattern as error:
+        message = f"cannot use the regular expression of the subscription: {error}"
+        return Refusal(ErrorCode.INVALID_REGULAR_EXPRESSION, message)
+    return None
+
+
+def _fault(request: ConsumerGroupHeartbeatRequest, version: int) -> str:
+    """Return what is wrong with a request, or ""."""
+    epoch = request.member_epoch
+    is_joining = epoch == JOIN_EPOCH
+    texts = {"group id": request.group_id, "instance id": request.instance_id}
+    texts["rack id"] = request.rack_id
+    if request.member_id or not is_joining or version >= FIRST_VERSION_WITH_OWN_ID:
+        texts["member id"] = request.member_id
+    for name, text in texts.items():
+        if text is not None and not text.strip():
+            return f"the {name} is empty"
+    if epoch < STATIC_LEAVE_EPOCH:
+        return f"the member epoch {epoch} is invalid"
+    if epoch == STATIC_LEAVE_EPOCH and request.instance_id is None:
+        return f"the member epoch {epoch} needs an instance id"
+    if is_joining and request.rebalance_timeout_ms == UNCHANGED_TIMEOUT:
+        return "a join needs a rebalance timeout"
+    if is_joining and request.topic_partitions != []:
+        return "a join needs an empty list of owned partitions"
+    if is_joining and request.subscribed_topic_names is request.subscribed_topic_regex is None:
+        return "a join needs topic names or a regular expression"
+    return ""
+
+
+def _response(reply: Reply | Refusal) -> ConsumerGroupHeartbeatResponse:
+    if isinstance(reply, Refusal):
+        return ConsumerGroupHeartbeatResponse(
+            error_code=reply.error_code,
+            error_message=reply.message,
+            member_epoch=0,
+            heartbeat_interval_ms=0,
+        )
+    assignment = None
+    if reply.assignment is not None:
+        topics = [
+            ConsumerGroupHeartbeatResponseTopic(topic_id=topic_id, partitions=indexes)
+            for topic_id, indexes in by_topic(reply.assignment).items()
+        ]
+        assignment = ConsumerGroupHeartbeatResponseAssignment(topic_partitions=topics)
+    return ConsumerGroupHeartbeatResponse(
+        error_code=ErrorCode.NONE,
+        member_id=reply.member_id,
+        member_epoch=reply.epoch,
+        heartbeat_interval_ms=reply.interval_ms,
+        assignment=assignment,
+    )
