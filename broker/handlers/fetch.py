@@ -61,6 +61,9 @@ from .permissions import FULL_ACCESS, READ, TOPIC, Access
 from .shared.topics import find_replica, find_topic
 
 FIRST_VERSION_WITH_TOPIC_IDS = 13
+MAX_ABORTED = 4_000
+"""A response ends after about this many aborted transactions: other clients wait while they are
+listed, which takes a few microseconds each."""
 
 
 def handle(exchange: Exchange, request: FetchRequest, context: Context) -> FetchResponse | None:
@@ -204,6 +207,7 @@ class PartitionReader:
         "_available",
         "_available_bytes",
         "_context",
+        "_left_aborted",
         "_left_bytes",
         "_min_bytes",
         "_must_respond",
@@ -222,6 +226,7 @@ class PartitionReader:
         self._must_respond = False
         self._min_bytes = min(request.min_bytes, max_bytes)
         self._left_bytes = max_bytes
+        self._left_aborted = MAX_ABORTED
         self._read_bytes = 0
         self._available: dict[SessionPartition, int] = {}
         self._available_bytes = 0
@@ -284,9 +289,13 @@ class PartitionReader:
             return None
         if records is None or not partition.log.aborted:
             return []
+        found = partition.log.aborted.between(offset, records.end_offset)
+        self._left_aborted -= len(found)
+        if self._left_aborted <= 0:
+            self._left_bytes, self._must_respond = 0, True
         return [
             AbortedTransaction(producer_id=each.producer_id, first_offset=each.first_offset)
-            for each in partition.log.aborted.between(offset, records.end_offset)
+            for each in found
         ]
 
     def measure(self, wanted: SessionPartition) -> None:
@@ -329,7 +338,10 @@ class PartitionReader:
     ) -> FileSlice | None:
         """Return the partition's records to send, and count the bytes that are available."""
         offset, up_to = wanted.asked.fetch_offset, self._end(partition)
-        records = partition.read(offset, max_bytes, at_least_one, up_to)
+        aborted, stop = partition.log.aborted, up_to
+        if self._reads_committed and len(aborted) > self._left_aborted > 0:
+            stop = min(up_to, aborted.end_after(offset, self._left_aborted) or up_to)
+        records = partition.read(offset, max_bytes, at_least_one, stop)
         if records is None:
             size_bytes, end_offset = 0, up_to if at_least_one else offset
         else:

@@ -4,7 +4,6 @@ Clients send the states of a filter to all brokers, so unknown ones are not an e
 """
 
 import asyncio
-from collections.abc import Sequence
 
 from ...protocol.api.list_transactions import (
     ListTransactionsRequest,
@@ -18,6 +17,8 @@ from .context import Context
 from .exchange import Exchange
 from .permissions import TRANSACTIONAL_ID
 
+IDS_PER_TURN = 2_000
+"""Number of transactional ids that are described before other tasks run."""
 _STATES = frozenset({*(each.value for each in State), "Dead", "PrepareEpochFence"})
 """The states that Kafka knows; transactional ids are never in the last two here."""
 
@@ -28,7 +29,7 @@ async def handle(
     """Return the transactional ids that match all filters, and the unknown states among these."""
     found = context.transactions.transactions()
     if isinstance(found, ErrorCode):
-        return _response(found)
+        return ListTransactionsResponse(error_code=found)
     now_ms = context.clock.now_ms()
     states, producer_ids = dict.fromkeys(request.state_filters), set(request.producer_id_filters)
     selected = [
@@ -44,9 +45,11 @@ async def handle(
         try:
             selected = await _matching(Pattern(request.transactional_id_pattern), selected)
         except InvalidPattern:
-            return _response(ErrorCode.INVALID_REGULAR_EXPRESSION)
-    return _response(
-        ErrorCode.NONE, selected, unknown_states=[each for each in states if each not in _STATES]
+            return ListTransactionsResponse(error_code=ErrorCode.INVALID_REGULAR_EXPRESSION)
+    return ListTransactionsResponse(
+        error_code=ErrorCode.NONE,
+        unknown_state_filters=[each for each in states if each not in _STATES],
+        transaction_states=await _describe(selected),
     )
 
 
@@ -62,20 +65,17 @@ async def _matching(
     return selected
 
 
-def _response(
-    error: ErrorCode,
-    transactions: Sequence[TransactionMetadata] = (),
-    unknown_states: Sequence[str] = (),
-) -> ListTransactionsResponse:
-    return ListTransactionsResponse(
-        error_code=error,
-        unknown_state_filters=[*unknown_states],
-        transaction_states=[
+async def _describe(transactions: list[TransactionMetadata]) -> list[TransactionState]:
+    """Return the entries of the response; other tasks run in between, and before it is encoded."""
+    described: list[TransactionState] = []
+    for first in range(0, len(transactions), IDS_PER_TURN):
+        described += [
             TransactionState(
                 transactional_id=each.transactional_id,
                 producer_id=each.producer_id,
                 transaction_state=each.state.value,
             )
-            for each in transactions
-        ],
-    )
+            for each in transactions[first : first + IDS_PER_TURN]
+        ]
+        await asyncio.sleep(0)
+    return described

@@ -71,6 +71,14 @@ class AbortedTransactions:
                 break
         return sorted(found, key=_first_offset)
 
+    def end_after(self, start_offset: int, count: int) -> int | None:
+        """Return the offset after the first `count` markers from `start_offset` on.
+
+        Returns None if there are no more than that. `count` is at least 1.
+        """
+        index = self._index_of(start_offset) + count
+        return self._entry(index - 1).last_offset + 1 if index < len(self) else None
+
     def truncate_to_end(self, end_offset: int) -> None:
         """Remove the transactions that end at or above `end_offset`."""
         del self._entries[self._index_of(end_offset) * _ENTRY.size :]

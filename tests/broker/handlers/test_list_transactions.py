@@ -27,7 +27,10 @@ async def test_unknown_states_are_returned(node: ServedNode) -> None:
     assert answer.unknown_state_filters == ["x", "ongoing"]
 
 
-async def test_filters_select_transactional_ids(node: ServedNode) -> None:
+async def test_filters_select_transactional_ids(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("minikafka.broker.handlers.list_transactions.IDS_PER_TURN", 1)
     await node.create("orders")
     producers = {name: await RawProducer.of(node, name) for name in ("open", "empty")}
     for producer in producers.values():

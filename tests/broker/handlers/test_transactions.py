@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,7 @@ from minikafka.protocol.api.list_offsets import (
 from minikafka.protocol.records import iterate, iterate_batches, read_header
 
 from ..in_process import LONG_WAIT_MS, ServedNode, as_after_kill, batch_of, fetch_request, serving
-from ..transactions import EXPECTED, TOPIC, install, marker_batch, stage
+from ..transactions import EXPECTED, TOPIC, install, marker_batch, stage, transactional_batch
 
 LEVELS = {"read_uncommitted": 0, "read_committed": READ_COMMITTED}
 STABLE_OFFSET = EXPECTED["read_committed"]["end_offset"]
@@ -86,6 +87,28 @@ async def test_consumers_read_the_same_as_from_apache_kafka(tmp_path: Path, leve
             for max_bytes in (1, 200, 1 << 20):
                 found = await read_all(node, LEVELS[level], offset, partition_max_bytes=max_bytes)
                 assert found == expected(level, offset)
+
+
+async def test_a_response_ends_after_many_aborted_transactions(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("minikafka.broker.handlers.fetch.MAX_ABORTED", 4)
+    await node.create(TOPIC, partitions=2)
+    for index in (0, 1):
+        partition = node.partition(TOPIC, index)
+        for number in range(12):
+            stage(partition, transactional_batch(2 * number, number))
+            stage(partition, marker_batch(2 * number + 1, number, commit=number % 4 == 3))
+        partition.write()
+        await node.node._replicas.flush(partition)
+    request = fetch_request(TOPIC, 0, isolation_level=READ_COMMITTED, max_wait_ms=LONG_WAIT_MS)
+    (topic,) = request.topics
+    topic.partitions.append(replace(topic.partitions[0], partition=1))
+    request.min_bytes = 1 << 24
+    first, second = (await node.call(request, 12)).responses[0].partitions
+    assert [each.first_offset for each in first.aborted_transactions] == [0, 2, 4, 8]
+    assert (values(first), second.records) == ([(6, "3")], b"")
+    assert await read_all(node, READ_COMMITTED) == [(6, "3"), (14, "7"), (22, "11")]
 
 
 async def test_responses_have_the_last_stable_offset(tmp_path: Path) -> None:
