@@ -206,6 +206,10 @@ class InSync:
                 end_offset = follower.log_end_offset
         return max(high_watermark, end_offset)
 
+    def have_all_reached(self, offset: int) -> bool:
+        """Whether the logs of all followers end at `offset`."""
+        return all(each.log_end_offset == offset for each in self.followers.values())
+
     def slowest_offset(self, now_ms: int) -> int | None:
         """Return the smallest end offset of the followers that make progress; None if none does."""
         since_ms = now_ms - self._max_lag_ms

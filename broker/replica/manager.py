@@ -386,7 +386,10 @@ class ReplicaManager:
         watermark for a follower that was about to join the ISR and has stopped.
         """
         for partition in list(self.partitions.values()):
-            if partition.in_sync is not None:
+            in_sync, end_offset = partition.in_sync, partition.log.written_offset
+            if in_sync is None:
+                continue
+            if partition.high_watermark < end_offset or not in_sync.have_all_reached(end_offset):
                 before = partition.isr_proposal
                 leading.shrink_isr(partition, self.now_ms())
                 if partition.isr_proposal is not before:

@@ -302,6 +302,8 @@ class Producers:
 
     def expire(self, before_ms: int) -> None:
         """Remove producers that were last active before `before_ms`, unless they write now."""
+        if not self._producers and not self._first_sequences:
+            return
         active = {each for each, producer in self.items() if producer.seen_ms >= before_ms}
         self.keep_only(active | {producer_id for _, producer_id, _ in self._staged})
         # Many of these producers never come back. The latest ones may have batches in flight.
