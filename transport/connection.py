@@ -22,7 +22,7 @@ Invariants:
 
 A request needs no task, and no callback except its timer. Clock and sockets are those of the event
 loop in use. The receive buffer is reused, so each response has its own copy of the frame; the
-record batches of a Fetch are slices of this copy.
+record batches of a Fetch are slices of this copy. `lends_buffer` saves the copy.
 
 A broker may limit the lifetime of a SASL session (KIP-368). The first request after RENEW_AFTER of
 this time starts a re-authentication. It is held back until the end of that, with all later
@@ -109,6 +109,11 @@ class Connection(asyncio.BufferedProtocol):
         self.lost_with: Exception | None = None
         """The error of the socket or of TLS that has ended the connection."""
         self.on_writable: Callable[[], None] | None = None
+        self.lends_buffer = False
+        """Whether responses refer to the receive buffer, and are valid only until the next one.
+
+        This suits a caller with one request at a time, which is done with a response by then.
+        """
         self._is_paused = False
         self._has_posted = False
         self._log_in: LogIn | None = None
@@ -301,7 +306,7 @@ class Connection(asyncio.BufferedProtocol):
         try:
             for frame in self._receiver.received(nbytes):
                 if not self.is_closed:
-                    self._handle_response(memoryview(bytes(frame)))
+                    self._handle_response(frame if self.lends_buffer else memoryview(bytes(frame)))
             self._receiver.end_event()
         except ProtocolError as error:
             self.abort(f"invalid response from the broker: {error}")

@@ -368,6 +368,7 @@ class LeaderFetcher:
         self._connection = await owner.connector.connect(
             *address, client_id=client_id, timeout_ms=CONNECT_TIMEOUT_MS
         )
+        self._connection.lends_buffer = True  # Records are written before the next request.
         return self._connection
 
     def _disconnect(self) -> None:
