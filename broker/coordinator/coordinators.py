@@ -12,6 +12,7 @@ from .node_parts import NodeParts
 from .registry import INTERNAL_TOPICS
 
 if TYPE_CHECKING:
+    from ..share.leader import ShareLeader
     from .coordinator import Coordinator
 
 _BROKER_PACKAGE = __name__.rsplit(".", 2)[0]
@@ -22,6 +23,8 @@ class Coordinators:
 
     def __init__(self, parts: NodeParts) -> None:
         self.parts = parts
+        self.shares: ShareLeader | None = None
+        """The share partitions that this node leads; None until a member asks for one."""
         self._running: dict[str, Coordinator[Any]] = {}
 
     def start(self, topic: str) -> Any:
@@ -62,6 +65,8 @@ class Coordinators:
 
     async def stop(self) -> None:
         """Stop coordinating, answer the waiting requests, and drop those to other brokers."""
+        if self.shares is not None:
+            await self.shares.stop()
         for coordinator in list(self._running.values()):
             coordinator.resign()
         await self.parts.disconnect()

@@ -47,6 +47,10 @@ class Session:
     """What the client may do. The gate sets it before the first request that needs a permission."""
     writable: dict[str | bytes, int] = field(default_factory=dict[str | bytes, int])
     """The version of the ACLs with which the gate last allowed a topic's name or id in Produce."""
+    on_close: dict[object, Callable[[], None]] = field(
+        default_factory=dict[object, Callable[[], None]]
+    )
+    """The share sessions that end with the connection, each with the function that ends it."""
 
 
 class Origin(Protocol):

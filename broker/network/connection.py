@@ -223,6 +223,8 @@ class Connection(asyncio.BufferedProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         """Called by asyncio: cancel the waiting requests, and release all buffers."""
         self.flow.close()
+        while self.session.on_close:
+            self.session.on_close.popitem()[1]()
         self._on_close(self)
 
     def pause_writing(self) -> None:

@@ -6,4 +6,14 @@ state         what is stored about a share partition: start offset, finished and
 records       the format of the records in `__share_group_state`
 coordinator   the share coordinator: stores the states, and fences former leaders
 persister     reaches the share coordinator of a share partition, on this node or on another one
+
+On the leader of a partition, for `handlers/share_fetch.py` and `handlers/share_acknowledge.py`:
+
+leader        the share partitions and share sessions of this node
+sessions      what the node remembers between the requests of a member
+partition     one share partition: loads and stores its window, and wakes waiting fetches
+window        its rules: locks, delivery counts, acknowledgements
+reading       finds the offered records in the log, and the gaps between them
+dead_letters  writes the records that are given up to a dead letter topic
+events        the log lines that say why a record came back
 """

@@ -149,6 +149,12 @@ CASES = (
     Case("read_share_group_state_summary", NODES, {"partition": 5}),
     Case("share_group_heartbeat", f"{READ_GROUP}, describe topic", {"member_epoch": 7}),
     Case("share_group_describe", "describe group", {"group_ids": ["acl-group"]}),
+    Case(
+        "share_fetch",
+        f"{READ_GROUP}, read topic",
+        {"acknowledgement_batches": [], "max_records": 1},
+    ),
+    Case("share_acknowledge", READ_GROUP),
     Case("describe_share_group_offsets", "describe group, describe topic"),
     Case("alter_share_group_offsets", f"{READ_GROUP}, read topic", NEW_SHARE_GROUP),
     Case("delete_share_group_offsets", "delete group, read topic"),

@@ -1,0 +1,118 @@
+"""The share partitions and share sessions of a node. The first ShareFetch creates this part."""
+
+import asyncio
+from collections.abc import Coroutine, Iterator
+from typing import TYPE_CHECKING, Any
+
+from ...protocol.errors import ErrorCode
+from ..coordinator.node_parts import NodeParts
+from ..replica.partition import Partition
+from .dead_letters import CreateTopic, DeadLetters
+from .events import ShareEvents
+from .partition import Host, SharePartition
+from .persister import Persister
+from .sessions import ShareSession, ShareSessions
+from .state import SharePartitionKey
+from .window import ShareCounters
+
+if TYPE_CHECKING:
+    from ..controller.configs import LiveConfig
+
+MAX_COUNTERS = 10_000
+"""Number of share partitions whose counters are kept; the least recently loaded are dropped."""
+
+
+class ShareLeader:
+    """Keeps a share partition in memory while this node leads it and its group has a session."""
+
+    def __init__(self, parts: NodeParts, live: "LiveConfig", create_topic: CreateTopic) -> None:
+        self.sessions = ShareSessions(parts.config.group_share_max_share_sessions)
+        self.counters: dict[SharePartitionKey, ShareCounters] = {}
+        """The totals since the start of the node, also of share partitions that are closed."""
+        self.is_stopped = False
+        self._groups: dict[str, dict[SharePartitionKey, SharePartition]] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._last_ticket = 0
+        self._host = Host(
+            parts,
+            Persister(parts),
+            DeadLetters(parts, live, create_topic),
+            ShareEvents(parts.group_loop.time),
+            self.take_ticket,
+            self._start,
+            self._close_if_unused,
+            self._remove,
+        )
+
+    def __iter__(self) -> Iterator[SharePartition]:
+        return iter([share for group in self._groups.values() for share in group.values()])
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether all changes and dead letters are written."""
+        return not self._tasks
+
+    def take_ticket(self) -> int:
+        """Return a number that is higher than all earlier ones; see `partition.py`."""
+        self._last_ticket += 1
+        return self._last_ticket
+
+    def find(self, key: SharePartitionKey) -> SharePartition | None:
+        """Return a share partition if it is in memory."""
+        share = self._groups.get(key.group_id, {}).get(key)
+        if share is not None and not share.is_current:
+            share.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+            return None
+        return share
+
+    def open(self, key: SharePartitionKey, partition: Partition) -> SharePartition:
+        """Return the share partition of a partition that this node leads; it may have to load."""
+        share = self.find(key)
+        if share is None:
+            counters = self.counters[key] = self.counters.pop(key, ShareCounters())
+            if len(self.counters) > MAX_COUNTERS:
+                del self.counters[next(iter(self.counters))]
+            share = SharePartition(key, partition, counters, self._host)
+            self._groups.setdefault(key.group_id, {})[key] = share
+        return share
+
+    def close_session(self, session: ShareSession) -> None:
+        """End a session, and release the records that its member has on this node."""
+        self.sessions.close(session)
+        for share in list(self._groups.get(session.group_id, {}).values()):
+            share.release_all(session.member_id)
+            self._close_if_unused(share)
+
+    def _close_if_unused(self, share: SharePartition) -> None:
+        """Close a share partition that has nothing to write, if its group has no session."""
+        if share.is_idle and not self.sessions.has_group(share.key.group_id):
+            share.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    def _remove(self, share: SharePartition) -> None:
+        group = self._groups[share.key.group_id]
+        del group[share.key]
+        if not group:
+            del self._groups[share.key.group_id]
+
+    def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Run the work of a share partition, at most until `clear`."""
+        task = self._host.parts.loop.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    async def clear(self) -> None:
+        """Drop all sessions, locks, counters and unwritten changes, as a restart does."""
+        self.sessions.clear()
+        for share in self:
+            share.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        self.counters.clear()
+        for task in self._tasks:
+            task.cancel()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+
+    async def stop(self) -> None:
+        """Answer the waiting requests, and serve no further ones."""
+        self.is_stopped = True
+        await self.clear()
