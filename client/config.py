@@ -124,6 +124,8 @@ def options_of(client_class: Callable[..., Any], config: Mapping[str, object]) -
             continue
         name, read = OPTIONS[java_name]
         if name not in known:
+            if _is_fixed(java_name, value):
+                continue
             raise ValueError(f"{class_name} has no option {java_name!r}: remove it")
         if name in options:
             names = f"{java_names[name]} and {java_name}"
@@ -136,9 +138,13 @@ def options_of(client_class: Callable[..., Any], config: Mapping[str, object]) -
     return options
 
 
+def _is_fixed(java_name: str, value: object) -> bool:
+    return str(value).lower() == FIXED_VALUES.get(java_name)
+
+
 def _check_fixed(java_name: str, value: object) -> None:
     """Raise ValueError, unless the option has the fixed value that the client uses."""
-    if java_name in FIXED_VALUES and str(value).lower() == FIXED_VALUES[java_name]:
+    if _is_fixed(java_name, value):
         return
     for name, remedy in UNSUPPORTED.items():
         if java_name == name or (name.endswith(".") and java_name.startswith(name)):
@@ -152,6 +158,10 @@ def _check_fixed(java_name: str, value: object) -> None:
 
 def _unchanged(value: Any) -> Any:
     return value
+
+
+def _lower_case(value: Any) -> str:
+    return str(value).lower()
 
 
 def _integer(value: Any) -> int:
@@ -281,6 +291,8 @@ OPTIONS: Final[dict[str, tuple[str, Reader]]] = {
     "message.timeout.ms": ("delivery_timeout_ms", _integer),
     "group.id": ("group_id", _unchanged),
     "group.instance.id": ("group_instance_id", _unchanged),
+    "group.protocol": ("group_protocol", _lower_case),
+    "group.remote.assignor": ("group_remote_assignor", _unchanged),
     "session.timeout.ms": ("session_timeout_ms", _integer),
     "heartbeat.interval.ms": ("heartbeat_interval_ms", _integer),
     "max.poll.interval.ms": ("max_poll_interval_ms", _integer),
@@ -354,8 +366,6 @@ UNSUPPORTED: Final[dict[str, str]] = {
     "partitioner.ignore.keys": "send with partition=, or without a key",
     "sticky.partitioning.linger.ms": "the partitioner changes the partition after batch.size bytes",
     "exclude.internal.topics": "a pattern never matches an internal topic",
-    "group.protocol": "only the classic group protocol is supported, not KIP-848",
-    "group.remote.assignor": "members assign the partitions: set partition.assignment.strategy",
     "enable.partition.eof": "compare position() with end_offsets()",
     "enable.auto.offset.store": "set enable.auto.commit=false, and call commit(record)",
     "api.version.request": "the client always requests API versions, which needs Kafka 0.10",

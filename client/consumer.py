@@ -27,18 +27,19 @@ import sys
 import time
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
-from random import Random
+from random import Random, SystemRandom
 from types import TracebackType
-from typing import Final, Literal, Self, TypeVar, Unpack
+from typing import Final, Literal, Self, Unpack
 
 from ..protocol.assignors import ASSIGNORS, Assignor
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
-from .config import options_of, suggest_keywords
+from .config import options_of, suggest_keywords, value_of
 from .consume.fetcher import FetcherSettings
 from .consume.positions import READ_COMMITTED, READ_UNCOMMITTED, PositionSettings
 from .consume.session import (
     ConsumerSession,
+    GroupProtocol,
     GroupSession,
     GroupSettings,
     Listeners,
@@ -70,6 +71,15 @@ OffsetReset = Literal["earliest", "latest", "none"] | str
 
 STRATEGIES: Final[tuple[AssignorName, ...]] = ("range", "roundrobin")
 """The default assignors; members with other client libraries support them as well."""
+GROUP_PROTOCOLS: Final[dict[str, GroupProtocol]] = {"classic": "classic", "consumer": "consumer"}
+
+
+class _Default(int):
+    """The default of an option, which differs by its type from the same value set by the user."""
+
+
+SESSION_TIMEOUT_MS: Final = _Default(10_000)
+HEARTBEAT_INTERVAL_MS: Final = _Default(300)
 
 
 class Consumer(Client[ConsumerSession]):
@@ -77,6 +87,9 @@ class Consumer(Client[ConsumerSession]):
 
     `default_api_timeout_ms` limits every call that has no timeout of its own. If members list
     several assignors, the group uses one that all members support; see docs/groups.md.
+
+    With group_protocol="consumer" (KIP-848), the coordinator assigns the partitions, with
+    `group_remote_assignor` or its default, and sets the session timeout and the heartbeat interval.
     """
 
     _committer: RebalanceListener | None = None
@@ -96,9 +109,11 @@ class Consumer(Client[ConsumerSession]):
         client_id: str = "minikafka",
         group_id: str | None = None,
         group_instance_id: str | None = None,
+        group_protocol: GroupProtocol = "classic",
+        group_remote_assignor: str | None = None,
         partition_assignment_strategy: AssignorName | Sequence[AssignorName] = STRATEGIES,
-        session_timeout_ms: int = 10_000,
-        heartbeat_interval_ms: int = 300,
+        session_timeout_ms: int = SESSION_TIMEOUT_MS,
+        heartbeat_interval_ms: int = HEARTBEAT_INTERVAL_MS,
         max_poll_interval_ms: int = 300_000,
         enable_auto_commit: bool = True,
         auto_commit_interval_ms: int = 5000,
@@ -127,7 +142,7 @@ class Consumer(Client[ConsumerSession]):
         `wall_clock` returns seconds since 1970, for auto_offset_reset="by_duration:...".
         """
         reset_to = reset_time(auto_offset_reset, wall_clock)
-        isolation = _value_of(ISOLATION, "isolation_level", isolation_level)
+        isolation = value_of(ISOLATION, "isolation_level", isolation_level)
         self._isolation = isolation
         self._selection = TopicSelection(topics) if topics else None
         self._listener: RebalanceListener | None = None
@@ -154,6 +169,14 @@ class Consumer(Client[ConsumerSession]):
             key_deserializer=key_deserializer,
             value_deserializer=value_deserializer,
         )
+        protocol = value_of(GROUP_PROTOCOLS, "group_protocol", group_protocol)
+        _check_protocol_options(
+            protocol,
+            group_remote_assignor=group_remote_assignor is not None,
+            partition_assignment_strategy=partition_assignment_strategy is not STRATEGIES,
+            session_timeout_ms=not isinstance(session_timeout_ms, _Default),
+            heartbeat_interval_ms=not isinstance(heartbeat_interval_ms, _Default),
+        )
         member = MemberSettings(
             group_id=group_id,
             instance_id=group_instance_id,
@@ -163,7 +186,10 @@ class Consumer(Client[ConsumerSession]):
             retry_backoff_ms=retry_backoff_ms,
         )
         commit_ms = auto_commit_interval_ms if enable_auto_commit else None
-        group = GroupSettings(member, _assignors(partition_assignment_strategy), commit_ms)
+        assignors = _assignors(partition_assignment_strategy)
+        group = GroupSettings(
+            member, assignors, commit_ms, protocol, group_remote_assignor, random or SystemRandom()
+        )
         self._settings = SessionSettings(fetcher_settings, group, default_api_timeout_ms)
         self._max_poll_records = max_poll_records
         self._subscription = Subscription()
@@ -183,6 +209,11 @@ class Consumer(Client[ConsumerSession]):
     def group_id(self) -> str | None:
         """The group for which this consumer commits offsets, or None."""
         return self._settings.group.member.group_id
+
+    @property
+    def group_protocol(self) -> GroupProtocol:
+        """Return the option `group_protocol`."""
+        return self._settings.group.protocol
 
     @property
     def isolation_level(self) -> IsolationLevel:
@@ -275,11 +306,13 @@ class Consumer(Client[ConsumerSession]):
         if self._running is not None:
             self._running.select(selection, self._listeners())
 
-    def hand_over(self, committer: RebalanceListener, *, holds_partitions: bool = False) -> None:
+    def hand_over(
+        self, committer: RebalanceListener, *, holds_partitions: bool = False, hold_ms: int = 0
+    ) -> None:
         """Let `committer` commit the offsets; rebalances call it before the user's listener.
 
         Turns off auto-commit. A Worker calls this before `start`. With `holds_partitions`, a
-        cooperative member gives up partitions only after `release`.
+        member that is not eager gives up partitions only after `release`, which may take `hold_ms`.
         """
         if self._running is not None:
             raise ValueError(
@@ -287,7 +320,9 @@ class Consumer(Client[ConsumerSession]):
                 "let the Worker start and close it"
             )
         self._committer = committer
-        member = replace(self._settings.group.member, holds_partitions=holds_partitions)
+        member = replace(
+            self._settings.group.member, holds_partitions=holds_partitions, hold_ms=hold_ms
+        )
         group = replace(self._settings.group, member=member, auto_commit_interval_ms=None)
         self._settings = replace(self._settings, group=group)
 
@@ -653,7 +688,6 @@ class Consumer(Client[ConsumerSession]):
         return running.group, running.coordinator
 
 
-T = TypeVar("T")
 BY_DURATION: Final = "by_duration:"
 _DURATION: Final = re.compile(
     r"P(?=\d|T\d)(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?", re.IGNORECASE
@@ -663,11 +697,24 @@ _RESET_TIMES: Final = {"earliest": EARLIEST, "latest": LATEST}
 ISOLATION: Final = {"read_uncommitted": READ_UNCOMMITTED, "read_committed": READ_COMMITTED}
 
 
-def _value_of(values: Mapping[str, T], option: str, name: str) -> T:
-    """Return the value for a name; raises ValueError with all valid names."""
-    if name not in values:
-        raise ValueError(f"{option} must be one of {', '.join(values)}, not {name!r}")
-    return values[name]
+_PROTOCOL_OPTIONS: Final = {
+    "group_remote_assignor": ("consumer", "set partition_assignment_strategy"),
+    "partition_assignment_strategy": ("classic", "set group_remote_assignor"),
+    "session_timeout_ms": ("classic", "set the group config consumer.session.timeout.ms"),
+    "heartbeat_interval_ms": ("classic", "set the group config consumer.heartbeat.interval.ms"),
+}
+"""The options of only one group protocol: that protocol, and what to do with the other one."""
+
+
+def _check_protocol_options(protocol: GroupProtocol, **is_set: bool) -> None:
+    """Raise ValueError, which names all options that are set and belong to the other protocol."""
+    problems = [
+        f"{name} (remove it, or {remedy} instead)"
+        for name, (owner, remedy) in _PROTOCOL_OPTIONS.items()
+        if is_set[name] and owner != protocol
+    ]
+    if problems:
+        raise ValueError(f'group_protocol="{protocol}" has no option {", and no ".join(problems)}')
 
 
 def reset_time(option: str, wall_clock: Callable[[], float]) -> Callable[[], int] | None:
@@ -698,4 +745,4 @@ def _assignors(names: AssignorName | Sequence[AssignorName]) -> tuple[Assignor, 
     if not names:
         raise ValueError("partition_assignment_strategy is empty: name at least one strategy")
     option = "partition_assignment_strategy"
-    return tuple(_value_of(ASSIGNORS, option, name) for name in dict.fromkeys(names))
+    return tuple(value_of(ASSIGNORS, option, name) for name in dict.fromkeys(names))

@@ -10,7 +10,8 @@ other, in the order of the calls, so that an older commit never overwrites a new
 A commit carries the member's generation at the time of sending. The coordinator refuses commits of
 former members. It does not check which member owns a partition, so a late commit of the previous
 owner can set the offset back. A cooperative member keeps its partitions during a rebalance; it
-repeats a refused commit with the next generation.
+repeats a refused commit with the next generation. With the consumer protocol (KIP-848), the member
+epoch takes the place of the generation, and every member keeps its partitions.
 """
 
 import asyncio
@@ -47,6 +48,12 @@ The coordinator deletes old offsets of a group without members (offsets.retentio
 
 _LAST_VERSION_BY_NAME = 9
 _FIRST_VERSION_WITH_INSTANCE = 7
+_AS_CLASSIC: Final[dict[int, int]] = {
+    ErrorCode.STALE_MEMBER_EPOCH: ErrorCode.ILLEGAL_GENERATION,
+    ErrorCode.FENCED_MEMBER_EPOCH: ErrorCode.UNKNOWN_MEMBER_ID,
+    ErrorCode.GROUP_ID_NOT_FOUND: ErrorCode.UNKNOWN_MEMBER_ID,
+}
+"""A program gets the same errors with both group protocols."""
 
 
 class Commits:
@@ -180,6 +187,8 @@ class Commits:
         for name in offsets:
             # A partition that is missing in the response may not have been committed.
             if error_code := codes.get(name, ErrorCode.UNKNOWN_SERVER_ERROR):
+                if identity.member_id:
+                    error_code = _AS_CLASSIC.get(error_code, error_code)
                 reason = KafkaError.of(error_code)
                 code = reason.code
                 error = KafkaError.of(code, self._error_message(name, reason, identity))
@@ -219,7 +228,7 @@ class Commits:
                 return (
                     f"{where} was not committed: this consumer is no longer a member of "
                     f"{group}, and another may read the partition; poll again to rejoin, and if "
-                    f"this repeats, raise max_poll_interval_ms or session_timeout_ms"
+                    f"this repeats, raise max_poll_interval_ms or the session timeout"
                 )
             case ErrorCode.REBALANCE_IN_PROGRESS:
                 return f"{where} was not committed: {group} is rebalancing; poll again, then commit"

@@ -22,6 +22,7 @@ from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..errors import LogTruncation, NoOffset
 from ..group.coordinator import Coordinator
+from ..group.heartbeat_member import HeartbeatMember
 from ..group.offsets import fetch_committed
 from ..network.network import Network
 from ..network.requests import LATEST, OffsetAndTimestamp, list_offsets
@@ -70,6 +71,8 @@ class Positions:
 
         `on_update` is called after positions or errors were set.
         """
+        self.member: HeartbeatMember | None = None
+        """The member whose epoch the coordinator checks before it returns offsets (KIP-848)."""
         self._network = network
         self._subscription = subscription
         self._coordinator = coordinator
@@ -185,7 +188,9 @@ class Positions:
         names = [state.name for state, _ in asked]
         timeout_ms = self._network.settings.request_timeout_ms
         # Stable for both isolation levels: an open transaction may be about to commit a new one.
-        found = await fetch_committed(self._coordinator, names, timeout_ms, require_stable=True)
+        found = await fetch_committed(
+            self._coordinator, names, timeout_ms, require_stable=True, member=self.member
+        )
         for state, seeks in asked:
             if state.seeks != seeks:
                 continue

@@ -23,12 +23,14 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Final
+from random import Random
+from typing import Final, Literal
 
 from ...protocol.assignors import Assignor
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..group.classic_member import ClassicMember
+from ..group.consumer_member import ConsumerMember
 from ..group.coordinator import Coordinator
 from ..group.driver import MembershipDriver
 from ..group.member import Change, MemberSettings
@@ -46,6 +48,9 @@ threaded_change: Final[ContextVar["asyncio.Task[None] | None"]] = ContextVar(
     "threaded_change", default=None
 )
 """In a thread that runs a rebalance listener, the task that waits for the thread."""
+
+GroupProtocol = Literal["classic", "consumer"]
+_Driver = MembershipDriver[ClassicMember | ConsumerMember]
 
 
 class RebalanceListener:
@@ -78,6 +83,10 @@ class GroupSettings:
     assignors: tuple[Assignor, ...]
     auto_commit_interval_ms: int | None
     """None if the user commits."""
+    protocol: GroupProtocol
+    remote_assignor: str | None
+    random: Random
+    """For member ids. They must differ even in processes that are forks of each other."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -273,7 +282,7 @@ class GroupSession:
         self._fetcher = fetcher
         self._settings = settings
         self._timeout_ms = timeout_ms
-        self._driver: MembershipDriver[ClassicMember] | None = None
+        self._driver: _Driver | None = None
         self.commits = Commits(
             network, coordinator, subscription, self.identity, self._on_commit_refused
         )
@@ -291,17 +300,25 @@ class GroupSession:
     def subscribe(self, topics: Sequence[str]) -> None:
         """Join the group, or change the topics of the member."""
         if self._driver is None:
-            settings = self._settings
             self._driver = MembershipDriver(
                 self._network,
                 self._coordinator,
-                ClassicMember(settings.member, settings.assignors),
+                self._new_member(),
                 self._interrupt,
                 self._positions,
             )
             self._driver.start()
         effects = self._driver.member.subscribe(topics, self._network.now_ms())
         self._driver.perform(effects)
+
+    def _new_member(self) -> ClassicMember | ConsumerMember:
+        settings = self._settings
+        if settings.protocol == "classic":
+            return ClassicMember(settings.member, settings.assignors)
+        uuid = settings.random.randbytes(16)
+        member = ConsumerMember(settings.member, uuid, settings.remote_assignor)
+        self._fetcher.positions.member = member
+        return member
 
     async def poll(self, deadline_ms: int | None) -> bool:
         """Apply changes of the assignment; return False if that takes until the deadline.
@@ -314,7 +331,8 @@ class GroupSession:
             member = self._driver.member
             if effects := member.poll(now_ms):
                 self._driver.perform(effects)
-            while self._changing or self._change or member.has_update:
+            # The listener may unsubscribe, which ends the driver.
+            while self._driver and (self._changing or self._change or member.has_update):
                 if self._changing is None:
                     self._change = self._change or member.begin_change()
                     if self._change is None:
@@ -421,7 +439,7 @@ class GroupSession:
             changing.result()
         return bool(done)
 
-    async def _apply(self, change: Change, driver: MembershipDriver[ClassicMember]) -> None:
+    async def _apply(self, change: Change, driver: _Driver) -> None:
         """Revoke, then assign, partitions. An exception of the listener does not stop this."""
         try:
             await self._revoke(change)
@@ -429,7 +447,7 @@ class GroupSession:
             if self._driver is driver:  # and the listener has not unsubscribed
                 await self._assign(change, driver)
 
-    async def _assign(self, change: Change, driver: MembershipDriver[ClassicMember]) -> None:
+    async def _assign(self, change: Change, driver: _Driver) -> None:
         if change.lost:
             self._subscription.assign(())  # drops the positions, which may be out of date
         if change.is_assignment:
@@ -478,7 +496,7 @@ class GroupSession:
                 ErrorCode.ILLEGAL_GENERATION,
                 f"this consumer is not a member of {self._coordinator.subject} at "
                 f"present, and another may read its partitions; poll again to rejoin, and if this "
-                f"repeats, raise max_poll_interval_ms or session_timeout_ms",
+                f"repeats, raise max_poll_interval_ms or the session timeout",
             )
         instance_id = self._settings.member.instance_id
         return GroupMetadata(

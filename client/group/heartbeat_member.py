@@ -133,12 +133,12 @@ class HeartbeatMember(Member):
         if number != self._in_flight:
             return []
         self._in_flight = None
-        if not self._may_be_known:  # The heartbeat has left the group.
-            return []
         if isinstance(response, KafkaError):
             return self._refused(response, now_ms)
         if response.error_code:
             return self._refused(error_of(response.error_code, response.error_message), now_ms)
+        if not self._may_be_known:  # The heartbeat has left the group.
+            return []
         self._heartbeat_at_ms = now_ms + response.heartbeat_interval_ms
         self._is_new |= not self.is_member
         self.member_id = response.member_id or self.member_id
@@ -162,6 +162,8 @@ class HeartbeatMember(Member):
         send_at_ms = self._send_at_ms()
         if send_at_ms is None or now_ms < send_at_ms:
             return []
+        if self._must_leave():
+            return self._send_leave()
         state = self._state()
         epoch = self.generation if self.is_member else JOIN_EPOCH
         request = self._request(epoch, is_full=state != self._reported)
@@ -171,6 +173,7 @@ class HeartbeatMember(Member):
     def leave(self) -> list[Effect]:
         """Leave the group for good."""
         self._has_left = True
+        self._forget_epoch()
         return self._send_leave()
 
     def fail(self, error: KafkaError, *, for_good: bool = False) -> list[Effect]:
@@ -183,7 +186,15 @@ class HeartbeatMember(Member):
 
     def _is_active(self) -> bool:
         """Return whether the member is in the group or joins it: max_poll_interval_ms applies."""
-        return self._may_be_known and self.error is None
+        return self._may_be_known and self.error is None and not self._waits_for_poll
+
+    def _must_leave(self) -> bool:
+        """Return whether the coordinator has to remove the member before it joins again.
+
+        It refuses a join with an instance id that is in use, even by the same member.
+        """
+        is_static = self.settings.instance_id is not None
+        return self._may_be_known and not self.is_member and (is_static or self._waits_for_poll)
 
     def _send_at_ms(self) -> int | None:
         """Return when the next heartbeat is due; None if it has to wait for an event."""
@@ -191,6 +202,8 @@ class HeartbeatMember(Member):
             return None
         if self.is_member:
             return self._heartbeat_at_ms if self._state() == self._reported else self._retry_at_ms
+        if self._must_leave():
+            return self._retry_at_ms
         # A join says that the member owns nothing, so the user has to stop first.
         owns = self._owned or self._changing is not None
         return None if owns or self._waits_for_poll or not self._topics else self._retry_at_ms
@@ -206,7 +219,11 @@ class HeartbeatMember(Member):
     def _refused(self, error: KafkaError, now_ms: int) -> list[Effect]:
         self.problem, self._reported = error, None
         self._retry_at_ms = now_ms + self.settings.retry_backoff_ms
-        match GROUP_HEARTBEAT[error.code]:
+        reaction = GROUP_HEARTBEAT[error.code]
+        if not self._may_be_known:  # The heartbeat was to leave the group.
+            self._may_be_known = reaction.asks_again
+            return []
+        match reaction:
             case _ if error.code is ErrorCode.UNSUPPORTED_VERSION:
                 return self.fail(type(error)(self.UNSUPPORTED))
             case Reaction.START_OVER if self.is_member:

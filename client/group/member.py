@@ -92,7 +92,9 @@ class MemberSettings:
     max_poll_interval_ms: int
     retry_backoff_ms: int
     holds_partitions: bool = False
-    """Whether a cooperative member keeps withdrawn partitions until the user releases them."""
+    """Whether the member keeps withdrawn partitions until the user releases them, unless eager."""
+    hold_ms: int = 0
+    """How long the user may need for that, beyond max_poll_interval_ms."""
 
     def __post_init__(self) -> None:
         """Check the options; raises ValueError."""

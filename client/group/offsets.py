@@ -5,7 +5,7 @@ the leader epoch of the record before it. Partitions without a committed offset 
 
     version 1        only the partitions that the request names
     versions 2-7     also all that the group has committed (null)
-    versions 8, 9    the request has a list of groups
+    versions 8, 9    the request has a list of groups; version 9 can name a member and its epoch
     version 10       names topics by id; not used
 """
 
@@ -38,6 +38,7 @@ if TYPE_CHECKING:  # No client needs all of these modules.
     from ...protocol.api.offset_commit import OffsetCommitResponse
     from ...protocol.api.offset_delete import OffsetDeleteResponse
     from ...protocol.api.txn_offset_commit import TxnOffsetCommitResponse
+    from .heartbeat_member import HeartbeatMember
 
 T = TypeVar("T")
 
@@ -56,6 +57,7 @@ CommittedOffsets = Mapping[TopicPartition, OffsetAndMetadata]
 _FIRST_VERSION_OF_ALL: Final = 2
 _FIRST_VERSION_OF_STABLE: Final = 7
 _FIRST_VERSION_OF_GROUPS: Final = 8
+_FIRST_VERSION_OF_MEMBERS: Final = 9
 _LAST_VERSION_BY_NAME: Final = 9
 
 _PartitionOffset = OffsetFetchResponsePartition | OffsetFetchResponsePartitions
@@ -107,17 +109,23 @@ async def fetch_committed(
     partitions: Sequence[TopicPartition] | None,
     timeout_ms: int,
     require_stable: bool = False,
+    member: "HeartbeatMember | None" = None,
 ) -> dict[TopicPartition, OffsetAndMetadata]:
     """Return the committed offsets of these partitions; with None, all of the group.
 
     `require_stable` waits for open transactions that commit offsets (KIP-447); brokers before Kafka
-    2.5 ignore it. Raises KafkaTimeout, or an error that is not retriable.
+    2.5 ignore it. The request waits until the coordinator accepts the epoch of `member`, or that is
+    no member any more. Raises KafkaTimeout, or an error that is not retriable.
     """
     if partitions is not None and not partitions:
         return {}
 
     def request_of(version: int) -> OffsetFetchRequest:
-        return _request(coordinator.key, partitions, require_stable, version)
+        request = _request(coordinator.key, partitions, require_stable, version)
+        if member is not None and member.is_member and version >= _FIRST_VERSION_OF_MEMBERS:
+            (group,) = request.groups
+            group.member_id, group.member_epoch = member.member_id, member.generation
+        return request
 
     response = await coordinator.request(
         request_of,

@@ -233,7 +233,13 @@ OFFSET_COMMIT: Final = Reactions(
     others=Reaction.RAISE,
 )
 """After START_OVER, a member that nevertheless keeps the partitions commits again."""
-OFFSET_FETCH: Final = Reactions({Reaction.RAISE: [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]})
+OFFSET_FETCH: Final = Reactions(
+    {
+        Reaction.RETRY: [ErrorCode.STALE_MEMBER_EPOCH, ErrorCode.UNKNOWN_MEMBER_ID],
+        Reaction.RAISE: [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
+    }
+)
+"""The next heartbeat corrects the member epoch that the request carries (KIP-848)."""
 
 ADMIN: Final = Reactions({})
 """The reactions of an AdminClient to errors of reads, and of changes that can be repeated."""

@@ -12,7 +12,7 @@ from ..patient_loop import PatientLoop
 from ..transport.scripted_broker import ScriptedBroker
 from .cluster import Cluster
 from .coordination import FIND_COORDINATOR, coordinated_by
-from .scripted_group import ScriptedGroup
+from .scripted_group import ScriptedConsumerGroup, ScriptedGroup
 
 BROKER_PROCESSES = {"broker", "shared_broker"}
 """The fixtures with brokers that do not stand still together with the client."""
@@ -46,9 +46,15 @@ def scripted(cluster: Cluster) -> ScriptedBroker:
 
 
 @pytest.fixture
-def group(scripted: ScriptedBroker) -> ScriptedGroup:
+def group_protocol() -> str:
+    """The protocol of the test's group; a module may run its tests with both."""
+    return "classic"
+
+
+@pytest.fixture
+def group(scripted: ScriptedBroker, group_protocol: str) -> ScriptedGroup:
     """The group `g`; each partition of `t` has the records 0 to 9."""
-    return ScriptedGroup(scripted)
+    return (ScriptedGroup if group_protocol == "classic" else ScriptedConsumerGroup)(scripted)
 
 
 @pytest.fixture

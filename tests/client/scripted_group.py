@@ -8,7 +8,13 @@ group.lose_member()                        the coordinator no longer knows the m
 import asyncio
 from typing import Any
 
-from minikafka import Consumer
+from minikafka import Consumer, KafkaError
+from minikafka.protocol.api.consumer_group_heartbeat import (
+    ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse,
+    ConsumerGroupHeartbeatResponseAssignment,
+    ConsumerGroupHeartbeatResponseTopic,
+)
 from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
 from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.api.join_group import (
@@ -18,6 +24,7 @@ from minikafka.protocol.api.join_group import (
 )
 from minikafka.protocol.api.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from minikafka.protocol.api.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.api.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from minikafka.protocol.api.offset_fetch import (
     OffsetFetchRequest,
@@ -32,12 +39,14 @@ from minikafka.protocol.api.sync_group import SyncGroupRequest, SyncGroupRespons
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, build_batch
 
-from ..transport.scripted_broker import FETCH, LIST_OFFSETS, ScriptedBroker, response_to
+from ..transport.scripted_broker import FETCH, LIST_OFFSETS, METADATA, ScriptedBroker, response_to
 from ..waiting import DEADLINE_MS, until
 from .coordination import FIND_COORDINATOR, coordinated_by
 
 OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, SYNC_GROUP = 8, 9, 11, 12, 13, 14
+CONSUMER_GROUP_HEARTBEAT = 68
 MEMBER_ID = "m-1"
+HEARTBEAT_MS = 20
 
 
 class ScriptedGroup:
@@ -48,6 +57,7 @@ class ScriptedGroup:
         """The number of records in each partition of `t`; their values are 0, 1, 2..."""
         self.generation = 0
         self.is_known = False
+        self.has_left = False
         self.heartbeat_generation = 0
         """The generation of the last heartbeat."""
         self.committed: dict[tuple[str, int], int] = {}
@@ -72,6 +82,15 @@ class ScriptedGroup:
     def lose_member(self) -> None:
         """Remove the member, as after a session timeout."""
         self.is_known = False
+
+    async def expel(self, consumer: Consumer) -> None:
+        """Remove the member, and wait until it has joined again.
+
+        It then has an assignment that its user has not accepted yet.
+        """
+        generation = self.generation
+        self.lose_member()
+        await until(lambda: self.heartbeat_generation > generation)
 
     def join(self, request: JoinGroupRequest) -> JoinGroupResponse:
         """Make the only member the leader of a new generation."""
@@ -100,7 +119,7 @@ class ScriptedGroup:
 
     def leave(self, _: LeaveGroupRequest) -> LeaveGroupResponse:
         """Remove the member."""
-        self.is_known = False
+        self.is_known, self.has_left = False, True
         return LeaveGroupResponse(error_code=0)
 
     def commit(self, request: OffsetCommitRequest) -> OffsetCommitResponse:
@@ -178,14 +197,63 @@ class ScriptedGroup:
         }
 
 
-async def rejoined(group: ScriptedGroup) -> None:
-    """Remove the member, and wait until it has joined again.
+class ScriptedConsumerGroup(ScriptedGroup):
+    """The same with the consumer protocol: the member gets all partitions of its topics."""
 
-    It then has an assignment that its user has not accepted yet.
-    """
-    generation = group.generation
-    group.lose_member()
-    await until(lambda: group.heartbeat_generation > generation)
+    def __init__(self, broker: ScriptedBroker) -> None:
+        super().__init__(broker)
+        self.withdrawn: set[int] = set()
+        """The indexes of the partitions that the member does not get."""
+        self.claimed: set[int] = set()
+        """The indexes of those that the member has listed last."""
+        self._broker = broker
+        self._topics: list[str] = []
+        broker.handlers[CONSUMER_GROUP_HEARTBEAT] = self.consumer_heartbeat
+
+    async def expel(self, consumer: Consumer) -> None:
+        """Remove the member, and wait until it knows; it joins again after the next poll."""
+
+        def is_outside() -> bool:
+            try:
+                return not consumer.group_metadata()
+            except KafkaError:
+                return True
+
+        self.lose_member()
+        await until(is_outside)
+
+    def consumer_heartbeat(
+        self, request: ConsumerGroupHeartbeatRequest
+    ) -> ConsumerGroupHeartbeatResponse:
+        """Let the member join, stay or leave; each join raises its epoch."""
+        if request.member_epoch <= 0:
+            self.is_known = request.member_epoch == 0
+            self.generation += self.is_known
+            self.has_left |= not self.is_known
+        else:
+            self.heartbeat_generation = request.member_epoch
+        if request.subscribed_topic_names is not None:
+            self._topics = request.subscribed_topic_names
+        if request.topic_partitions is not None:
+            self.claimed = {n for each in request.topic_partitions for n in each.partitions}
+        names = [MetadataRequestTopic(name=name) for name in self._topics]
+        topics = [
+            ConsumerGroupHeartbeatResponseTopic(
+                topic_id=each.topic_id,
+                partitions=sorted({*range(len(each.partitions))} - self.withdrawn),
+            )
+            for each in self._broker.handlers[METADATA](MetadataRequest(topics=names)).topics
+        ]
+        return ConsumerGroupHeartbeatResponse(
+            error_code=0 if self.is_known else ErrorCode.UNKNOWN_MEMBER_ID,
+            member_epoch=self.generation,
+            heartbeat_interval_ms=HEARTBEAT_MS,
+            assignment=ConsumerGroupHeartbeatResponseAssignment(topic_partitions=topics),
+        )
+
+    def _check(self, generation: int) -> ErrorCode:
+        code = super()._check(generation)
+        return ErrorCode.STALE_MEMBER_EPOCH if code is ErrorCode.ILLEGAL_GENERATION else code
 
 
 def member_at(broker: ScriptedBroker, *topics: str, **options: Any) -> Consumer:
@@ -193,12 +261,15 @@ def member_at(broker: ScriptedBroker, *topics: str, **options: Any) -> Consumer:
     defaults: dict[str, Any] = {
         "group_id": "g",
         "auto_offset_reset": "earliest",
-        "heartbeat_interval_ms": 20,
         "fetch_max_wait_ms": 20,
         "retry_backoff_ms": 5,
         "enable_auto_commit": False,
         "default_api_timeout_ms": DEADLINE_MS,
     }
+    if CONSUMER_GROUP_HEARTBEAT in broker.handlers:
+        defaults["group_protocol"] = "consumer"
+    else:
+        defaults["heartbeat_interval_ms"] = HEARTBEAT_MS
     topics = topics or ("t",)
     return Consumer(*topics, bootstrap_servers=broker.bootstrap_servers, **defaults | options)
 

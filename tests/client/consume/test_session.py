@@ -19,13 +19,11 @@ from minikafka.testing.broker import Broker
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
 from ...waiting import DEADLINE_MS, DEADLINE_S, until
 from ..scripted_group import (
-    HEARTBEAT,
     JOIN_GROUP,
     LEAVE_GROUP,
     OFFSET_COMMIT,
     ScriptedGroup,
     member_at,
-    rejoined,
     take,
 )
 
@@ -45,14 +43,24 @@ async def create(broker: Broker, *names: str, partitions: int = 2, count: int = 
                 await producer.send(name, b"%d" % number)
 
 
+@pytest.fixture(params=["classic", "consumer"])
+def group_protocol(request: pytest.FixtureRequest) -> str:
+    """The tests with a scripted group run with both protocols."""
+    return request.param
+
+
+classic_only = pytest.mark.parametrize("group_protocol", ["classic"])
+
+
 def consumer_of(broker: Broker, *topics: str, **options: Any) -> Consumer:
     """Return a consumer that reads from the beginning, without a group by default."""
     defaults: dict[str, Any] = {
         "auto_offset_reset": "earliest",
         "fetch_max_wait_ms": 20,
         "metadata_max_age_ms": 50,
-        "heartbeat_interval_ms": 50,
     }
+    if options.get("group_protocol") != "consumer":
+        defaults["heartbeat_interval_ms"] = 50
     return Consumer(*topics, bootstrap_servers=broker.bootstrap_servers, **defaults | options)
 
 
@@ -250,12 +258,19 @@ async def read(consumer: Consumer, numbers: list[int], until: Callable[[], bool]
             numbers.extend(int(record.value) for record in records)
 
 
-@pytest.mark.parametrize("strategy", ["range", "cooperative-sticky"])
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"partition_assignment_strategy": "range"},
+        {"partition_assignment_strategy": "cooperative-sticky"},
+        {"group_protocol": "consumer"},
+        {"group_protocol": "consumer", "group_remote_assignor": "range"},
+    ],
+)
 async def test_members_share_the_partitions_and_read_each_record_once(
-    shared_broker, topic, strategy
+    shared_broker, topic, options
 ):
     numbers: list[int] = []
-    options = {"partition_assignment_strategy": strategy}
     async with asyncio.timeout(DEADLINE_S), reader_of(shared_broker, topic, **options) as first:
         await read(first, numbers, lambda: len(first.assignment()) == 4)
         async with reader_of(shared_broker, topic, **options) as second:
@@ -445,8 +460,8 @@ async def test_auto_commit_excludes_records_that_are_being_processed(scripted, g
     async with member_at(scripted, enable_auto_commit=True, auto_commit_interval_ms=5) as consumer:
         for number in range(10):
             assert await take(consumer, 1) == [number]
-            scripted.requests.clear()
-            await until(lambda: scripted.requests_of(HEARTBEAT))
+            group.heartbeat_generation = 0
+            await until(lambda: group.heartbeat_generation)
             assert group.committed.get(T0, 0) <= number
     assert group.committed == {T0: 10}
     offsets = [commit[T0] for commit in group.commits]
@@ -524,7 +539,7 @@ async def test_getmany_returns_in_time_while_a_commit_waits(scripted, group):
     async with member_at(scripted, enable_auto_commit=True) as consumer:
         await take(consumer, 1)
         scripted.handlers[OFFSET_COMMIT] = lambda _: SILENCE
-        consumer.subscribe(["t", "u"])
+        consumer.subscribe(["u"])
         async with asyncio.timeout(DEADLINE_MS / 2000):
             assert await consumer.getmany(timeout_ms=50) == {}
         del scripted.handlers[OFFSET_COMMIT]
@@ -546,7 +561,7 @@ async def test_close_ends_in_time_without_the_coordinator(scripted, group, caplo
 async def test_a_lost_partition_that_returns_continues_at_the_committed_offset(scripted, group):
     async with member_at(scripted, enable_auto_commit=True) as consumer:
         assert await take(consumer, 4) == [0, 1, 2, 3]
-        await rejoined(group)
+        await group.expel(consumer)
         group.committed = {T0: 8}  # by the owner in between
         assert await take(consumer, 1) == [8]
     assert group.commits == [{T0: 9}]
@@ -555,7 +570,7 @@ async def test_a_lost_partition_that_returns_continues_at_the_committed_offset(s
 async def test_a_commit_after_losing_the_membership_raises(scripted, group):
     async with member_at(scripted) as consumer:
         record = await consumer.getone(timeout_ms=DEADLINE_MS)
-        await rejoined(group)
+        await group.expel(consumer)
         group.committed = {T0: 8}
         for offsets in (record, None, {T0: 1}):
             with pytest.raises(KafkaError, match=r"t-0 .* group 'g'") as caught:
@@ -570,7 +585,7 @@ async def test_a_commit_after_losing_the_membership_raises(scripted, group):
 async def test_close_after_losing_the_membership_commits_nothing(scripted, group):
     async with member_at(scripted, enable_auto_commit=True) as consumer:
         await take(consumer, 4)
-        await rejoined(group)
+        await group.expel(consumer)
     assert group.commits == []
 
 
@@ -578,7 +593,7 @@ async def test_a_commit_after_max_poll_interval_raises(scripted, group, caplog):
     async with member_at(scripted, max_poll_interval_ms=60) as consumer:
         record = await consumer.getone(timeout_ms=DEADLINE_MS)
         with caplog.at_level(logging.WARNING):
-            await until(lambda: scripted.requests_of(LEAVE_GROUP))
+            await until(lambda: group.has_left)
         assert "60 ms" in caplog.text
         with pytest.raises(IllegalGeneration, match=r"t-0 was not .*max_poll_interval_ms"):
             await consumer.commit(record)
@@ -592,9 +607,10 @@ async def test_max_poll_interval_starts_after_an_empty_poll(scripted, group):
             await consumer.getmany(timeout_ms=20)
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(consumer.getone(timeout_ms=DEADLINE_MS), 0.02)
-        await until(lambda: scripted.requests_of(LEAVE_GROUP))
+        await until(lambda: group.has_left)
 
 
+@classic_only
 async def test_close_does_not_join_again(scripted, group):
     consumer = member_at(scripted)
 
@@ -662,6 +678,7 @@ async def test_assigned_is_called_before_the_first_record_and_revoked_at_close(s
     assert listener.calls == [("assigned", {T0}), ("revoked", {T0})]
 
 
+@classic_only
 async def test_an_eager_rebalance_revokes_all_partitions_first(scripted, group):
     listener = CallRecorder()
     async with listening(scripted, listener, metadata_max_age_ms=20) as consumer:
@@ -676,7 +693,7 @@ async def test_lost_partitions_are_reported_as_revoked_by_default(scripted, grou
     for listener, word in ((CallRecorder(), "revoked"), (LossRecorder(), "lost")):
         async with listening(scripted, listener) as consumer:
             await take(consumer, 1)
-            await rejoined(group)
+            await group.expel(consumer)
             await take(consumer, 1)
         heard = [("assigned", {T0}), (word, {T0}), ("assigned", {T0}), ("revoked", {T0})]
         assert listener.calls == heard
@@ -686,10 +703,11 @@ async def test_close_reports_lost_partitions_as_lost(scripted, group):
     listener = LossRecorder()
     async with listening(scripted, listener) as consumer:
         await take(consumer, 1)
-        await rejoined(group)
+        await group.expel(consumer)
     assert listener.calls == [("assigned", {T0}), ("lost", {T0})]
 
 
+@classic_only
 async def test_the_listener_can_commit_revoked_partitions(scripted, group):
     class Committing(RebalanceListener):
         async def on_partitions_revoked(self, revoked: set[TopicPartition]) -> None:
@@ -719,7 +737,7 @@ async def test_the_listener_cannot_commit_lost_partitions(scripted, group):
     consumer = listening(scripted, listener)
     async with consumer:
         await take(consumer, 1)
-        await rejoined(group)
+        await group.expel(consumer)
         await take(consumer, 1)
         assert listener.error is not None
         assert listener.error.code is ErrorCode.ILLEGAL_GENERATION
@@ -748,12 +766,12 @@ async def test_an_exception_of_the_listener_does_not_stop_the_rebalance(scripted
     consumer = listening(scripted, listener)
     await consumer.start()
     assert await take(consumer, 1) == [0]
-    await rejoined(group)
+    await group.expel(consumer)
     group.committed = {T0: 5}
     with pytest.raises(ZeroDivisionError):
         await consumer.getone(timeout_ms=DEADLINE_MS)
-    assert listener.calls == [("assigned", {T0}), ("revoked", {T0}), ("assigned", {T0})]
     assert await take(consumer, 1) == [5]
+    assert listener.calls == [("assigned", {T0}), ("revoked", {T0}), ("assigned", {T0})]
     with pytest.raises(ZeroDivisionError):
         await consumer.close()
     assert not group.is_known
@@ -779,7 +797,7 @@ async def test_a_listener_can_unsubscribe(scripted, group):
     consumer = listening(scripted, Leaving())
     async with consumer:
         async with asyncio.timeout(DEADLINE_S):
-            while not scripted.requests_of(LEAVE_GROUP):
+            while not group.has_left:
                 assert await consumer.getmany(timeout_ms=20) == {}
         assert await consumer.getmany(timeout_ms=20) == {}
         assert consumer.assignment() == set()
@@ -793,9 +811,9 @@ async def test_a_listener_can_unsubscribe_when_its_partitions_are_revoked(script
     consumer = listening(scripted, Leaving())
     async with consumer:
         await take(consumer, 1)
-        consumer.subscribe(["t", "u"], listener=Leaving())
+        consumer.subscribe(["u"], listener=Leaving())
         async with asyncio.timeout(DEADLINE_S):
-            while not scripted.requests_of(LEAVE_GROUP):
+            while not group.has_left:
                 assert await consumer.getmany(timeout_ms=20) == {}
         assert await consumer.getmany(timeout_ms=20) == {}
         assert consumer.assignment() == set()
@@ -811,9 +829,9 @@ async def test_a_listener_that_unsubscribes_is_called_once(scripted, group):
     consumer = listening(scripted, listener)
     async with consumer:
         await take(consumer, 1)
-        consumer.subscribe(["t", "u"], listener=listener)
+        consumer.subscribe(["u"], listener=listener)
         async with asyncio.timeout(DEADLINE_S):
-            while not scripted.requests_of(LEAVE_GROUP):
+            while not group.has_left:
                 assert await consumer.getmany(timeout_ms=20) == {}
     assert listener.calls == [("assigned", {T0}), ("revoked", {T0})]
 
@@ -837,6 +855,7 @@ async def test_several_listeners_are_called_in_turn():
 
 
 @pytest.mark.parametrize("resumes", [False, True], ids=["paused", "resumed meanwhile"])
+@classic_only
 async def test_a_kept_partition_stays_paused_in_an_eager_rebalance(
     scripted, cluster, group, resumes
 ):
