@@ -2,7 +2,8 @@
 
     administration/topics         topics, partitions and their leaders; deleted records
     administration/configs        configuration of topics, brokers and groups
-    administration/groups         consumer groups and their committed offsets
+    administration/groups         groups of all types, and the committed offsets of consumers
+    administration/share_offsets  the start offsets of share groups
     administration/transactions   transactional ids and their transactions
     administration/users, acls    users with their SCRAM credentials, and what they may do
     administration/brokers        controllers, data directories, active producers
@@ -33,11 +34,12 @@ from ..protocol.topic_partition import TopicPartition
 from ..transport.connection import Connection
 from .administration import acls as acl_requests
 from .administration import brokers as broker_requests
-from .administration import configs, groups, transactions, users
+from .administration import configs, groups, share_offsets, transactions, users
 from .administration import topics as topic_requests
 from .administration.brokers import LogDirInfo, ProducerState, QuorumInfo, QuorumReplica
 from .administration.configs import ConfigChange, ConfigEntry, ConfigResource
 from .administration.groups import GroupDescription, GroupListing, GroupMember
+from .administration.share_offsets import ShareOffset
 from .administration.topics import NewPartitions, NewTopic, PartitionReassignment
 from .administration.transactions import TransactionDescription, TransactionListing
 from .client import Client
@@ -76,6 +78,7 @@ __all__ = [
     "ProducerState",
     "QuorumInfo",
     "QuorumReplica",
+    "ShareOffset",
     "TopicInfo",
     "TransactionDescription",
     "TransactionListing",
@@ -388,7 +391,7 @@ class AdminClient(Client[Network]):
         )
 
     async def describe_groups(self, names: Sequence[str]) -> dict[str, GroupDescription]:
-        """Return these groups and their members, by name; raises GROUP_ID_NOT_FOUND."""
+        """Return these groups of any type with members, by name; raises GROUP_ID_NOT_FOUND."""
         network = self._require_running()
         found = {
             name: await groups.describe_group(network, name, self._timeout_ms)
@@ -398,7 +401,7 @@ class AdminClient(Client[Network]):
         return {name: each for name, (each, _) in found.items() if each is not None}
 
     async def delete_groups(self, names: Sequence[str]) -> None:
-        """Delete groups without members, and their committed offsets (KIP-229)."""
+        """Delete groups of any type without members, and their offsets (KIP-229)."""
         network = self._require_running()
         names = _listed(names)
         raise_first([await groups.delete_group(network, name, self._timeout_ms) for name in names])
@@ -455,6 +458,36 @@ class AdminClient(Client[Network]):
         """Delete committed offsets of topics to which no member is subscribed (KIP-496)."""
         coordinator = Coordinator(self._require_running(), name)
         await groups.delete_offsets(coordinator, partitions, self._timeout_ms)
+
+    async def list_share_group_offsets(
+        self, name: str, partitions: Sequence[TopicPartition] | None = None
+    ) -> dict[TopicPartition, ShareOffset]:
+        """Return the start offsets and the lag of a share group, in these partitions or in all.
+
+        Raises UnsupportedByCluster if the cluster has no share groups (KIP-932).
+        """
+        coordinator = Coordinator(self._require_running(), name)
+        return await share_offsets.list_offsets(coordinator, partitions, self._timeout_ms)
+
+    async def alter_share_group_offsets(
+        self, name: str, offsets: Mapping[TopicPartition, int]
+    ) -> None:
+        """Set the start offsets of a share group that has no members or does not exist yet.
+
+        The group then gets all records from there on, also those that it has finished. Raises
+        NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND for a group of another type, and ValueError for a
+        negative offset.
+        """
+        coordinator = Coordinator(self._require_running(), name)
+        await share_offsets.alter_offsets(coordinator, offsets, self._timeout_ms)
+
+    async def delete_share_group_offsets(self, name: str, topics: Sequence[str]) -> None:
+        """Delete what a share group without members has stored about these topics.
+
+        The group's option `share.auto.offset.reset` then decides where it starts in them.
+        """
+        coordinator = Coordinator(self._require_running(), name)
+        await share_offsets.delete_offsets(coordinator, _listed(topics), self._timeout_ms)
 
     async def list_transactions(
         self,

@@ -1,4 +1,4 @@
-"""A read-only view of a cluster: brokers, topics, partitions and segments.
+"""A read-only view of a cluster: brokers, topics, partitions, segments and groups.
 
     async with Cluster(bootstrap_servers="localhost:9092") as cluster:
         for broker in cluster.brokers: print(broker.id, broker.host, broker.is_controller)
@@ -36,6 +36,7 @@ from ..protocol.control import (
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.primitives import ProtocolError
 from ..protocol.topic_partition import TopicPartition
+from .administration.groups import GroupDescription, describe_group, list_groups
 from .client import Client
 from .config import suggest_keywords
 from .errors import CannotConnect, UnsupportedByCluster
@@ -44,6 +45,7 @@ from .network import requests
 from .network.control_plane import ControlPlane
 from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo
 from .network.network import ANY_NODE, CONTROLLER, Network
+from .network.outcome import raise_first
 from .network.requests import EARLIEST, LATEST, list_offsets
 from .security_options import SecurityOptions
 
@@ -164,6 +166,19 @@ class Cluster(Client[Running]):
         """
         names = [TopicPartition(*each) for each in partitions]
         return await _list_offsets(self._require_running(), names)
+
+    async def groups(self) -> dict[str, GroupDescription]:
+        """Return the classic, consumer and share groups with their members, in order of name."""
+        network, _, timeout_ms = self._require_running()
+        node_ids = [broker.id for broker in self.brokers]
+        found: dict[str, GroupDescription] = {}
+        for each in await list_groups(network, node_ids, (), (), timeout_ms):
+            group, outcome = await describe_group(network, each.group_id, timeout_ms)
+            if group is not None:
+                found[each.group_id] = group
+            elif outcome.error_code != ErrorCode.GROUP_ID_NOT_FOUND:  # Else it is gone by now.
+                raise_first([outcome])
+        return found
 
     async def events(self, from_offset: int = 0) -> AsyncGenerator[Event]:
         """Yield the events in the cluster's metadata log, from an offset up to the present."""

@@ -701,6 +701,9 @@ class AdminClient:
     list_offsets_of_groups = blocking(admin.AdminClient.list_offsets_of_groups)
     alter_group_offsets = blocking(admin.AdminClient.alter_group_offsets)
     delete_group_offsets = blocking(admin.AdminClient.delete_group_offsets)
+    list_share_group_offsets = blocking(admin.AdminClient.list_share_group_offsets)
+    alter_share_group_offsets = blocking(admin.AdminClient.alter_share_group_offsets)
+    delete_share_group_offsets = blocking(admin.AdminClient.delete_share_group_offsets)
     list_transactions = blocking(admin.AdminClient.list_transactions)
     describe_transactions = blocking(admin.AdminClient.describe_transactions)
     abort_transaction = blocking(admin.AdminClient.abort_transaction)
@@ -768,6 +771,7 @@ class Cluster:
 
     refresh = blocking(cluster.Cluster.refresh)
     offsets = blocking(cluster.Cluster.offsets)
+    groups = blocking(cluster.Cluster.groups)
     node_events = blocking(cluster.Cluster.node_events)
     security_report = blocking(cluster.Cluster.security_report)
     events = iterating(cluster.Cluster.events)

@@ -3,7 +3,8 @@
 topics         create, extend and delete topics; elections, reassignments, deleted records
 configs        options of topics, brokers and groups
 delay_topic    the topic in which delayed jobs wait, for producers and workers
-groups         consumer groups and their offsets
+groups         groups of all types, and the committed offsets of consumers
+share_offsets  the start offsets of share groups
 transactions   transactions, and those that hang
 users          users and their SCRAM credentials
 acls           access control lists

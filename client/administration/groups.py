@@ -1,22 +1,30 @@
-"""Consumer groups and their committed offsets, as the AdminClient reads and changes them.
+"""Groups and their committed offsets, as the AdminClient reads and changes them.
 
-    ListGroups       to every broker, since each knows only the groups that it coordinates
-    DescribeGroups, DeleteGroups, LeaveGroup, OffsetCommit, OffsetDelete
-                     to the coordinator of the group
+ListGroups goes to every broker, since each knows only the groups that it coordinates. All other
+requests go to the coordinator of the group. Each type of group has its own API for descriptions:
 
-To brokers, the subscription and the assignment of a member are opaque bytes. All consumers use the
-format in protocol/consumer_protocol, and this module reads only that format. Both are known only
-while the group is stable.
+    classic    DescribeGroups
+    consumer   ConsumerGroupDescribe (KIP-848)
+    share      ShareGroupDescribe (KIP-932)
 
-Left out: the members of groups with the newer protocol (KIP-848), which need the API
-ConsumerGroupDescribe. These groups are listed, and their offsets can be read and changed.
+To brokers, the subscription and the assignment of a classic member are opaque bytes. All consumers
+use the format in protocol/consumer_protocol, and this module reads only that format. Both are known
+only while the group is stable.
 """
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
+from ...protocol.api.consumer_group_describe import (
+    CLASSIC_MEMBER,
+    ConsumerGroupDescribeRequest,
+    ConsumerGroupDescribeResponse,
+    ConsumerGroupDescribeResponseAssignment,
+    ConsumerGroupDescribeResponseGroup,
+    ConsumerGroupDescribeResponseMember,
+)
 from ...protocol.api.delete_groups import DeleteGroupsRequest, DeleteGroupsResponse
 from ...protocol.api.describe_groups import (
     DescribeGroupsRequest,
@@ -42,6 +50,13 @@ from ...protocol.api.offset_delete import (
     OffsetDeleteRequestTopic,
     OffsetDeleteResponse,
 )
+from ...protocol.api.share_group_describe import (
+    ShareGroupDescribeRequest,
+    ShareGroupDescribeResponse,
+    ShareGroupDescribeResponseAssignment,
+    ShareGroupDescribeResponseGroup,
+    ShareGroupDescribeResponseMember,
+)
 from ...protocol.consumer_protocol import (
     CONSUMER_PROTOCOL_TYPE,
     ConsumerProtocolAssignment,
@@ -55,16 +70,22 @@ from ..errors import UnsupportedByCluster
 from ..group.coordinator import Coordinator
 from ..group.offsets import OffsetAndMetadata, Offsets, commit_topics, partition_codes
 from ..network import requests
-from ..network.metadata import BrokerAddress, error_code_of
+from ..network.metadata import BrokerAddress
 from ..network.network import Network
 from ..network.outcome import Outcome, raise_first
 from ..network.reactions import ADMIN_GROUP
 from ..record import FINISHED_PREFIX
 
+CLASSIC: Final = "classic"
+CONSUMER: Final = "consumer"
+SHARE: Final = "share"
+"""The types of groups."""
 DEAD: Final = "Dead"
 """The state of a group that does not exist, since brokers before Kafka 4.0 return no error."""
 HAS_MEMBERS: Final = "it has active members; stop them, or remove members that no longer run"
 
+_NO_HOST_NAME: Final = "/"
+"""Java writes an address as NAME/IP, and brokers leave out the name."""
 _FIRST_LIST_WITH_STATES: Final = 4
 _FIRST_LIST_WITH_TYPES: Final = 5
 _FIRST_LEAVE_WITH_INSTANCES: Final = 3
@@ -72,6 +93,8 @@ _LAST_COMMIT_BY_NAME: Final = 9
 """The versions of ListGroups, LeaveGroup and OffsetCommit that started or ended a feature."""
 
 
+_OF_ANOTHER_TYPE: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION)
+"""The errors of a description if the group has another type, or the cluster lacks this type."""
 _MEMBERS_ONLY: Final = frozenset(
     {
         ErrorCode.UNKNOWN_MEMBER_ID,
@@ -88,9 +111,9 @@ _MEMBERS_ONLY: Final = frozenset(
 class GroupListing:
     """A group in the list of its coordinator; None for fields that an older broker lacks.
 
-    `protocol_type` is "consumer" for groups of consumers, and "" for groups that only store
-    offsets. `state` requires Kafka 2.6 (KIP-518). `type` is "classic" or "consumer" and requires
-    KIP-848.
+    `protocol_type` is "consumer" for groups of consumers, "share" for share groups, and "" for
+    groups that only store offsets. `state` requires Kafka 2.6 (KIP-518). `type` is "classic",
+    "consumer" or "share", and requires KIP-848.
     """
 
     group_id: str
@@ -103,8 +126,8 @@ class GroupListing:
 class GroupMember:
     """A member of a group; `instance_id` is None unless the member is static (KIP-345).
 
-    `topics` is the subscription. It and `assignment` are empty during a rebalance, and in groups of
-    other clients than consumers.
+    `topics` is the subscription. In a classic group, it and `assignment` are empty during a
+    rebalance, and for other clients than consumers.
     """
 
     member_id: str
@@ -113,13 +136,22 @@ class GroupMember:
     host: str
     topics: tuple[str, ...]
     assignment: tuple[TopicPartition, ...]
+    type: str = CLASSIC
+    """The member's protocol, as a type of group; a consumer group can have classic members."""
+    epoch: int | None = None
+    """The group epoch that the member has reached; None in a classic group."""
+    target_assignment: tuple[TopicPartition, ...] | None = None
+    """The partitions that the member will have after the rebalance; only in a consumer group."""
+    pattern: str | None = None
+    """The regular expression with which the member subscribes; only in a consumer group."""
 
 
 @dataclass(frozen=True, slots=True)
 class GroupDescription:
-    """A group and its members; `protocol` is the assignor that the members agreed on, or "".
+    """A group and its members; `protocol` is the assignor, or "".
 
-    `state` is one of Empty, PreparingRebalance, CompletingRebalance and Stable.
+    `state` is Empty or Stable. During a rebalance, a classic group is in PreparingRebalance or
+    CompletingRebalance, and a consumer group in Assigning or Reconciling.
     """
 
     group_id: str
@@ -128,6 +160,12 @@ class GroupDescription:
     protocol: str
     coordinator: BrokerAddress | None
     members: tuple[GroupMember, ...]
+    type: str = CLASSIC
+    """The type: "classic", "consumer" (KIP-848) or "share" (KIP-932)."""
+    epoch: int | None = None
+    """Rises when members, subscriptions or their topics change; None in a classic group."""
+    assignment_epoch: int | None = None
+    """The epoch for which the target assignment was computed; None in a classic group."""
 
 
 async def list_groups(
@@ -177,24 +215,36 @@ async def _list_once(
 async def describe_group(
     network: Network, group_id: str, timeout_ms: int
 ) -> tuple[GroupDescription | None, Outcome]:
-    """Return the group, or None and the error."""
-
-    def codes_of(response: DescribeGroupsResponse) -> list[int]:
-        return [each.error_code for each in response.groups]
-
+    """Return the group, or None and the error; tries the API of each type of group in turn."""
     coordinator = Coordinator(network, group_id)
-    request = DescribeGroupsRequest(groups=[group_id])
-    response = await coordinator.request(
-        request, DescribeGroupsResponse, timeout_ms, codes_of, ADMIN_GROUP
-    )
-    for each in response.groups:
-        if each.error_code:
-            return None, _outcome(group_id, each.error_code, each.error_message)
-        if each.group_state != DEAD:
-            node_id = coordinator.node_id
-            broker = None if node_id is None else network.metadata.brokers.get(node_id)
-            return _description(each, broker), _outcome(group_id, ErrorCode.NONE)
-    return None, _outcome(group_id, ErrorCode.GROUP_ID_NOT_FOUND)
+    for request, response_class in (
+        (DescribeGroupsRequest(groups=[group_id]), DescribeGroupsResponse),
+        (ConsumerGroupDescribeRequest(group_ids=[group_id]), ConsumerGroupDescribeResponse),
+        (ShareGroupDescribeRequest(group_ids=[group_id]), ShareGroupDescribeResponse),
+    ):
+        try:
+            response = await coordinator.request(
+                request, response_class, timeout_ms, _describe_codes, ADMIN_GROUP
+            )
+        except UnsupportedByCluster:
+            continue
+        for each in response.groups:
+            if each.error_code in _OF_ANOTHER_TYPE:
+                continue
+            outcome = group_outcome(group_id, each.error_code, each.error_message)
+            if each.error_code:
+                return None, outcome
+            if each.group_state != DEAD:
+                node_id = coordinator.node_id
+                broker = None if node_id is None else network.metadata.brokers.get(node_id)
+                return _description(each, broker), outcome
+    return None, group_outcome(group_id, ErrorCode.GROUP_ID_NOT_FOUND)
+
+
+def _describe_codes(
+    response: DescribeGroupsResponse | ConsumerGroupDescribeResponse | ShareGroupDescribeResponse,
+) -> list[int]:
+    return [each.error_code for each in response.groups]
 
 
 async def delete_group(network: Network, group_id: str, timeout_ms: int) -> Outcome:
@@ -207,9 +257,7 @@ async def delete_group(network: Network, group_id: str, timeout_ms: int) -> Outc
     response = await Coordinator(network, group_id).request(
         request, DeleteGroupsResponse, timeout_ms, codes_of, ADMIN_GROUP
     )
-    code = next(iter(codes_of(response)), ErrorCode.NONE)
-    has_members = error_code_of(code) is ErrorCode.NON_EMPTY_GROUP
-    return _outcome(group_id, code, HAS_MEMBERS if has_members else None)
+    return group_outcome(group_id, next(iter(codes_of(response)), ErrorCode.NONE))
 
 
 async def remove_member(
@@ -239,31 +287,75 @@ async def remove_member(
     return Outcome(f"member {name!r} of group {group_id!r}", code, None)
 
 
-def _outcome(group_id: str, error_code: int, message: str | None = None) -> Outcome:
-    return Outcome(f"group {group_id!r}", error_code, message)
+def group_outcome(group_id: str, error_code: int, message: str | None = None) -> Outcome:
+    """Return the result for one group."""
+    has_members = error_code == ErrorCode.NON_EMPTY_GROUP
+    return Outcome(f"group {group_id!r}", error_code, HAS_MEMBERS if has_members else message)
 
 
 def _description(
-    group: DescribeGroupsResponseGroup, coordinator: BrokerAddress | None
+    group: DescribeGroupsResponseGroup
+    | ConsumerGroupDescribeResponseGroup
+    | ShareGroupDescribeResponseGroup,
+    coordinator: BrokerAddress | None,
 ) -> GroupDescription:
-    is_consumer = group.protocol_type == CONSUMER_PROTOCOL_TYPE
-    members = [_member(each, is_consumer) for each in group.members]
-    return GroupDescription(
-        group_id=group.group_id,
-        state=group.group_state,
-        protocol_type=group.protocol_type,
-        protocol=group.protocol_data,
-        coordinator=coordinator,
-        members=tuple(sorted(members, key=lambda member: (member.client_id, member.member_id))),
+    described = partial(GroupDescription, group.group_id, group.group_state)
+    if isinstance(group, DescribeGroupsResponseGroup):
+        is_consumer = group.protocol_type == CONSUMER_PROTOCOL_TYPE
+        members = _in_order(_classic_member(each, is_consumer) for each in group.members)
+        return described(group.protocol_type, group.protocol_data, coordinator, members)
+    kind = SHARE if isinstance(group, ShareGroupDescribeResponseGroup) else CONSUMER
+    members = _in_order(map(_member, group.members))
+    epochs = group.group_epoch, group.assignment_epoch
+    return described(kind, group.assignor_name, coordinator, members, kind, *epochs)
+
+
+def _in_order(members: Iterable[GroupMember]) -> tuple[GroupMember, ...]:
+    return tuple(sorted(members, key=lambda member: (member.client_id, member.member_id)))
+
+
+def _member(
+    member: ConsumerGroupDescribeResponseMember | ShareGroupDescribeResponseMember,
+) -> GroupMember:
+    described = GroupMember(
+        member_id=member.member_id,
+        instance_id=None,
+        client_id=member.client_id,
+        host=member.client_host.removeprefix(_NO_HOST_NAME),
+        topics=tuple(sorted(member.subscribed_topic_names)),
+        assignment=_partitions(member.assignment),
+        type=SHARE,
+        epoch=member.member_epoch,
+    )
+    if isinstance(member, ShareGroupDescribeResponseMember):
+        return described
+    return replace(
+        described,
+        instance_id=member.instance_id,
+        type=CLASSIC if member.member_type == CLASSIC_MEMBER else CONSUMER,
+        target_assignment=_partitions(member.target_assignment),
+        pattern=member.subscribed_topic_regex or None,
     )
 
 
-def _member(member: DescribeGroupsResponseMember, is_consumer: bool) -> GroupMember:
+def _partitions(
+    assignment: ConsumerGroupDescribeResponseAssignment | ShareGroupDescribeResponseAssignment,
+) -> tuple[TopicPartition, ...]:
+    return tuple(
+        sorted(
+            TopicPartition(topic.topic_name, index)
+            for topic in assignment.topic_partitions
+            for index in topic.partitions
+        )
+    )
+
+
+def _classic_member(member: DescribeGroupsResponseMember, is_consumer: bool) -> GroupMember:
     return GroupMember(
         member_id=member.member_id,
         instance_id=member.group_instance_id,
         client_id=member.client_id,
-        host=member.client_host.removeprefix("/"),  # Java's notation for a host without a name
+        host=member.client_host.removeprefix(_NO_HOST_NAME),
         topics=_subscribed_topics(member.member_metadata) if is_consumer else (),
         assignment=_assigned_partitions(member.member_assignment) if is_consumer else (),
     )

@@ -355,6 +355,9 @@ ADMIN_ARGUMENTS: dict[str, tuple[Any, ...]] = {
     "list_offsets_of_groups": (["idle"], 1),
     "alter_group_offsets": ("idle", {NAME: 0}),
     "delete_group_offsets": ("idle", [NAME]),
+    "list_share_group_offsets": ("none",),
+    "alter_share_group_offsets": ("idle", {NAME: 0}),
+    "delete_share_group_offsets": ("none", [TOPIC]),
     "list_transactions": (),
     "describe_transactions": (["none"],),
     "abort_transaction": (NAME, 0),
@@ -424,6 +427,7 @@ scenes(
     | {
         "refresh": lambda cluster: cluster.refresh(),
         "offsets": lambda cluster: cluster.offsets([NAME]),
+        "groups": lambda cluster: cluster.groups(),
         "events": first_event,
         "node_events": lambda cluster: cluster.node_events(cluster.brokers[0].id),
         "security_report": lambda cluster: cluster.security_report(cluster.brokers[0].id),

@@ -9,6 +9,7 @@ from minikafka import AdminClient, KafkaError, OffsetAndMetadata, TopicPartition
 from minikafka.client.administration.groups import GroupListing
 from minikafka.client.errors import KafkaTimeout, UnsupportedByCluster
 from minikafka.client.group import offsets
+from minikafka.protocol.api import ApiKey
 from minikafka.protocol.api.delete_groups import DeleteGroupsResponse, DeleteGroupsResponseResult
 from minikafka.protocol.api.describe_groups import (
     DescribeGroupsRequest,
@@ -256,6 +257,8 @@ def described(state: str, *members: DescribeGroupsResponseMember, protocol: str 
 async def test_an_old_broker_describes_a_missing_group_as_dead(scripted):
     scripted.handlers[DESCRIBE_GROUPS] = described("Dead")
     serve_up_to(scripted, DESCRIBE_GROUPS, 0)
+    serve_up_to(scripted, ApiKey.CONSUMER_GROUP_DESCRIBE, -1)
+    serve_up_to(scripted, ApiKey.SHARE_GROUP_DESCRIBE, -1)
     serve_up_to(scripted, FIND_COORDINATOR, 0)
     async with admin_at(scripted) as admin:
         with pytest.raises(KafkaError, match="'nobody'") as caught:

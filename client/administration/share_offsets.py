@@ -1,0 +1,156 @@
+"""The start offsets of share groups, as the AdminClient reads and changes them (KIP-932).
+
+A share group has finished all records before its start offset. The three requests go to the
+coordinator of the group.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import NamedTuple, TypeVar
+
+from ...protocol.api.alter_share_group_offsets import (
+    AlterShareGroupOffsetsRequest,
+    AlterShareGroupOffsetsRequestPartition,
+    AlterShareGroupOffsetsRequestTopic,
+    AlterShareGroupOffsetsResponse,
+    AlterShareGroupOffsetsResponseTopic,
+)
+from ...protocol.api.delete_share_group_offsets import (
+    DeleteShareGroupOffsetsRequest,
+    DeleteShareGroupOffsetsRequestTopic,
+    DeleteShareGroupOffsetsResponse,
+)
+from ...protocol.api.describe_share_group_offsets import (
+    DescribeShareGroupOffsetsRequest,
+    DescribeShareGroupOffsetsRequestGroup,
+    DescribeShareGroupOffsetsRequestTopic,
+    DescribeShareGroupOffsetsResponse,
+    DescribeShareGroupOffsetsResponseTopic,
+)
+from ...protocol.topic_partition import TopicPartition
+from ..group.coordinator import Coordinator
+from ..network.outcome import Outcome, partition_outcome, raise_first, topic_outcome
+from ..network.reactions import ADMIN_GROUP
+from .groups import group_outcome
+
+T = TypeVar("T")
+
+
+class ShareOffset(NamedTuple):
+    """The progress of a share group in one partition.
+
+    `start_offset` is the oldest record that is not finished; None until the group has a position.
+    `lag` counts the unfinished records (KIP-1226); None if the broker does not know it.
+    """
+
+    start_offset: int | None
+    lag: int | None
+
+
+async def list_offsets(
+    coordinator: Coordinator, partitions: Sequence[TopicPartition] | None, timeout_ms: int
+) -> dict[TopicPartition, ShareOffset]:
+    """Return the offsets of these partitions, or of all for which the group has state."""
+    topics = [
+        DescribeShareGroupOffsetsRequestTopic(topic_name=name, partitions=indexes)
+        for name, indexes in _by_topic(partitions or ()).items()
+    ]
+    group = DescribeShareGroupOffsetsRequestGroup(
+        group_id=coordinator.key, topics=None if partitions is None else topics
+    )
+
+    def outcomes(response: DescribeShareGroupOffsetsResponse) -> Iterable[Outcome]:
+        for group in response.groups:
+            yield group_outcome(coordinator.key, group.error_code, group.error_message)
+            for topic in group.topics:
+                yield from _partition_outcomes(topic)
+
+    response = await _request(
+        coordinator,
+        DescribeShareGroupOffsetsRequest(groups=[group]),
+        DescribeShareGroupOffsetsResponse,
+        outcomes,
+        timeout_ms,
+    )
+    return {
+        TopicPartition(topic.topic_name, each.partition_index): ShareOffset(
+            *(None if number < 0 else number for number in (each.start_offset, each.lag))
+        )
+        for group in response.groups
+        for topic in group.topics
+        for each in topic.partitions
+    }
+
+
+async def alter_offsets(
+    coordinator: Coordinator, offsets: Mapping[TopicPartition, int], timeout_ms: int
+) -> None:
+    """Set start offsets; raises the first error after trying all partitions."""
+    if any(offset < 0 for offset in offsets.values()):
+        raise ValueError(f"a start offset cannot be negative: {dict(offsets)}")
+    topics = [
+        AlterShareGroupOffsetsRequestTopic(
+            topic_name=name,
+            partitions=[
+                AlterShareGroupOffsetsRequestPartition(
+                    partition_index=index, start_offset=offsets[TopicPartition(name, index)]
+                )
+                for index in indexes
+            ],
+        )
+        for name, indexes in _by_topic(offsets).items()
+    ]
+
+    def outcomes(response: AlterShareGroupOffsetsResponse) -> Iterable[Outcome]:
+        yield group_outcome(coordinator.key, response.error_code, response.error_message)
+        for topic in response.responses:
+            yield from _partition_outcomes(topic)
+
+    if topics:
+        request = AlterShareGroupOffsetsRequest(group_id=coordinator.key, topics=topics)
+        await _request(coordinator, request, AlterShareGroupOffsetsResponse, outcomes, timeout_ms)
+
+
+async def delete_offsets(coordinator: Coordinator, names: Sequence[str], timeout_ms: int) -> None:
+    """Delete the group's state for these topics; raises the first error after trying all."""
+
+    def outcomes(response: DeleteShareGroupOffsetsResponse) -> Iterable[Outcome]:
+        yield group_outcome(coordinator.key, response.error_code, response.error_message)
+        for each in response.responses:
+            yield topic_outcome(each.topic_name, each.error_code, each.error_message)
+
+    if topics := [DeleteShareGroupOffsetsRequestTopic(topic_name=name) for name in names]:
+        request = DeleteShareGroupOffsetsRequest(group_id=coordinator.key, topics=topics)
+        await _request(coordinator, request, DeleteShareGroupOffsetsResponse, outcomes, timeout_ms)
+
+
+async def _request(
+    coordinator: Coordinator,
+    request: object,
+    response_class: type[T],
+    outcomes: Callable[[T], Iterable[Outcome]],
+    timeout_ms: int,
+) -> T:
+    """Return the response to a request; raises the first error among its `outcomes`."""
+
+    def codes_of(response: T) -> list[int]:
+        return [each.error_code for each in outcomes(response)]
+
+    response = await coordinator.request(request, response_class, timeout_ms, codes_of, ADMIN_GROUP)
+    raise_first(outcomes(response))
+    return response
+
+
+def _partition_outcomes(
+    topic: AlterShareGroupOffsetsResponseTopic | DescribeShareGroupOffsetsResponseTopic,
+) -> Iterable[Outcome]:
+    for each in topic.partitions:
+        yield partition_outcome(
+            topic.topic_name, each.partition_index, each.error_code, each.error_message
+        )
+
+
+def _by_topic(partitions: Iterable[TopicPartition]) -> dict[str, list[int]]:
+    topics: dict[str, list[int]] = {}
+    for name, index in partitions:
+        topics.setdefault(name, []).append(index)
+    return topics
