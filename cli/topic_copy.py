@@ -19,6 +19,7 @@ from typing import Final, NamedTuple
 import click
 
 from ..client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
+from ..client.administration.groups import SHARE
 from ..client.consumer import Consumer
 from ..client.errors import KafkaError
 from ..client.group.offsets import OffsetAndMetadata
@@ -27,6 +28,7 @@ from ..client.produce.delivery import Delivery
 from ..client.producer import Producer
 from ..client.record import ConsumerRecord
 from ..protocol.api.describe_configs import ConfigSource
+from ..protocol.errors import ErrorCode
 from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .client_config import ClientConfig, client_config_option, config_of
@@ -45,8 +47,18 @@ SAVE_EVERY_RECORDS: Final = 100_000
 CLEANUP_POLICY: Final = "cleanup.policy"
 TIMESTAMP_TYPE: Final = "message.timestamp.type"
 BATCH_BYTES: Final = 256 << 10
-Groups = Mapping[str, Mapping[TopicPartition, OffsetAndMetadata]]
-"""The committed offsets of each group."""
+
+
+class Group(NamedTuple):
+    """A group whose offsets are copied."""
+
+    name: str
+    is_share: bool
+
+
+Offsets = Mapping[TopicPartition, OffsetAndMetadata]
+Groups = Mapping[Group, Offsets]
+"""The committed offsets of each group, or the start offsets of a share group."""
 
 
 class Progress(NamedTuple):
@@ -230,10 +242,10 @@ async def _copy(
                 count = await copier.run()
         finally:
             await _set_timestamp_types(target, timestamp_types)
-        await _commit(target, groups, copies)
+        group_count = await _commit(target, groups, copies, reporter)
     reporter.say(
         f"copied {counted(count, 'record')} in {counted(len(partitions), 'partition')}, "
-        f"and the offsets of {counted(len(groups), 'group')}"
+        f"and the offsets of {counted(group_count, 'group')}"
     )
 
 
@@ -284,14 +296,21 @@ async def _set_timestamp_types(target: AdminClient, wanted: Mapping[str, str]) -
 
 async def _committed(source: AdminClient, partitions: Sequence[TopicPartition]) -> Groups:
     """Return the groups with committed offsets for these partitions."""
-    names = [each.group_id for each in await source.list_groups() if each.group_id != COPY_GROUP]
-    found = {name: await source.list_group_offsets(name) for name in names}
+    listed = [Group(each.group_id, each.type == SHARE) for each in await source.list_groups()]
+    found = {group: await _offsets(source, group) for group in listed if group.name != COPY_GROUP}
     wanted = set(partitions)
     groups = {
-        name: {each: offset for each, offset in offsets.items() if each in wanted}
-        for name, offsets in found.items()
+        group: {each: offset for each, offset in offsets.items() if each in wanted}
+        for group, offsets in found.items()
     }
-    return {name: offsets for name, offsets in groups.items() if offsets}
+    return {group: offsets for group, offsets in groups.items() if offsets}
+
+
+async def _offsets(admin: AdminClient, group: Group) -> Offsets:
+    if not group.is_share:
+        return await admin.list_group_offsets(group.name)
+    found = (await admin.list_share_group_offsets(group.name)).items()
+    return {each: OffsetAndMetadata(start) for each, (start, _) in found if start is not None}
 
 
 async def _prepare(
@@ -356,10 +375,21 @@ def _parse_progress(saved: OffsetAndMetadata, topic: str, source_id: str) -> Pro
     return Progress(int(offset), saved.offset)
 
 
-async def _commit(target: AdminClient, groups: Groups, copies: Copies) -> None:
-    """Commit the offsets of each group at the destination, but never an earlier one."""
-    for name, offsets in groups.items():
-        existing = await target.list_group_offsets(name)
+async def _commit(
+    target: AdminClient, groups: Groups, copies: Copies, reporter: ProgressReporter
+) -> int:
+    """Set the offsets of each group at the destination, but never back; return how many groups."""
+    count = 0
+    for group, offsets in groups.items():
+        try:
+            existing = await _offsets(target, group)
+        except KafkaError as error:
+            if not group.is_share or error.code is not ErrorCode.UNSUPPORTED_VERSION:
+                raise
+            reporter.say(
+                f"left out share group {group.name!r}: the destination has no share groups"
+            )
+            continue
         moved = {
             each: OffsetAndMetadata(copies[each].translate(committed.offset), committed.metadata)
             for each, committed in offsets.items()
@@ -369,8 +399,13 @@ async def _commit(target: AdminClient, groups: Groups, copies: Copies) -> None:
             for each, offset in moved.items()
             if each not in existing or existing[each].offset < offset.offset
         }
-        if ahead:
-            await target.alter_group_offsets(name, ahead)
+        if group.is_share:
+            starts = {each: start.offset for each, start in ahead.items()}
+            await target.alter_share_group_offsets(group.name, starts)
+        else:
+            await target.alter_group_offsets(group.name, ahead)
+        count += 1
+    return count
 
 
 class _Copier:

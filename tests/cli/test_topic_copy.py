@@ -54,10 +54,11 @@ def test_records_options_and_group_offsets_are_copied_and_a_second_copy_adds_rec
             TopicPartition("copied", 1): OffsetAndMetadata(3),
         }
         admin.alter_group_offsets("readers", committed)
+        admin.alter_share_group_offsets("sharers", {TopicPartition("copied", 1): 3})
 
     outcome = minikafka(*copy)
     assert (outcome.status, outcome.err) == (0, "")
-    assert "copied 11 records in 3 partitions, and the offsets of 1 group\n" in outcome.out
+    assert "copied 11 records in 3 partitions, and the offsets of 2 groups\n" in outcome.out
     expected = records(minikafka, here, "copied")
     for record in expected:
         record["offset"] -= record["partition"]  # One record of partition 1 was deleted.
@@ -69,6 +70,7 @@ def test_records_options_and_group_offsets_are_copied_and_a_second_copy_adds_rec
     assert "stamped: message.timestamp.type=LogAppendTime\n" in described
     with AdminClient(bootstrap_servers=there) as admin:
         found = admin.list_group_offsets("readers")
+        assert admin.list_share_group_offsets("sharers") == {("copied", 1): (2, 1)}
     assert {each: (offset.offset, offset.metadata) for each, offset in found.items()} == {
         TopicPartition("copied", 0): (2, "text"),
         TopicPartition("copied", 1): (2, ""),
