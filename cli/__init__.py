@@ -14,7 +14,7 @@ produce, consume   write and read records; input_lines, text_encoding and record
 worker             calls a function for each record; handler_import finds the function, and
                    worker_metrics serves the statistics
 topic              manages topics, with topic_reassign and topic_copy
-group              manages consumer groups
+group              manages consumer groups and share groups
 dead_letters       lists, shows and resends the dead letters of a worker
 transaction        lists transactions, and aborts those that hang
 user               manages users and their passwords
@@ -36,6 +36,7 @@ tutorial           writes and checks the broker that readers of the tutorials bu
 command            the event loop, the connection and the options of client commands
 client_config      reads the settings for TLS and SASL from a properties file
 completion         completes the names of topics, groups and transactional ids in a shell
+option_changes     -c and --delete-config, for topics and groups
 table              output as a table or as JSON
 printable          escapes control characters in names that clients chose
 progress_reporter  progress of long commands

@@ -1,16 +1,17 @@
-"""`minikafka config`: the options of nodes and topics, with their defaults and meanings.
+"""`minikafka config`: the options of nodes, topics and groups, with defaults and meanings.
 
-The texts come from the declarations in broker/config.py and from the table DIFFERENCES at the end
-of this file, which docs/configuration.md contains as well. An option that is not in that table has
-the same name, unit, meaning and default as in Kafka. The command connects to no broker: `minikafka
-topic describe` shows the options in force.
+The texts come from their declarations in broker/ and from the table DIFFERENCES at the end of this
+file, which docs/configuration.md contains as well. An option that is not in that table has the same
+name, unit, meaning and default as in Kafka. The command connects to no broker: `minikafka topic
+describe` and `minikafka group config` show the options in force.
 """
 
 from typing import Any, Final, NamedTuple
 
 import click
 
-from ..broker.config import BrokerConfig, CoarseTimes, TopicConfig
+from ..broker.config import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
+from ..broker.group_config import GroupConfig
 from ..broker.options import OptionRule, option_rules, option_text, unknown_option
 from .command import output_option
 from .node_options import ENVIRONMENT_PREFIX
@@ -19,11 +20,12 @@ from .table import show
 LIST_COLUMNS: Final = ("option", "of", "default", "meaning")
 NODE: Final = "node"
 TOPIC: Final = "topic"
+GROUP: Final = "group"
 _LABEL_WIDTH: Final = 14
 
 
 class Option(NamedTuple):
-    """An option of nodes or of topics; some names exist for both."""
+    """An option of nodes, topics or groups; some names exist for both nodes and topics."""
 
     name: str
     scope: str
@@ -32,7 +34,7 @@ class Option(NamedTuple):
 
 @click.group()
 def config() -> None:
-    """Explain the options of nodes and topics.
+    """Explain the options of nodes, topics and groups.
 
     \b
     Example:
@@ -84,7 +86,12 @@ def explain(name: str, output: str) -> None:
 
 def _options() -> list[Option]:
     """Return all options, those of nodes first."""
-    classes = ((NODE, BrokerConfig), (NODE, CoarseTimes), (TOPIC, TopicConfig))
+    classes = (
+        (NODE, BrokerConfig),
+        (NODE, CoarseTimes),
+        (TOPIC, TopicConfig),
+        (GROUP, GroupConfig),
+    )
     return [
         Option(name, scope, rule)
         for scope, config_class in classes
@@ -128,6 +135,8 @@ def _values(rule: OptionRule) -> str | None:
     """Return the valid values, or None if every value of the type is valid."""
     if rule.only_default:
         return f"{option_text(rule.default)}: {rule.only_default}"
+    if rule.inherits in GROUP_LIMITS:
+        return " to ".join(GROUP_LIMITS[rule.inherits])
     if rule.form is not None:
         return rule.form.words
     if rule.choices:
@@ -141,7 +150,7 @@ def _values(rule: OptionRule) -> str | None:
 
 
 def _default(option: Option) -> str:
-    """Return the default, which for most options of a topic is an option of the node."""
+    """Return the default, which for many options of a topic or group is an option of the node."""
     if option.rule.inherits and not option.rule.no_effect:
         return f"the node's {option.rule.inherits}"
     return option_text(option.rule.default) or "empty"
@@ -151,18 +160,18 @@ def _set_by(option: Option) -> str:
     """Return a text that says how to set the option: by command, variable or file."""
     if option.scope == TOPIC:
         return f"minikafka topic alter NAME -c {option.name}=VALUE"
+    if option.scope == GROUP:
+        return f"minikafka group config NAME -c {option.name}=VALUE"
     variable = ENVIRONMENT_PREFIX + option.name.upper().replace(".", "_")
     running = "; on a running node also by AlterConfigs" if option.rule.is_dynamic else ""
     return f"minikafka serve -c {option.name}=VALUE, {variable}, a file{running}"
 
 
 def _overridden_by(option: Option) -> str | None:
-    """Return the option of a topic whose default is this option of the node."""
-    if option.scope == TOPIC:
-        return None
-    rules = option_rules(TopicConfig).items()
-    topic_options = [name for name, rule in rules if rule.inherits == option.name]
-    return f"a topic's {topic_options[0]}" if topic_options else None
+    """Return the option of a topic or group whose default is this option of the node."""
+    heirs = (each for each in _options() if each.rule.inherits == option.name)
+    heir = next(heirs, None) if option.scope == NODE else None
+    return heir and f"a {heir.scope}'s {heir.name}"
 
 
 class Difference(NamedTuple):
@@ -343,6 +352,21 @@ DIFFERENCES: Final = (
         "50 partitions, segments of 100 MiB",
         "8 partitions, segments of 16 MiB",
         "fewer files, and a faster start",
+    ),
+    Difference(
+        (
+            "share.coordinator.state.topic.num.partitions",
+            "share.coordinator.state.topic.segment.bytes",
+        ),
+        "50 partitions, segments of 100 MiB",
+        "8 partitions, segments of 16 MiB",
+        "fewer files, and a faster start",
+    ),
+    Difference(
+        ("consumer.assignment.interval.ms", "share.assignment.interval.ms"),
+        "1 s",
+        "no effect",
+        "members get their partitions sooner",
     ),
     Difference(
         ("transaction.abort.timed.out.transaction.cleanup.interval.ms",),

@@ -7,7 +7,6 @@ import asyncio
 import dataclasses
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from difflib import get_close_matches
 from typing import Any, Final
 
 import click
@@ -20,16 +19,15 @@ from ..client.admin import (
     ElectionType,
     NewTopic,
 )
-from ..client.administration.configs import AlterConfigOperation
 from ..client.cluster import Cluster, Segment
 from ..client.network.metadata import NO_LEADER, TopicInfo
 from ..client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp
 from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
-from .failure import Failure
 from .log.segment_dump import shown_time
 from .node_options import read_pairs
+from .option_changes import change_options, check_deleted, read_changes
 from .printable import printable
 from .table import show, show_done
 from .topic_copy import copy
@@ -192,14 +190,7 @@ def describe(
     type=click.IntRange(1, MAX_INT32),
     help="New number of partitions.",
 )
-@click.option("-c", "pairs", metavar="KEY=VALUE", multiple=True, help="Set an option of the topic.")
-@click.option(
-    "--delete-config",
-    "deleted",
-    metavar="KEY",
-    multiple=True,
-    help="Reset an option to its default.",
-)
+@change_options("topic")
 @command.output_option
 @command.cluster_options
 def alter(
@@ -219,8 +210,7 @@ def alter(
     Example:
       minikafka topic alter orders --partitions 6 -c retention.ms=60000 --delete-config segment.ms
     """
-    changes = [ConfigChange(option, value) for option, value in read_pairs(pairs).items()]
-    changes += [ConfigChange(each, None, AlterConfigOperation.DELETE) for each in deleted]
+    changes = read_changes(pairs, deleted)
     if not changes and partitions is None:
         raise click.UsageError("nothing to change: give --partitions, -c or --delete-config")
     command.run(_alter(bootstrap, name, changes, partitions))
@@ -375,27 +365,13 @@ async def _alter(
 ) -> None:
     """Change options and partitions; the cluster first checks whether it can do both."""
     async with await command.connect_admin(bootstrap) as admin:
-        deleted = [each.name for each in changes if each.operation is AlterConfigOperation.DELETE]
-        if deleted:
-            await _check_options(admin, ConfigResource.topic(name), deleted)
+        await check_deleted(admin, ConfigResource.topic(name), changes)
         if partitions is not None:
             await admin.create_partitions({name: partitions}, validate_only=True)
         if changes:
             await admin.incremental_alter_configs({ConfigResource.topic(name): changes})
         if partitions is not None:
             await admin.create_partitions({name: partitions})
-
-
-async def _check_options(
-    admin: AdminClient, resource: ConfigResource, names: Sequence[str]
-) -> None:
-    """Raise Failure for an unknown option: brokers ignore it in a request to reset options."""
-    known = (await admin.describe_configs([resource]))[resource]
-    for name in names:
-        if name not in known:
-            nearest = get_close_matches(name, known, n=1)
-            hint = f"; did you mean {nearest[0]!r}?" if nearest else ""
-            raise Failure(f"unknown option {name!r}{hint}")
 
 
 async def _delete(bootstrap: Bootstrap, names: tuple[str, ...]) -> None:

@@ -41,8 +41,9 @@ from typing import Any
 import click
 import pytest
 
-from minikafka.broker.config import BrokerConfig, CoarseTimes, TopicConfig
+from minikafka.broker.config import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
 from minikafka.broker.group import group
+from minikafka.broker.group_config import GroupConfig
 from minikafka.broker.handlers.permissions import Permissions
 from minikafka.broker.handlers.routes import APIS
 from minikafka.broker.metrics.families import all_families
@@ -125,10 +126,10 @@ def node_options() -> str:
     return "\n".join([option_table(BrokerConfig, option_texts(BrokerConfig())), *coarse])
 
 
-def topic_options() -> str:
-    """The options of a topic; the default is the node's where there is one."""
-    node_names = {name: f"`{node}`" for name, node in node_options_of_topics().items()}
-    return option_table(TopicConfig, option_texts(TopicConfig()) | node_names)
+def inheriting_options(config_class: type) -> str:
+    """The options of a topic or a group; the default is the node's where there is one."""
+    node_names = {name: f"`{node}`" for name, node in node_options_of(config_class).items()}
+    return option_table(config_class, option_texts(config_class()) | node_names)
 
 
 def option_table(config_class: type, defaults: dict[str, str]) -> str:
@@ -148,6 +149,8 @@ def values(rule: OptionRule) -> str:
     """What an option can be, as far as that is bounded."""
     if rule.only_default:
         return f"{option_text(rule.default)}: {rule.only_default}"
+    if rule.inherits in GROUP_LIMITS:
+        return " to ".join(f"`{each}`" for each in GROUP_LIMITS[rule.inherits])
     if rule.form is not None:
         return rule.form.words
     if rule.choices:
@@ -162,15 +165,15 @@ def options_read() -> set[str]:
     paths = [path for folder in ("broker", "cli") for path in (ROOT / folder).rglob("*.py")]
     read = {name for path in paths for name in OPTION_READ.findall(path.read_text())}
     read.update(OPTION_READ_BY_PROPERTY.findall((ROOT / "broker/config.py").read_text()))
-    for name, node_name in node_options_of_topics().items():
+    for name, node_name in (node_options_of(TopicConfig) | node_options_of(GroupConfig)).items():
         if name.replace(".", "_") in read:
             read.add(node_name.replace(".", "_"))
     return read
 
 
-def node_options_of_topics() -> dict[str, str]:
-    """The topic's options that the node has a default for, and the node's name of it."""
-    rules = option_rules(TopicConfig).items()
+def node_options_of(config_class: type) -> dict[str, str]:
+    """The options of a topic or group that the node has a default for, and the node's names."""
+    rules = option_rules(config_class).items()
     return {name: rule.inherits for name, rule in rules if rule.inherits}
 
 
@@ -207,7 +210,8 @@ PRINTED: dict[str, Callable[[], str]] = {
     "the source of InitProducerIdRequest v2": generated_source,
     "the metrics": metrics,
     "the options of a node": node_options,
-    "the options of a topic": topic_options,
+    "the options of a topic": lambda: inheriting_options(TopicConfig),
+    "the options of a group": lambda: inheriting_options(GroupConfig),
     "the differences from Kafka": differences,
     "the path of a produced record": produce_path,
     "the path of a fetched record": fetch_path,

@@ -3,6 +3,7 @@
 import json
 
 from minikafka.broker.config import BrokerConfig, CoarseTimes, TopicConfig
+from minikafka.broker.group_config import GroupConfig
 from minikafka.broker.options import option_rules
 from minikafka.cli.config import DIFFERENCES
 
@@ -17,6 +18,7 @@ def test_every_option_is_listed_and_explained(minikafka: Command) -> None:
             ("node", BrokerConfig),
             ("node", CoarseTimes),
             ("topic", TopicConfig),
+            ("group", GroupConfig),
         )
         for name in option_rules(config_class)
     ]
@@ -55,7 +57,7 @@ def test_an_option_of_nodes_and_topics_is_explained_for_both(minikafka: Command)
 
 
 def test_the_differences_name_existing_options() -> None:
-    known = {*option_rules(BrokerConfig), *option_rules(TopicConfig)}
+    known = {*option_rules(BrokerConfig), *option_rules(TopicConfig), *option_rules(GroupConfig)}
     named = [name for difference in DIFFERENCES for name in difference.options]
     assert set(named) <= known
     assert len(named) == len(set(named))

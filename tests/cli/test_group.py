@@ -38,6 +38,13 @@ from .conftest import Command
 
 PARTITIONS = 3
 OFFSET_FETCH = 9
+STABLE_CLASSIC = {
+    "state": "Stable",
+    "type": "classic",
+    "assignor": "range",
+    "group_epoch": None,
+    "assignment_epoch": None,
+}
 
 
 @pytest.fixture
@@ -113,11 +120,17 @@ def test_groups_are_listed_with_their_state_and_filtered_by_it(
     with reader_of(shared_broker, "lively", topic):
         commit(shared_broker, "idle", topic, p0=0)
         listed = rows_of(on_broker("group", "list", "-o", "json"))
-        assert {"group": "lively", "state": "Stable", "protocol_type": "consumer"} in listed
-        assert {"group": "idle", "state": "Empty", "protocol_type": None} in listed
+        lively = {"group": "lively", "state": "Stable", "protocol_type": "consumer"}
+        assert lively | {"type": "classic"} in listed
+        assert {
+            "group": "idle",
+            "type": "classic",
+            "state": "Empty",
+            "protocol_type": None,
+        } in listed
         header, *rows = on_broker("group", "list", "--state", "Stable").out.splitlines()
-        assert header.split() == ["GROUP", "STATE", "PROTOCOL", "TYPE"]
-        assert ["lively", "Stable", "consumer"] in [row.split() for row in rows]
+        assert header.split() == ["GROUP", "TYPE", "STATE", "PROTOCOL", "TYPE"]
+        assert ["lively", "classic", "Stable", "consumer"] in [row.split() for row in rows]
         assert not any(row.startswith("idle ") for row in rows)
 
 
@@ -143,7 +156,7 @@ def test_the_lag_is_exact_while_producers_pause(
             "client_id": "till",
             "host": "127.0.0.1",
             "member_id": member_id,
-            "state": "Stable",
+            **STABLE_CLASSIC,
         }
         headline, header, *table = on_broker("group", "describe", "paused").out.splitlines()
         assert headline.startswith("paused: Stable, 1 member, assignor ")
@@ -258,7 +271,8 @@ def test_members_are_shown_with_their_assignments(
             "host": "127.0.0.1",
             "topics": [topic],
             "assignment": [f"{topic}-{index}" for index in range(PARTITIONS)],
-            "state": "Stable",
+            **dict.fromkeys(("member_epoch", "target_assignment", "pattern")),
+            **STABLE_CLASSIC,
         }
         table = on_broker("group", "describe", "shown", "--members").out
         assert f"{topic}-0,{topic}-1,{topic}-2" in table
@@ -364,3 +378,18 @@ def test_several_groups_are_deleted_at_once(
     commit(shared_broker, "second", topic, p0=1)
     deleted = rows_of(on_broker("group", "delete", "first", "second", "-o", "json"))
     assert deleted == [{"group": name, "deleted": True} for name in ("first", "second")]
+
+
+def test_the_options_of_a_group_are_set_shown_and_reset(on_broker: Command) -> None:
+    limit = "share.delivery.count.limit"
+
+    def shown() -> tuple[str, str]:
+        rows = rows_of(on_broker("group", "config", "tuned", "-o", "json"))
+        return next((row["value"], row["set_by"]) for row in rows if row["option"] == limit)
+
+    assert on_broker("group", "config", "tuned", "-c", f"{limit}=3").status == 0
+    for wrong in (["-c", f"{limit}=11"], ["--delete-config", f"{limit}s"]):
+        assert on_broker("group", "config", "tuned", *wrong).status == 1
+    assert shown() == ("3", "group")
+    assert on_broker("group", "config", "tuned", "--delete-config", limit).status == 0
+    assert shown() == ("5", "broker")

@@ -99,6 +99,9 @@ class ApacheKafka:
                 "transaction.state.log.replication.factor": "1",
                 "transaction.state.log.min.isr": "1",
                 "transaction.abort.timed.out.transaction.cleanup.interval.ms": "100",
+                "share.coordinator.state.topic.num.partitions": "1",
+                "share.coordinator.state.topic.replication.factor": "1",
+                "share.coordinator.state.topic.min.isr": "1",
                 "group.initial.rebalance.delay.ms": "0",
                 "log.retention.ms": "-1",  # Tests write records with old timestamps.
                 **{name.replace("_", "."): value for name, value in settings.items()},

@@ -1,0 +1,32 @@
+"""The tests of `minikafka group` with consumer groups and share groups, on Apache Kafka."""
+
+import pytest
+
+from minikafka import ConfigResource
+from minikafka.broker.group_config import GroupConfig
+from minikafka.broker.options import option_rules, option_texts
+
+from ..cli.conftest import minikafka as minikafka
+from ..cli.test_group_types import TestGroupTypes as TestGroupTypes
+from ..cli.test_group_types import admin as admin
+from ..cli.test_group_types import group as group
+from ..cli.test_group_types import name as name
+from .apache_kafka import ApacheKafka
+
+
+@pytest.fixture(scope="module")
+def servers(apache_kafka: ApacheKafka) -> str:
+    apache_kafka.set_feature("group.version", 1)
+    apache_kafka.set_feature("share.version", 2)
+    return apache_kafka.bootstrap_servers
+
+
+def test_the_options_of_a_group_have_kafkas_names_and_defaults(admin):
+    resource = ConfigResource.group("any")
+    entries = admin.describe_configs([resource])[resource].items()
+    found = {name: each.value for name, each in entries if not name.startswith("streams.")}
+    ours = option_texts(GroupConfig())
+    differences = {name for name in ours.keys() | found.keys() if ours.get(name) != found.get(name)}
+    assert differences == {
+        name for name, rule in option_rules(GroupConfig).items() if rule.no_effect
+    }
