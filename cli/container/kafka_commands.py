@@ -2,6 +2,8 @@
 
     kafka-topics                --list, --describe, --create, --alter, --delete
     kafka-consumer-groups       --list, --describe, --delete
+    kafka-share-groups          --list, --describe, --delete
+    kafka-configs               --describe, --alter, for one topic or group
     kafka-console-producer      lines, with or without keys
     kafka-console-consumer      see console_consumer.py
     kafka-broker-api-versions   fails if no broker responds
@@ -25,10 +27,12 @@ import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import redirect_stderr, redirect_stdout
+from functools import partial
 from pathlib import PurePath
 from time import monotonic, sleep
 from typing import Final
 
+from ...broker.config import split_list
 from ...broker.log.checkpoints import encode_uuid
 from ...client.config import parse_servers
 from ...client.consumer import ISOLATION
@@ -50,6 +54,8 @@ _CONFIG_OPTIONS: Final = {
     "kafka-cluster": ("--config", "-c"),
 }
 """The older names of --command-config."""
+_CONFIG_PAIR: Final = r"(?:\[[^]]*\]|[^,])+"
+"""One NAME=VALUE of a list with commas; a value that has commas is in square brackets."""
 _TOPIC_NAME: Final = re.compile(r"[\w.-]+")
 
 
@@ -240,14 +246,40 @@ def _add_group_options(parser: ArgumentParser) -> None:
     view.add_argument("--members", action="store_true")
 
 
-def _groups(options: Namespace) -> int:
+def _groups(types: Sequence[str], options: Namespace) -> int:
+    listing = ["group", "list", *(f"--type={each}" for each in types)]
     if options.action == "list":
-        return _print_names(_names(options, "group", "list"))
-    names = _names(options, "group", "list") if options.all_groups else options.group
+        return _print_names(_names(options, *listing))
+    names = _names(options, *listing) if options.all_groups else options.group
     if options.all_groups and not names:
         return DONE
     members = ["--members"] if options.members else []
     return _run(options, "group", options.action, *members, *names)
+
+
+def _add_config_options(parser: ArgumentParser) -> None:
+    _add_actions(parser, "describe", "alter")
+    parser.add_argument("--entity-type", choices=("topics", "groups"))
+    entity = parser.add_mutually_exclusive_group(required=True)
+    for name in ("--entity-name", "--topic", "--group"):
+        entity.add_argument(name, type=_name)
+    parser.add_argument("--add-config", default="")
+    parser.add_argument("--delete-config", default="")
+
+
+def _configs(options: Namespace) -> int:
+    pairs = re.findall(_CONFIG_PAIR, options.add_config)
+    changes = [part for pair in pairs for part in ("-c", re.sub(r"=\[(.*)\]$", r"=\1", pair))]
+    changes += [f"--delete-config={each}" for each in split_list(options.delete_config)]
+    if bool(options.entity_name) != bool(options.entity_type):
+        print("minikafka: --entity-name and --entity-type belong together", file=sys.stderr)
+        return WRONG_USAGE
+    if bool(changes) != (options.action == "alter"):
+        print("minikafka: use --alter with --add-config or --delete-config", file=sys.stderr)
+        return WRONG_USAGE
+    is_group = options.group or options.entity_type == "groups"
+    command = ["group", "config"] if is_group else ["topic", options.action]
+    return _run(options, *command, options.entity_name or options.topic or options.group, *changes)
 
 
 def _add_producer_options(parser: ArgumentParser) -> None:
@@ -287,7 +319,9 @@ def _add_nothing(parser: ArgumentParser) -> None:
 
 _TOOLS: Final[Mapping[str, tuple[Callable[[ArgumentParser], None], Callable[[Namespace], int]]]] = {
     "kafka-topics": (_add_topic_options, _topics),
-    "kafka-consumer-groups": (_add_group_options, _groups),
+    "kafka-consumer-groups": (_add_group_options, partial(_groups, ["classic", "consumer"])),
+    "kafka-share-groups": (_add_group_options, partial(_groups, ["share"])),
+    "kafka-configs": (_add_config_options, _configs),
     "kafka-console-producer": (_add_producer_options, _produce),
     "kafka-console-consumer": (_add_consumer_options, console_consumer.consume),
     "kafka-broker-api-versions": (_add_nothing, lambda options: _run(options, "topic", "list")),

@@ -41,6 +41,7 @@ def test_topics_records_and_groups(run: Run, tmp_path: Path, monkeypatch) -> Non
     consume = ("--topic", "a", "--from-beginning", "--max-messages", "2", "--group", "g")
     assert sorted(run("kafka-console-consumer.sh", *consume).split()) == ["one", "two"]
     assert run("kafka-consumer-groups.sh", "--list") == "g\n"
+    assert run("kafka-share-groups.sh", "--list") == ""
     run("kafka-broker-api-versions.sh")
     assert re.fullmatch("Cluster ID: [-\\w]{22}\n", run("kafka-cluster.sh", "cluster-id"))
     run("kafka-topics.sh", "--delete", "--topic", "a")
@@ -61,6 +62,20 @@ def test_topics_are_selected_by_name_or_pattern(run: Run, broker: Broker) -> Non
         run("kafka-topics", *action, "--topic", "a.b", status=1)
         assert run("kafka-topics", *action, "--topic", "a.b", "--if-exists") == ""
     assert run("kafka-topics", "--list") == "a-b\nc\n"
+
+
+def test_options_of_topics_and_groups_are_changed(run: Run, broker: Broker) -> None:
+    broker.create_topic("a", partitions=1)
+    pairs = "cleanup.policy=[compact,delete],retention.ms=5"
+    run("kafka-configs", "--alter", "--topic", "a", "--add-config", pairs)
+    assert "cleanup.policy=compact,delete" in run("kafka-configs", "--describe", "--topic", "a")
+    group, reset = ("--entity-type", "groups", "--entity-name", "g"), "share.auto.offset.reset"
+    run("kafka-configs", "--alter", *group, "--add-config", f"{reset}=earliest")
+    assert "earliest" in run("kafka-configs", "--describe", *group)
+    run("kafka-configs", "--alter", "--group", "g", "--delete-config", reset)
+    assert "earliest" not in run("kafka-configs", "--describe", *group)
+    run("kafka-configs", "--alter", *group, status=2)
+    run("kafka-configs", "--describe", "--entity-name", "g", status=2)
 
 
 def test_keys_formats_and_all_groups(run: Run, broker: Broker, tmp_path: Path, monkeypatch) -> None:
