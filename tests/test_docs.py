@@ -82,7 +82,7 @@ SHELL = re.compile(r"```sh\n(.*?)```", re.DOTALL)
 COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 THE_PROGRAM_ABOVE = "the program above"
 COMMAND_START = "$ minikafka "
-OPTION_READ = re.compile(r"(?:config|options)\.(\w+)")
+OPTION_READ = re.compile(r"(?:config|options|of_topic\(\w+\))\.(\w+)")
 OPTION_READ_BY_PROPERTY = re.compile(r"self\.(\w+)")
 
 
@@ -161,13 +161,15 @@ def values(rule: OptionRule) -> str:
 
 
 def options_read() -> set[str]:
-    """The fields of both classes that some code reads; a node's also by way of a topic's."""
+    """The options that some code reads; a node's also by way of a topic's or a group's."""
     paths = [path for folder in ("broker", "cli") for path in (ROOT / folder).rglob("*.py")]
     read = {name for path in paths for name in OPTION_READ.findall(path.read_text())}
-    read.update(OPTION_READ_BY_PROPERTY.findall((ROOT / "broker/config.py").read_text()))
+    for path in ("broker/config.py", "broker/group_config.py"):
+        read.update(OPTION_READ_BY_PROPERTY.findall((ROOT / path).read_text()))
     for name, node_name in (node_options_of(TopicConfig) | node_options_of(GroupConfig)).items():
         if name.replace(".", "_") in read:
-            read.add(node_name.replace(".", "_"))
+            names = node_name, *GROUP_LIMITS.get(node_name, ())
+            read.update(each.replace(".", "_") for each in names)
     return read
 
 
@@ -427,16 +429,11 @@ def print_documents() -> None:
         document.write_text(text)
 
 
-NOT_READ_YET = r"group\.(consumer|share)\.|share\.|errors\."
-"""The options of consumer groups and share groups, whose coordinators follow them."""
-
-
 def test_options_that_nothing_reads_are_those_that_are_called_so():
-    rules = {**option_rules(BrokerConfig), **option_rules(TopicConfig)}
+    rules = {**option_rules(BrokerConfig), **option_rules(TopicConfig), **option_rules(GroupConfig)}
     read = {name.replace("_", ".") for name in options_read()}
     ineffective = {name for name, rule in rules.items() if rule.no_effect or rule.only_default}
-    pending = {name for name in rules if re.match(NOT_READ_YET, name)}
-    assert rules.keys() - read - pending == ineffective
+    assert rules.keys() - read == ineffective
 
 
 if __name__ == "__main__":

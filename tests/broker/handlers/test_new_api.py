@@ -66,4 +66,4 @@ async def test_a_new_api_is_advertised_served_forwarded_and_listed(tmp_path: Pat
         follow(node, leader)
         assert (await node.call(request, 0)).total == 42
     assert list_row(ROW.key)[:3] == (58, "Envelope", "0")
-    assert ROW.key in messages.declared_apis()
+    assert messages.declared_apis().keys() == routes.APIS.keys()

@@ -32,12 +32,8 @@ def test_served_versions_match_the_messages(key: int) -> None:
     assert APIS[key].versions == (versions.first, versions.last)
 
 
-NOT_SERVED_YET = {68, 69, 76, 77, 78, 79, 83, 84, 85, 86, 87, 90, 91, 92}
-"""The APIs of consumer groups and share groups, whose handlers follow their messages."""
-
-
 def test_every_message_is_served() -> None:
-    assert set(declared_apis()) == set(APIS) | NOT_SERVED_YET
+    assert set(declared_apis()) == set(APIS)
 
 
 @pytest.mark.parametrize(("key", "version"), EVERY_ROUTE)
