@@ -7,21 +7,15 @@ value outside the limits is refused. If the limits change later, the nearest all
 Left out: the options of Streams groups.
 """
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from ..protocol.api.list_offsets import EARLIEST_TIMESTAMP, LATEST_TIMESTAMP
-from .config import DAY_MS, GROUP_LIMITS, HOUR_MS, BrokerConfig, inherited_values
+from ..protocol.offset_reset import BY_DURATION, duration_ms
+from .config import GROUP_LIMITS, BrokerConfig, inherited_values
 from .options import Form, field_name, inherited, option, option_name
 
-_DURATION = (
-    r"(?i:P(?=.)(?:(\d{1,9})D)?"
-    r"(?:T(?=.)(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,12}(?:[.,]\d{0,9})?)S)?)?)"
-)
-"""A duration in ISO 8601. Groups: days, hours, minutes, seconds."""
-_UNITS_MS = (DAY_MS, HOUR_MS, 60_000, 1000)
 _AT_ONCE = "assignments are computed at once"
 _ONE_LOOP = "a node runs in one event loop"
 
@@ -58,7 +52,7 @@ class GroupConfig:
         "latest",
         "where a share group starts in a partition that is new to it",
         form=Form(
-            f"latest|earliest|by_duration:{_DURATION}",
+            f"latest|earliest|{BY_DURATION}",
             "latest, earliest or by_duration:PnDTnHnMn.nS",
         ),
     )
@@ -95,10 +89,8 @@ class GroupConfig:
 
     def start_timestamp(self, now_ms: int) -> int:
         """Return where a share group starts, as the timestamp of a ListOffsets request."""
-        duration = re.fullmatch(f"by_duration:{_DURATION}", self.share_auto_offset_reset)
-        if duration is None:
-            is_earliest = self.share_auto_offset_reset == "earliest"
-            return EARLIEST_TIMESTAMP if is_earliest else LATEST_TIMESTAMP
-        counts = (float(count.replace(",", ".")) for count in duration.groups("0"))
-        age_ms = sum(count * unit_ms for count, unit_ms in zip(counts, _UNITS_MS, strict=True))
-        return max(now_ms - round(age_ms), 0)
+        age_ms = duration_ms(self.share_auto_offset_reset)
+        if age_ms is not None:
+            return max(now_ms - age_ms, 0)
+        is_earliest = self.share_auto_offset_reset == "earliest"
+        return EARLIEST_TIMESTAMP if is_earliest else LATEST_TIMESTAMP

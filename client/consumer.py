@@ -22,7 +22,6 @@ the last returned record. Every wait has a time limit, except that of `async for
 
 import asyncio
 import logging
-import re
 import sys
 import time
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
@@ -32,6 +31,7 @@ from types import TracebackType
 from typing import Final, Literal, Self, Unpack
 
 from ..protocol.assignors import ASSIGNORS, Assignor
+from ..protocol.offset_reset import duration_ms
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
 from .config import options_of, suggest_keywords, value_of
@@ -688,11 +688,6 @@ class Consumer(Client[ConsumerSession]):
         return running.group, running.coordinator
 
 
-BY_DURATION: Final = "by_duration:"
-_DURATION: Final = re.compile(
-    r"P(?=\d|T\d)(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?", re.IGNORECASE
-)
-"""An ISO 8601 duration with days, hours, minutes and seconds, as in Java."""
 _RESET_TIMES: Final = {"earliest": EARLIEST, "latest": LATEST}
 ISOLATION: Final = {"read_uncommitted": READ_UNCOMMITTED, "read_committed": READ_COMMITTED}
 
@@ -727,16 +722,13 @@ def reset_time(option: str, wall_clock: Callable[[], float]) -> Callable[[], int
         return None
     if option in _RESET_TIMES:
         return lambda: _RESET_TIMES[option]
-    kind, colon, text = str(option).partition(":")
-    duration = _DURATION.fullmatch(text)
-    if kind + colon != BY_DURATION or duration is None:
+    age_ms = duration_ms(str(option))
+    if age_ms is None:
         raise ValueError(
-            f"auto_offset_reset must be earliest, latest, none or {BY_DURATION}DURATION "
-            f"(such as {BY_DURATION}PT1H for the last hour), not {option!r}"
+            "auto_offset_reset must be earliest, latest, none or by_duration:DURATION "
+            f"(such as by_duration:PT1H for the last hour), not {option!r}"
         )
-    days, hours, minutes, seconds = (float(each or 0) for each in duration.groups())
-    age_s = ((days * 24 + hours) * 60 + minutes) * 60 + seconds
-    return lambda: max(int((wall_clock() - age_s) * 1000), 0)
+    return lambda: max(int(wall_clock() * 1000) - age_ms, 0)
 
 
 def _assignors(names: AssignorName | Sequence[AssignorName]) -> tuple[Assignor, ...]:

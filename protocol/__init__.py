@@ -8,6 +8,7 @@ api/                  the messages, one module per API
 acls                  access control lists, and filters for them
 consumer_protocol     subscriptions and assignments of consumer groups
 assignors             divide the partitions of a group between its members
+offset_reset          the duration in the reset strategy by_duration
 topic_partition       the name of a partition
 patterns              regular expressions in requests, matched in linear time
 control               messages of the control plane
