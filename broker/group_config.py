@@ -56,7 +56,9 @@ class GroupConfig:
             "latest, earliest or by_duration:PnDTnHnMn.nS",
         ),
     )
-    share_delivery_count_limit: int = inherited(BrokerConfig, "group.share.delivery.count.limit")
+    share_delivery_count_limit: int = inherited(
+        BrokerConfig, "group.share.delivery.count.limit", maximum=25
+    )
     share_heartbeat_interval_ms: int = inherited(BrokerConfig, "group.share.heartbeat.interval.ms")
     share_isolation_level: str = option(
         "read_uncommitted",

@@ -105,9 +105,12 @@ def option(
     return dataclasses.field(default=default, metadata={"option": rule})
 
 
-def inherited(config_class: type, name: str) -> Any:
-    """Declare an option of a topic or group whose default is the broker option `name`."""
-    rule = dataclasses.replace(option_rules(config_class)[name], inherits=name)
+def inherited(config_class: type, name: str, **changes: Any) -> Any:
+    """Declare an option of a topic or group whose default is the broker option `name`.
+
+    `changes` are the fields of `OptionRule` that differ from those of the broker option.
+    """
+    rule = dataclasses.replace(option_rules(config_class)[name], inherits=name, **changes)
     return dataclasses.field(default=rule.default, metadata={"option": rule})
 
 

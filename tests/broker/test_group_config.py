@@ -7,7 +7,7 @@ from minikafka.broker.controller.configs import LiveConfig
 from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.records import GroupConfigsChanged
 from minikafka.broker.group_config import GroupConfig
-from minikafka.broker.options import ConfigError, field_name, read_options
+from minikafka.broker.options import ConfigError, field_name, option_rules, read_options
 
 NOW_MS = 10**12
 
@@ -41,6 +41,13 @@ def test_a_value_outside_the_limits_is_refused_or_becomes_the_nearest(name):
         with pytest.raises(ConfigError, match=limit):
             BrokerConfig(**{field_name(name): last + step}).check_group_limits()
         assert getattr(GroupConfig.over(broker, {field: last + step}), field) == last
+
+
+@pytest.mark.parametrize("name", GROUP_LIMITS)
+def test_a_group_can_have_the_widest_limits_that_a_broker_can_have(name):
+    least, most = (option_rules(BrokerConfig)[each] for each in GROUP_LIMITS[name])
+    own = option_rules(GroupConfig)[name.removeprefix("group.")]
+    assert (own.minimum, own.maximum) == (least.minimum, most.maximum)
 
 
 def test_a_session_lasts_longer_than_the_interval_of_heartbeats():

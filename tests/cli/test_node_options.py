@@ -108,3 +108,11 @@ def test_precedence_also_holds_between_units_of_a_time(tmp_path: Path) -> None:
     assert build_config({"log.retention.hours": "1"}, {}, file).log_retention_ms == 3_600_000
     environment = {"MINIKAFKA_LOG_RETENTION_MS": "7", "MINIKAFKA_LOG_RETENTION_HOURS": "1"}
     assert build_config({}, environment, file).log_retention_ms == 7
+
+
+def test_the_limits_for_groups_are_checked_after_all_sources_are_merged() -> None:
+    lock = {"group.share.record.lock.duration.ms": "2000"}
+    with pytest.raises(click.UsageError, match=r"group\.share\.min\.record\.lock"):
+        build_config(lock, {}, None)
+    environment = {"MINIKAFKA_GROUP_SHARE_MIN_RECORD_LOCK_DURATION_MS": "1000"}
+    assert build_config(lock, environment, None).group_share_record_lock_duration_ms == 2000
