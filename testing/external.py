@@ -5,10 +5,14 @@ environment variable must not cost a user the topics of a cluster that is in use
 """
 
 import time
-from typing import Final, Self
+from typing import TYPE_CHECKING, Final, Self
 
 from ..client.work.real_time import monotonic_s
+from ..protocol.errors import ErrorCode, KafkaError
 from .kafka import Kafka
+
+if TYPE_CHECKING:
+    from ..client.sync import AdminClient
 
 DELETION_TIMEOUT_S: Final = 30.0
 DELETION_POLL_S: Final = 0.05
@@ -45,12 +49,16 @@ class ExternalKafka(Kafka):
         """Do nothing: tests cannot stop the brokers of this cluster."""
 
     def reset(self) -> None:
-        """Delete all topics and groups. Raises KafkaError, for example if a group has members."""
+        """Delete all topics, groups and options of groups.
+
+        Raises KafkaError, for example if a group has members.
+        """
         from ..client.sync import AdminClient
 
         self.disconnect()
         with AdminClient(bootstrap_servers=self.bootstrap_servers) as admin:
             admin.delete_groups([each.group_id for each in admin.list_groups()])
+            _delete_group_options(admin)
             if topics := admin.list_topics():
                 admin.delete_topics(topics)
             deadline_s = monotonic_s() + DELETION_TIMEOUT_S
@@ -60,3 +68,16 @@ class ExternalKafka(Kafka):
                         f"the cluster did not delete all topics within {DELETION_TIMEOUT_S:.0f} s"
                     )
                 time.sleep(DELETION_POLL_S)
+
+
+def _delete_group_options(admin: "AdminClient") -> None:
+    """Delete the options of all groups, if the cluster can list them for this user (Kafka 4.1)."""
+    from ..protocol.api.describe_configs import ConfigResourceType
+
+    try:
+        resources = admin.list_config_resources()
+    except KafkaError as error:
+        if error.code in (ErrorCode.UNSUPPORTED_VERSION, ErrorCode.CLUSTER_AUTHORIZATION_FAILED):
+            return
+        raise
+    admin.alter_configs({each: {} for each in resources if each.type == ConfigResourceType.GROUP})

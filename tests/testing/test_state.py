@@ -9,6 +9,7 @@ import pytest
 from minikafka import ConfigResource, KafkaError
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
+from minikafka.testing.external import ExternalKafka
 
 from ..waiting import DEADLINE_S
 
@@ -89,6 +90,8 @@ def test_a_reset_deletes_the_options_of_groups_and_a_restore_brings_them_back(br
         broker.restore(saved)
         assert admin.list_config_resources([group.type]) == [group]
         assert admin.describe_configs([group])[group][limit].value == "3"
+        ExternalKafka(broker.bootstrap_servers).reset()
+        assert admin.list_config_resources([group.type]) == []
 
 
 @pytest.mark.parametrize("kind", ["broker", "cluster"])
