@@ -2,12 +2,13 @@
 
 import signal
 import threading
+from collections.abc import Container
 from dataclasses import dataclass
 from random import Random
 
 from confluent_kafka import Producer
 
-from .group_worker import KINDS
+from .group_worker import KINDS, NEW_KINDS
 from .team import PARTITIONS, Team, Worker, share_all
 
 TICK_S = 0.05
@@ -120,11 +121,50 @@ class Churn:
         sleeper.signal(signal.SIGCONT)
         sleeper.signal(signal.SIGTERM)
 
+    def restart_one(self) -> None:
+        """A static member of the consumer protocol leaves; then its successor may join."""
+        self.settle()
+        leaver = self._take()
+        new = self.team.prepare(leaver.kind, *leaver.instance)
+        leaver.signal(signal.SIGTERM)
+        self.team.wait(lambda: leaver.process.poll() is not None, f"{leaver.kind} has left")
+        new.join()
+        self.members.append(new)
+
+    def outlast_some(self) -> None:
+        """Static members die and fall asleep; after their sessions, others take their names."""
+        self.settle()
+        sleeper, dead = self._take(), self._take()
+        sleeper.signal(signal.SIGSTOP)
+        dead.signal(signal.SIGKILL)
+        self.settle()
+        self._replace(sleeper)
+        self._replace(dead)
+        self.settle()
+        sleeper.signal(signal.SIGCONT)
+        self.team.wait(lambda: not sleeper.owned, f"{sleeper.kind} knows that it is fenced")
+        sleeper.signal(signal.SIGTERM)
+
+    def upgrade_two(self) -> None:
+        """Two classic members leave, and members of the consumer protocol join at the same time."""
+        self.settle()
+        for kind in NEW_KINDS:
+            self._take(KINDS).signal(signal.SIGTERM)
+            self.members.append(self.team.add(kind))
+
+    def downgrade_all(self) -> None:
+        """The members of the consumer protocol leave or die, and classic ones join."""
+        self.settle()
+        for each in [each for each in self.members if each.kind in NEW_KINDS]:
+            self.members.remove(each)
+            each.signal(self.random.choice([signal.SIGTERM, signal.SIGKILL]))
+            self.members.append(self.team.add(each.kind.removesuffix("-848")))
+
     def _share_all(self) -> bool:
         assert not any(each.count("failed") for each in self.members), self.team.report()
         return share_all(self.members)
 
-    def _take(self, kinds: frozenset[str] = frozenset(KINDS)) -> Worker:
+    def _take(self, kinds: Container[str] = (*KINDS, *NEW_KINDS)) -> Worker:
         """One of these kinds, which is a member no more."""
         taken = self.random.choice([each for each in self.members if each.kind in kinds])
         self.members.remove(taken)

@@ -2,6 +2,7 @@
 
     python -m tests.compat.group_worker CLIENT BOOTSTRAP GROUP TOPIC STRATEGY SESSION_MS [INSTANCE]
 
+CLIENT is one of KINDS, or of NEW_KINDS, whose strategy and session are the broker's (KIP-848).
 Each line of its output is a JSON list, an event for `ownership`: the monotonic time in seconds,
 what happened, and
 
@@ -24,7 +25,7 @@ import signal
 import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Protocol
 
 HEARTBEAT_MS = 300
@@ -56,29 +57,31 @@ class Post:
     strategy: str
     session_ms: int
     instance: str | None = None
+    is_classic: bool = True
 
     def keywords(self) -> dict[str, Any]:
         """As options of the three clients in Python, which agree on their names."""
-        return {
+        classic = {"session_timeout_ms": self.session_ms, "heartbeat_interval_ms": HEARTBEAT_MS}
+        return (classic if self.is_classic else {"group_protocol": "consumer"}) | {
             "bootstrap_servers": self.bootstrap,
             "group_id": self.group,
             "group_instance_id": self.instance,
-            "session_timeout_ms": self.session_ms,
-            "heartbeat_interval_ms": HEARTBEAT_MS,
             "auto_offset_reset": "earliest",
             "enable_auto_commit": False,
         }
 
     def properties(self) -> dict[str, Any]:
         """As options of librdkafka."""
-        properties = {
-            "bootstrap.servers": self.bootstrap,
-            "group.id": self.group,
+        classic = {
             "session.timeout.ms": self.session_ms,
             "heartbeat.interval.ms": HEARTBEAT_MS,
+            "partition.assignment.strategy": self.strategy,
+        }
+        properties = (classic if self.is_classic else {"group.protocol": "consumer"}) | {
+            "bootstrap.servers": self.bootstrap,
+            "group.id": self.group,
             "auto.offset.reset": "earliest",
             "enable.auto.commit": False,
-            "partition.assignment.strategy": self.strategy,
         }
         return properties | ({"group.instance.id": self.instance} if self.instance else {})
 
@@ -283,8 +286,8 @@ class MinikafkaMember(AsyncioMember):
             pass
 
         self.error = KafkaError
-        strategy: Any = post.strategy
-        consumer = Consumer(partition_assignment_strategy=strategy, **post.keywords())
+        strategy: Any = {"partition_assignment_strategy": post.strategy} if post.is_classic else {}
+        consumer = Consumer(**strategy, **post.keywords())
         super().__init__(post, consumer, MinikafkaListener(), TopicPartition)
 
     async def close(self) -> None:
@@ -308,6 +311,10 @@ KINDS: dict[str, type[Member]] = {
     "aiokafka": AiokafkaMember,
     "minikafka": MinikafkaMember,
 }
+NEW_KINDS: dict[str, type[Member]] = {
+    "confluent-848": ConfluentMember,
+    "minikafka-848": MinikafkaMember,
+}
 
 
 async def work(kind: str, post: Post, stop: Stop) -> None:
@@ -316,7 +323,7 @@ async def work(kind: str, post: Post, stop: Stop) -> None:
     Who wakes up from a long sleep commits what it had read before, as if it had been about to: the
     coordinator has to refuse that if others have the partitions by then.
     """
-    member = KINDS[kind](post)
+    member = (KINDS | NEW_KINDS)[kind](post)
     say("ready", None)
     sys.stdin.readline()
     await member.start()
@@ -324,10 +331,12 @@ async def work(kind: str, post: Post, stop: Stop) -> None:
     while not stop.is_set:
         asked_s, changes = time.monotonic(), Changes.count
         rows = await member.poll()
+        if changes != Changes.count:
+            offsets = {}
         if rows:
             say("consumed", rows)
             offsets = {partition: offset + 1 for partition, offset, _ in rows}
-        elif time.monotonic() - asked_s < SLEEP_S or changes != Changes.count or not offsets:
+        elif time.monotonic() - asked_s < SLEEP_S or not offsets:
             continue
         asked_s = time.monotonic()
         try:
@@ -344,6 +353,7 @@ def main() -> None:
     """Be a member until told to stop."""
     kind, bootstrap, group, topic, strategy, session_ms, *instance = sys.argv[1:]
     post = Post(bootstrap, group, topic, strategy, int(session_ms), *instance)
+    post = replace(post, is_classic=kind in KINDS)
     stop = Stop()
     try:
         asyncio.run(work(kind, post, stop))

@@ -2,9 +2,10 @@
 
 Members are processes (group_worker) that are killed, paused for longer than their session, told to
 leave and added, while records flow. What is judged is said in `ownership`. Each round prints a line
-of figures. In the suite it is one round of 6,000 records for each variant; `make churn` makes 20
-(MINIKAFKA_ROUNDS) of 100,000 (MINIKAFKA_CHURN), with longer sessions and three times the churn.
-MINIKAFKA_SEED repeats the choices of an earlier run.
+of figures. In the suite it is one round of 6,000 records for most variants; `make churn` makes 20
+(MINIKAFKA_ROUNDS) of 100,000 (MINIKAFKA_CHURN) for all, with longer sessions and three times the
+churn. MINIKAFKA_VARIANTS=consumer,migration selects variants. MINIKAFKA_SEED repeats the choices of
+an earlier run.
 """
 
 import os
@@ -23,7 +24,7 @@ from minikafka.testing.broker import Broker
 from .. import effort
 from .asyncio_clients import MinikafkaClient
 from .churn import Churn, Flow
-from .group_worker import COOPERATIVE, EAGER, KINDS
+from .group_worker import COOPERATIVE, EAGER, HEARTBEAT_MS, KINDS, NEW_KINDS
 from .ownership import Finding
 from .team import PARTITIONS, SESSION_MS, Team, team
 
@@ -46,12 +47,14 @@ class Variant:
     strategy: str
     is_static: bool
     disturbances: Sequence[Disturbance]
+    is_in_suite: bool = True
 
 
+FAULTS = (Churn.fell_some_and_wake_them, Churn.let_one_leave)
+MIGRATION = (Churn.upgrade_two, *FAULTS, Churn.downgrade_all)
+COOPERATIVE_KINDS = ("confluent", "minikafka", "kafka-python", "minikafka")
 VARIANTS = (
-    Variant(
-        "mixed", tuple(KINDS), EAGER, False, (Churn.fell_some_and_wake_them, Churn.let_one_leave)
-    ),
+    Variant("mixed", tuple(KINDS), EAGER, False, FAULTS),
     Variant(
         "static",
         tuple(KINDS),
@@ -59,14 +62,27 @@ VARIANTS = (
         True,
         (Churn.replace_one_in_its_session, Churn.fence_one, Churn.fell_some_and_wake_them),
     ),
+    Variant("cooperative", COOPERATIVE_KINDS, COOPERATIVE, False, FAULTS),
+    Variant("consumer", tuple(NEW_KINDS) * 2, "", False, FAULTS, is_in_suite=False),
     Variant(
-        "cooperative",
-        ("confluent", "minikafka", "kafka-python", "minikafka"),
-        COOPERATIVE,
-        False,
-        (Churn.fell_some_and_wake_them, Churn.let_one_leave),
+        "consumer-static",
+        tuple(NEW_KINDS) * 2,
+        "",
+        True,
+        (Churn.restart_one, Churn.outlast_some),
+        is_in_suite=False,
     ),
+    Variant("migration", COOPERATIVE_KINDS, COOPERATIVE, False, MIGRATION),
+    Variant("migration-eager", tuple(KINDS), EAGER, False, MIGRATION, is_in_suite=False),
 )
+
+
+def chosen_variants() -> list[Variant]:
+    """Return the variants of this run; raises KeyError for an unknown name."""
+    if names := os.environ.get("MINIKAFKA_VARIANTS"):
+        known = {each.name: each for each in VARIANTS}
+        return [known[name] for name in names.split(",")]
+    return [each for each in VARIANTS if each.is_in_suite or IS_LONG]
 
 
 class Figures(NamedTuple):
@@ -100,25 +116,35 @@ def rounds() -> Iterator[dict[str, list[Figures]]]:
     print()
     for variant, figures in told.items():
         total = Figures(*map(sum, zip(*figures, strict=True)))
-        print(f"{len(figures):5} rounds {variant:11} {total}", flush=True)
+        print(f"{len(figures):5} rounds {variant:15} {total}", flush=True)
 
 
 @pytest.fixture
-def node() -> Iterator[Broker]:
-    """A node that takes short sessions."""
-    option = f"group.min.session.timeout.ms={SHORT_SESSION_MS}"
-    with Broker("-c", option) as node:
+def session_ms(variant: Variant) -> int:
+    """A static member has to be back within its session, on a busy machine too."""
+    return SESSION_MS if IS_LONG or variant.is_static else SHORT_SESSION_MS
+
+
+@pytest.fixture
+def node(session_ms: int) -> Iterator[Broker]:
+    """A node that takes short sessions, and sets them for the consumer protocol."""
+    options = {
+        "group.min.session.timeout.ms": session_ms,
+        "group.consumer.min.session.timeout.ms": session_ms,
+        "group.consumer.session.timeout.ms": session_ms,
+        "group.consumer.min.heartbeat.interval.ms": HEARTBEAT_MS,
+        "group.consumer.heartbeat.interval.ms": HEARTBEAT_MS,
+    }
+    with Broker(*(f"-c{name}={value}" for name, value in options.items())) as node:
         yield node
 
 
-@pytest.mark.parametrize("variant", VARIANTS, ids=lambda each: each.name)
+@pytest.mark.parametrize("variant", chosen_variants(), ids=lambda each: each.name)
 @pytest.mark.parametrize("number", range(1, ROUNDS + 1))
 def test_a_group_under_churn_loses_nothing_and_owns_nothing_twice(
-    number, variant, node, topic, tmp_path, rounds
+    number, variant, node, session_ms, topic, tmp_path, rounds
 ):
     create_topic_with_offsets(node.bootstrap_servers, topic)
-    # A static member has to be back within its session, on a busy machine too.
-    session_ms = SESSION_MS if IS_LONG or variant.is_static else SHORT_SESSION_MS
     with (
         team(node.bootstrap_servers, topic, DEADLINE_S, variant.strategy, session_ms) as made,
         Flow(node.bootstrap_servers, topic, RECORDS) as flow,
@@ -129,13 +155,13 @@ def test_a_group_under_churn_loses_nothing_and_owns_nothing_twice(
             findings = made.findings()
             figures = figures_of(made, findings, time.monotonic() - began_s)
             rounds.setdefault(variant.name, []).append(figures)
-            print(f"\n   round {number:2} {variant.name:11} {figures}", end=" ", flush=True)
+            print(f"\n   round {number:2} {variant.name:15} {figures}", end=" ", flush=True)
             assert not figures.lost
             assert not findings, findings[:10]
         except AssertionError:
             story = tmp_path / "story.jsonl"
             made.write_story(story)
-            print(f"\n   round {number:2} {variant.name:11} failed, seed {SEED}: see {story}")
+            print(f"\n   round {number:2} {variant.name:15} failed, seed {SEED}: see {story}")
             raise
 
 
