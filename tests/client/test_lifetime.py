@@ -33,6 +33,12 @@ NEVER_MS = 60_000
 """A linger time that only a flush ends."""
 
 
+@pytest.fixture(params=["classic", "consumer"])
+def group_protocol(request: pytest.FixtureRequest) -> str:
+    """The tests with a scripted group run with both protocols."""
+    return request.param
+
+
 @pytest.fixture
 def address(shared_broker) -> dict[str, Any]:
     return {"bootstrap_servers": shared_broker.bootstrap_servers}
