@@ -23,7 +23,7 @@ import sys
 from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
-from random import Random
+from random import Random, SystemRandom
 from types import TracebackType
 from typing import Any, Final, Literal, NamedTuple, Self, Unpack
 
@@ -124,6 +124,8 @@ class ShareConsumer(Client[_Parts]):
             security=security,
         )
         self._group_id = group_id
+        self._id_source = random or SystemRandom()
+        """Children that inherit this consumer in a fork need different member ids."""
         self._topics = TopicSelection(topics).topics
         self._is_implicit = value_of(_IS_IMPLICIT, "acknowledgement_mode", acknowledgement_mode)
         self._settings = FetcherSettings(
@@ -184,7 +186,7 @@ class ShareConsumer(Client[_Parts]):
             raise
         backoff_ms = network.settings.retry_backoff_ms
         settings = MemberSettings(self._group_id, None, HEARTBEAT_MS, 0, FOR_EVER_MS, backoff_ms)
-        member = ShareMember(settings, self._random.randbytes(16))
+        member = ShareMember(settings, self._id_source.randbytes(16))
         fetcher = ShareFetcher(
             network, self._settings, lambda: ShareSession(self._group_id, member.member_id)
         )
@@ -410,9 +412,9 @@ class ShareConsumer(Client[_Parts]):
     def _raise_refusal(self, running: _Parts) -> None:
         """Raise the error if the cluster refuses the member or a topic; then ask again."""
         network, driver, _, _ = running
-        if effects := driver.member.poll(network.now_ms()):
-            driver.perform(effects)
-        driver.member.raise_error()
+        if driver.member.error is not None:
+            driver.perform(driver.member.poll(network.now_ms()))
+            driver.member.raise_error()
         for name, code in network.metadata.errors.items():
             if name in self._topics and not METADATA[code].asks_again:
                 del network.metadata.errors[name]

@@ -30,12 +30,11 @@ from minikafka.protocol.api.share_group_heartbeat import (
 )
 
 from ..transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker, response_to
-from ..waiting import DEADLINE_S, until
+from ..waiting import DEADLINE_MS, until
 from .cluster import TOPIC_ID, Cluster
 from .coordination import FIND_COORDINATOR, coordinated_by
 from .share.test_acquired import batch, corrupt, fetched
 
-DEADLINE_MS = int(DEADLINE_S * 1000)
 LOCK_MS = 30_000
 
 

@@ -11,7 +11,12 @@ from .apache_kafka import ApacheKafka, KafkaTools, missing
 def apache_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKafka]:
     """A node of Apache Kafka."""
     _need_apache_kafka()
-    node = ApacheKafka(tmp_path_factory.mktemp("apache-kafka"), is_secure=True)
+    node = ApacheKafka(
+        tmp_path_factory.mktemp("apache-kafka"),
+        is_secure=True,
+        group_share_min_heartbeat_interval_ms="100",
+        group_share_heartbeat_interval_ms="100",
+    )
     try:
         yield node.start()
     finally:

@@ -1,0 +1,281 @@
+"""Tests of the share consumer with a real broker; tests/kafka runs some with Apache Kafka too."""
+
+import asyncio
+import contextlib
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from uuid import uuid4
+
+import pytest
+
+from minikafka import (
+    AdminClient,
+    ConfigChange,
+    ConfigResource,
+    ErrorCode,
+    KafkaError,
+    NewTopic,
+    Producer,
+    ShareConsumer,
+    ShareRecord,
+    TopicPartition,
+    WrongCredentials,
+    sync,
+)
+from minikafka.client.network import tasks
+from minikafka.testing.broker import Broker
+
+from ..transport.secure_front import PASSWORD, SecureFront
+from ..waiting import DEADLINE_MS, DEADLINE_S, until
+from .test_cancellation import MAX_POINTS, Interruption
+
+
+class Queue:
+    """A topic, and a share group of the same name that starts at its first record."""
+
+    def __init__(self, servers: str) -> None:
+        self.servers, self.name = servers, f"queue-{uuid4().hex}"
+
+    async def create(self, partition_count: int = 1, **configs: object) -> "Queue":
+        configs |= {"auto_offset_reset": "earliest"}
+        changes = [ConfigChange(f"share.{k.replace('_', '.')}", str(v)) for k, v in configs.items()]
+        group = ConfigResource.group(self.name)
+        async with AdminClient(bootstrap_servers=self.servers) as admin:
+            await admin.incremental_alter_configs({group: changes})
+            await admin.create_topics([NewTopic(self.name, partition_count, 1)])
+        return self
+
+    async def write(self, numbers: range, partition: int = 0, **options) -> None:
+        async with Producer(bootstrap_servers=self.servers, **options) as producer:
+            await producer.send_many(self.name, [b"%d" % n for n in numbers], partition=partition)
+
+    def member(self, kind=ShareConsumer, **options):
+        options = {"default_api_timeout_ms": DEADLINE_MS, "fetch_max_wait_ms": 50} | options
+        return kind(self.name, group_id=self.name, bootstrap_servers=self.servers, **options)
+
+    async def rest(self) -> list[tuple[int, int]]:
+        """Return number and delivery count of all that a new member gets from partition 0."""
+        await self.write(range(-1, 0))
+        async with self.member() as member:
+            records = await take(member, 1)
+            while records[-1].value != b"-1":
+                records += await take(member, 1)
+        return summary(records[:-1])
+
+
+@pytest.fixture(scope="module")
+def servers(shared_broker: Broker) -> str:
+    return shared_broker.bootstrap_servers
+
+
+@pytest.fixture
+async def queue(servers: str) -> Queue:
+    """The numbers 0 to 4 in one batch."""
+    queue = await Queue(servers).create()
+    await queue.write(range(5))
+    return queue
+
+
+async def take(member: ShareConsumer, count: int) -> list[ShareRecord]:
+    """Return exactly this many records."""
+    records: list[ShareRecord] = []
+    while len(records) < count:
+        batches = await member.getmany(DEADLINE_MS, count - len(records))
+        assert batches
+        records += [record for batch in batches.values() for record in batch]
+    return records
+
+
+def summary(records: list[ShareRecord]) -> list[tuple[int, int]]:
+    return sorted((int(record.value), record.delivery_count) for record in records)
+
+
+async def test_members_share_a_partition_and_get_only_what_they_ask_for(queue):
+    async with queue.member() as first, queue.member() as second:
+        assert summary(await take(first, 2)) == [(0, 1), (1, 1)]
+        assert summary(await take(second, 2)) == [(2, 1), (3, 1)]
+        assert first.assignment() == second.assignment() == {TopicPartition(queue.name, 0)}
+        assert first.lock_timeout_ms == 30_000
+    assert await queue.rest() == [(4, 1)]
+
+
+async def test_records_are_acknowledged_one_by_one_in_any_order(queue):
+    async with queue.member(acknowledgement_mode="explicit") as member:
+        records = await take(member, 2) + await take(member, 3)
+        await member.acknowledge(records[4])
+        member.acknowledge(records[3], "renew")
+        member.acknowledge(records[2], "reject")
+        member.acknowledge(records[1], "release")
+        member.acknowledge(records[0], "renew")
+        member.acknowledge(records[0])
+        assert await member.commit() == {}
+        assert [member.holds(each) for each in records] == [False, False, False, True, False]
+    assert await queue.rest() == [(1, 2), (3, 2)]
+
+
+async def test_a_second_acknowledgement_fails_alone(queue):
+    async with queue.member() as member:
+        first, second = await take(member, 2)
+        results = [member.acknowledge(each) for each in (first, first, second)]
+        errors = await asyncio.gather(*results, return_exceptions=True)
+        assert [each and each.code for each in errors] == [
+            None,
+            ErrorCode.INVALID_RECORD_STATE,
+            None,
+        ]
+        assert await member.commit() == {(queue.name, 0): errors[1]}
+        assert await member.commit() == {}
+
+
+@pytest.mark.parametrize("is_caught_inside", [False, True])
+async def test_a_record_whose_processing_raises_is_delivered_again(queue, is_caught_inside):
+    async def process(member):
+        async for record in member:
+            _ = 1 / (int(record.value) - 2)
+
+    if is_caught_inside:
+        async with queue.member(max_poll_records=1) as member:
+            with pytest.raises(ZeroDivisionError):
+                await process(member)
+    else:
+        with pytest.raises(ZeroDivisionError):
+            async with queue.member(max_poll_records=1) as member:
+                await process(member)
+    assert await queue.rest() == [(2, 2), (3, 1), (4, 1)]
+
+
+async def test_only_a_task_that_returns_has_processed_its_record(queue):
+    async def process(member, end):
+        record = await member.getone()
+        taken.append(record)
+        await end
+
+    taken: list[ShareRecord] = []
+    ends = [asyncio.Future() for _ in range(4)]
+    async with queue.member(max_poll_records=1) as member:
+        workers = []
+        for end in ends:
+            workers.append(asyncio.create_task(process(member, end)))
+            await until(lambda: len(taken) == len(workers))
+        ends[0].set_result(None)
+        ends[1].set_exception(ZeroDivisionError())
+        workers[2].cancel()
+        await asyncio.wait(workers[:3])
+    workers[3].cancel()
+    assert await queue.rest() == [(1, 2), (2, 2), (3, 2), (4, 1)]
+
+
+async def test_records_that_were_fetched_and_not_handed_out_are_released(queue):
+    async with queue.member(acquire_mode="batch_optimized") as member:
+        assert summary(await take(member, 2)) == [(0, 1), (1, 1)]
+    assert await queue.rest() == [(2, 2), (3, 2), (4, 2)]
+
+
+async def test_markers_are_skipped_and_compressed_batches_of_all_partitions_are_read(servers):
+    queue = await Queue(servers).create(2)
+    async with Producer(bootstrap_servers=servers, transactional_id=queue.name) as producer:
+        for number in range(3):
+            async with producer.transaction():
+                await producer.send(queue.name, b"%d" % number, partition=0)
+    await queue.write(range(3, 600), partition=1, compression_type="gzip")
+    async with queue.member(value_deserializer=int) as member:
+        records = [await member.getone() for _ in range(600)]
+        assert await member.commit() == {}
+    assert summary(records) == [(number, 1) for number in range(600)]
+    assert await queue.rest() == []
+
+
+async def test_a_record_that_cannot_be_deserialized_ends_at_the_delivery_limit(servers):
+    queue = await Queue(servers).create(delivery_count_limit=2)
+    await queue.write(range(3))
+    results = []
+    async with queue.member(value_deserializer=lambda data: 2 // (int(data) - 1)) as member:
+        while len(results) < 4:
+            try:
+                results.append((await member.getone()).value)
+            except KafkaError as error:
+                results.append((error.code, type(error.__cause__)))
+    assert results.count((ErrorCode.INVALID_RECORD, ZeroDivisionError)) == 2
+    assert {-2, 2} < set(results)
+    assert await queue.rest() == []
+
+
+def test_each_thread_of_a_blocking_member_acknowledges_its_own_records(servers):
+    queue = asyncio.run(Queue(servers).create())
+    asyncio.run(queue.write(range(5)))
+    with (
+        ThreadPoolExecutor(1) as other,
+        queue.member(sync.ShareConsumer, max_poll_records=1) as member,
+    ):
+        assert other.submit(member.getone).result().offset == 0
+        (rejected,) = member.getmany(DEADLINE_MS)[queue.name, 0]
+        member.acknowledge(rejected, "reject")
+        for record in member:
+            if record.offset == 3:
+                break
+    assert asyncio.run(queue.rest()) == [(0, 2), (3, 2), (4, 1)]
+
+
+@pytest.mark.parametrize(("last_line", "first_left"), [("", 1), ("raise SystemExit", 0)])
+async def test_a_program_that_never_closes_accepts_only_if_it_finishes(
+    queue, last_line, first_left
+):
+    options = f"group_id={queue.name!r}, bootstrap_servers={queue.servers!r}"
+    program = (
+        "from minikafka.sync import ShareConsumer\n"
+        f"print(ShareConsumer({queue.name!r}, {options}).start().getone().offset)\n{last_line}"
+    )
+    command = [sys.executable, "-c", program]
+    done = await asyncio.to_thread(subprocess.run, command, capture_output=True, timeout=DEADLINE_S)
+    assert (done.stdout, done.stderr) == (b"0\n", b"")
+    assert [number for number, _ in await queue.rest()] == list(range(first_left, 5))
+
+
+@pytest.mark.parametrize("moment", ["before", "after", "all", "always"])
+async def test_a_cancellation_at_any_point_loses_no_record(servers, moment, monkeypatch):
+    async def process(member, number):
+        async with member:
+            async for record in member:
+                await asyncio.sleep(0)
+                processed.add(int(record.value))
+                await member.commit()
+                if number in processed:
+                    return
+
+    monkeypatch.setattr(tasks, "RESTART_S", 0.001)
+    queue, processed = await Queue(servers).create(delivery_count_limit=10), set()
+    member = queue.member(retry_backoff_ms=1)
+    for point in range(MAX_POINTS):
+        await queue.write(range(point, point + 1))
+        cut = Interruption(servers, point, moment)
+        await cut.run(process(member, point))
+        async with asyncio.timeout(DEADLINE_S):
+            if point not in processed:
+                await process(member, point)
+            while len(asyncio.all_tasks()) > 1:  # The client leaves no task behind.
+                await asyncio.sleep(0)
+        if not cut.has_happened:
+            break
+    assert processed == set(range(point + 1))
+
+
+async def test_a_refused_password_is_raised_and_the_member_goes_on_after_its_correction(queue):
+    front = SecureFront(queue.servers)
+    options = front.options(group_id=queue.name, retry_backoff_ms=10, max_poll_records=1)
+    member = ShareConsumer(queue.name, **options, default_api_timeout_ms=DEADLINE_MS)
+    async with front:
+        await member.start()
+        await member.acknowledge(await member.getone())
+    front.password = "changed"
+    async with front:
+        with pytest.raises(WrongCredentials):
+            await member.getone()
+    front.password = PASSWORD
+    async with front, asyncio.timeout(DEADLINE_S):
+        batches = {}
+        while not batches:
+            with contextlib.suppress(WrongCredentials):
+                batches = await member.getmany(DEADLINE_MS)
+        await member.close()
+    assert summary(batches[queue.name, 0]) == [(1, 1)]
