@@ -69,6 +69,12 @@ class Task:
     help="Read as a member of this consumer group, and commit offsets.",
 )
 @click.option(
+    "--share",
+    is_flag=True,
+    help="--group is a share group: accept each record after writing it. A new share group starts"
+    " at the end, unless its config share.auto.offset.reset says otherwise.",
+)
+@click.option(
     "--from",
     "start",
     metavar="WHERE",
@@ -103,6 +109,7 @@ class Task:
 def consume(
     topics: tuple[str, ...],
     group: str | None,
+    share: bool,
     start: str | None,
     max_records: int | None,
     exit_at_end: bool,
@@ -122,14 +129,20 @@ def consume(
       minikafka consume orders payments --from -10 -o json
       minikafka consume orders --from @2026-01-31T12:00:00Z --max 5
       minikafka consume orders --group billing
+      minikafka consume orders --group packing --share
     """
+    if share and (group is None or start or exit_at_end or ISOLATION[isolation_level]):
+        raise click.UsageError(
+            "--share needs --group, and does not work with --from, --exit-at-end or "
+            "--isolation-level: the configs of a share group say which records it gets"
+        )
     try:
         position = _start_in_group(start) if group is not None else _start_alone(start)
         formatter = json_line if output == "json" else parse_format(format_text)
     except ValueError as error:
         raise click.BadParameter(str(error)) from error
     task = Task(topics, group, position, max_records, exit_at_end, isolation_level, formatter)
-    command.run_until_terminated(_consume(bootstrap, task))
+    command.run_until_terminated((_consume_shared if share else _consume)(bootstrap, task))
 
 
 def _start_alone(start: str | None) -> StartPosition:
@@ -192,6 +205,28 @@ async def _consume(bootstrap: Bootstrap, task: Task) -> None:
             await _seek(consumer, task.start)
             membership.is_assigned = True
         await write_records(consumer, task, membership)
+
+
+async def _consume_shared(bootstrap: Bootstrap, task: Task) -> None:
+    from ..client.share_consumer import ShareConsumer  # Imported on use, for a fast start.
+
+    await command.check_advertised(bootstrap)
+    room = task.max_records
+    async with ShareConsumer(
+        *task.topics,
+        **bootstrap.options,
+        group_id=task.group or "",
+        request_timeout_ms=command.REQUEST_TIMEOUT_MS,
+    ) as consumer:
+        try:
+            while room != 0:
+                batches = await consumer.getmany(POLL_MS, min(room or POLL_RECORDS, POLL_RECORDS))
+                records = [each for name in batches for each in batches[name]]
+                await _write(b"".join(map(task.formatter, records)))
+                room = None if room is None else room - len(records)
+        except asyncio.CancelledError:
+            await consumer.commit()  # All records are written.
+            raise
 
 
 async def _missing_topics(bootstrap: Bootstrap, names: Sequence[str]) -> list[str]:

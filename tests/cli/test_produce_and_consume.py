@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import Consumer
+from minikafka import ConfigChange, ConfigResource, Consumer
 from minikafka.client.errors import KafkaTimeout
+from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
 from ..waiting import DEADLINE_S
@@ -122,6 +123,21 @@ def test_max_commits_only_the_records_written_to_stdout(on_broker: Command, tmp_
     read = ("consume", "counted", "--group", "counting", "--max", "2")
     assert on_broker(*read).out == "0\n1\n"
     assert on_broker(*read).out == "2\n3\n"
+
+
+def test_a_share_group_accepts_the_records_written_to_stdout(
+    on_broker: Command, shared_broker: Broker
+) -> None:
+    for value in (b"0", b"1", b"2"):
+        shared_broker.produce("parcels", value)
+    start = ConfigChange("share.auto.offset.reset", "earliest")
+    with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
+        admin.incremental_alter_configs({ConfigResource.group("packing"): [start]})
+    read = ("consume", "parcels", "--group", "packing", "--share")
+    assert on_broker(*read, "--max", "2").out == "0\n1\n"
+    assert on_broker(*read, "--max", "1").out == "2\n"
+    assert on_broker(*read, "--exit-at-end").status == 2
+    assert on_broker("consume", "parcels", "--share").status == 2
 
 
 def test_a_group_rejects_a_start_position(on_broker: Command) -> None:
