@@ -31,6 +31,8 @@ _NOTES = {
 class Worker:
     """A member; its words are collected by a thread."""
 
+    MODULE = "tests.compat.group_worker"
+
     def __init__(self, kind: str, *post: str) -> None:
         """`post` is the rest of what group_worker takes."""
         self.kind = kind
@@ -41,7 +43,7 @@ class Worker:
         self.values: set[str] = set()
         """What it has read."""
         self.process = subprocess.Popen(
-            [sys.executable, "-m", "tests.compat.group_worker", kind, *post],
+            [sys.executable, "-m", self.MODULE, kind, *post],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
