@@ -76,6 +76,7 @@ async def start_node(files: SimulatedFiles, seed: int, flush: str) -> ServedNode
         log_segment_bytes=400,
         offsets_topic_num_partitions=1,
         transaction_state_log_num_partitions=1,
+        share_coordinator_state_topic_num_partitions=1,
     )
     node = Node(config, files=files, clock=SetClock(), random=Random(seed))
     await node.start()
