@@ -2,8 +2,8 @@
 
 The lag is the number of unfinished offsets up to the high watermark (KIP-1226). The share
 coordinators know the start offsets and the finished records, and the leaders the high watermarks.
-Both are -1 for a partition that the group has not started. Only the lag is -1 while the leader is
-unavailable.
+Start offset and lag are -1 for a partition that the group has not started, or that does not exist.
+Only the lag is -1 while the leader is unavailable.
 """
 
 import asyncio
@@ -103,7 +103,8 @@ async def _describe_partition(
 ) -> DescribeShareGroupOffsetsResponsePartition:
     summary = await groups.summarize(group_id, partition)
     if isinstance(summary, ErrorCode):
-        return _result(partition[1], summary)
+        is_missing = summary is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        return _result(partition[1], ErrorCode.NONE if is_missing else summary)
     result = _result(partition[1], ErrorCode.NONE)
     result.start_offset, result.leader_epoch = summary.start_offset, summary.leader_epoch
     if summary.start_offset != NO_OFFSET:
