@@ -91,7 +91,8 @@ fuzz: $(VENV)/.dev ## send a million malformed inputs to each parser (one parser
 
 crash: $(VENV)/.dev ## start from a million disk states after a power cut, and check for lost records
 	MINIKAFKA_CRASH_STATES=1000000 $(LONG_RUN) tests/sim/test_log_states.py \
-		tests/sim/test_node_states.py tests/sim/test_transaction_states.py $(ARGS)
+		tests/sim/test_node_states.py tests/sim/test_transaction_states.py \
+		tests/sim/test_share_states.py $(ARGS)
 
 sequences: $(VENV)/.dev ## try new examples in all Hypothesis tests, 1,000 in the largest ones (EXAMPLES=5000)
 	MINIKAFKA_RAFT_EXAMPLES=$(EXAMPLES) MINIKAFKA_DECIDE_EXAMPLES=$(EXAMPLES) \

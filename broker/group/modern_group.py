@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, NamedTuple, TypeVar
 
 from ...protocol.consumer_protocol import decode_versioned
 from ...protocol.errors import ErrorCode
-from .kind import MAX_REASONS, AnyGroup, GroupSummary, Identity, loggable
+from .kind import MAX_REASONS, AnyGroup, GroupSummary, loggable
 from .modern_records import (
     PartitionId,
     RecordTypes,
@@ -290,11 +290,6 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
     def is_vacant(self) -> bool:
         """Whether the group has no members: clients choose their ids, so none is reserved."""
         return not self.members
-
-    def check_fetch(self, identity: Identity) -> ErrorCode:
-        """Return GROUP_ID_NOT_FOUND, unless this kind of group has committed offsets."""
-        del identity
-        return ErrorCode.GROUP_ID_NOT_FOUND
 
     def subscribed_topics(self) -> set[str]:
         """Return the topics that the members subscribe to, also those that do not exist."""

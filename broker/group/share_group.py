@@ -108,6 +108,11 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
         """Refuse to commit offsets."""
         return self.check_commit(identity, commits, 0)
 
+    def check_fetch(self, identity: Identity) -> ErrorCode:
+        """Return NONE: as in Kafka, OffsetFetch finds no offsets and reports no error."""
+        del identity
+        return ErrorCode.NONE
+
     def describe(self) -> GroupDescription:
         """Return the state; the members have no description in the classic protocol's format."""
         kind, is_stable = self.group_type, bool(self.members)

@@ -7,10 +7,12 @@ response is COORDINATOR_NOT_AVAILABLE, and the client retries. If a broker of an
 lacks the coordinator, the registry has the error.
 """
 
+import re
 from collections.abc import Coroutine
 from typing import Any
 
 from ...protocol.api.find_coordinator import (
+    SHARE_GROUP,
     Coordinator,
     FindCoordinatorRequest,
     FindCoordinatorResponse,
@@ -24,6 +26,8 @@ from .exchange import Exchange
 from .shared.topics import alive_endpoint, create_internal_topic
 
 FIRST_VERSION_WITH_KEYS = 4
+SHARE_KEY = r"(?s).+:[\w-]{22}:\d+"
+"""See `SharePartitionKey.coordinator_key`."""
 NO_SUCH_KIND = "coordinators are supported only for groups, transactions and share partitions"
 
 
@@ -68,6 +72,8 @@ def _answer(
 def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coordinator:
     name = find_topic_of(key_type)
     refused = _refuse(name, context)
+    if key_type == SHARE_GROUP and not re.fullmatch(SHARE_KEY, key):
+        refused = ErrorCode.INVALID_REQUEST, "the key must be GROUP:TOPIC_ID:PARTITION"
     if refused is not None:
         error, message = refused
         return Coordinator(key=key, error_code=error, error_message=message)

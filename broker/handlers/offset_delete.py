@@ -70,6 +70,8 @@ async def _delete(
         return ErrorCode.GROUP_ID_NOT_FOUND
     if isinstance(found, ErrorCode):
         return found
+    if found.group.summarize().group_type == "share":
+        return ErrorCode.GROUP_ID_NOT_FOUND
     subscribed = found.group.subscribed_topics()
     if subscribed is None:  # The protocol hides the topics, so any may be in use.
         return ErrorCode.NON_EMPTY_GROUP

@@ -16,6 +16,7 @@ from .secure_listeners import PASSWORDS, STRANGER
 STRICTER = {
     "delete_topics": "Kafka tells a client that may only describe a topic that it is missing",
     "offset_delete": "Kafka reports a missing group in place of the denied topics",
+    "delete_share_group_offsets": "Kafka reports a missing group in place of the denied topics",
     "describe_log_dirs": "before version 3, Kafka returns an empty list without an error",
 }
 """The cases that we deny with some ACLs with which Kafka allows them, and the reasons."""
@@ -37,6 +38,8 @@ async def connect_stranger(secure) -> RawClient:
 
 async def answers_of_kafka(apache_kafka):
     """Yield each scenario with Kafka's responses."""
+    apache_kafka.set_feature("group.version", 1)
+    apache_kafka.set_feature("share.version", 1)
     root = await connect(apache_kafka.bootstrap_servers)
     client = await connect_stranger(apache_kafka.secure)
     async with AdminClient(bootstrap_servers=apache_kafka.bootstrap_servers) as admin:

@@ -978,4 +978,32 @@ MUTATIONS = (
         "tests/broker/security/test_node_connector.py"
         "::test_a_node_that_would_be_open_or_shut_out_does_not_start",
     ),
+    _mutation(
+        "share state: a write is confirmed before it is stored",
+        "broker/share/coordinator.py",
+        "(error := await outcome(partial(shard.store, key, after)))",
+        "(error := shard.store(key, after, None))",
+        "tests/sim/test_share_states.py",
+    ),
+    _mutation(
+        "share state: an update forgets the updates before it",
+        "broker/share/records.py",
+        "changes = self.changes.updated(",
+        "changes = _NO_CHANGES.updated(",
+        "tests/sim/test_share_states.py",
+    ),
+    _mutation(
+        "share state: a leader goes on with a state that was deleted",
+        "broker/share/state.py",
+        " or leader_epoch != self.leader_epoch:",
+        ":",
+        "tests/broker/share/test_state.py",
+    ),
+    _mutation(
+        "share group: a partition is assigned before it has a state",
+        "broker/group/share_group.py",
+        " if each in self.initialized]",
+        "]",
+        "tests/broker/group/test_share_group.py",
+    ),
 )

@@ -85,7 +85,10 @@ async def _lead(
 ) -> tuple[Persister, SharePartitionKey, ShareState]:
     """Join the group, and read the state of the assigned partition as its leader does."""
     (partition,) = (await ShareMember(served).join(TOPIC)).partitions
-    persister, key = Persister(served.node._coordinators.parts), SharePartitionKey(GROUP, *partition)
+    persister, key = (
+        Persister(served.node._coordinators.parts),
+        SharePartitionKey(GROUP, *partition),
+    )
     state = await persister.read(key, leader_epoch)
     assert isinstance(state, ShareState), f"an assigned partition has no state: {state!r}"
     return persister, key, state

@@ -159,6 +159,24 @@ def test_assignments_are_complete_balanced_and_sticky(steps):
         assert all(targets[each] <= again[each] for each in targets)
 
 
+def test_records_have_the_bytes_that_kafka_writes():
+    topic_id = "d98cffdeb6754b459a4044cccb8fd46f"
+    image = Image(topic_names={bytes.fromhex(topic_id): "jobs"})
+    image.topics["jobs"] = TopicImage("jobs", bytes.fromhex(topic_id), {}, dict.fromkeys([0, 1]))
+    group = ShareGroup("g", image, lambda: SETTINGS)
+    client = {"client_id": "raw", "client_host": "/127.0.0.1"}
+    group.heartbeat(Heartbeat(member_id="a", epoch=0, topic_names=frozenset(["jobs"]), **client), 0)
+    values = {key[1]: value.hex() for key, value in group.take_records(1798259886368)}
+    assert values == {
+        10: "000000047261770b2f3132372e302e302e3102056a6f627300",
+        11: f"000000000002{group.topics_hash.to_bytes(8, signed=True).hex()}00",
+        12: "000000000002010008000001a2b0a44920",
+        13: "00000100",
+        14: "00000000000200000000000100",
+        15: f"000002{topic_id}056a6f627303000000000000000100010100",
+    }
+
+
 def test_a_heartbeat_without_a_change_looks_at_no_other_member():
     class Unlisted(dict):
         __iter__ = keys = values = items = None

@@ -68,8 +68,9 @@ async def test_the_first_request_creates_the_topic_for_share_partitions(node: Se
     assert (topic.name, topic.is_internal) == ("__share_group_state", True)
 
 
-async def test_an_unknown_type_of_key_is_refused(node: ServedNode) -> None:
-    request = FindCoordinatorRequest(coordinator_keys=["s"], key_type=9)
+@pytest.mark.parametrize("key_type", [SHARE_GROUP, 9])
+async def test_an_invalid_key_is_refused(node: ServedNode, key_type: int) -> None:
+    request = FindCoordinatorRequest(coordinator_keys=["s"], key_type=key_type)
     (found,) = (await node.call(request, 6)).coordinators
     assert found.error_code == ErrorCode.INVALID_REQUEST
 

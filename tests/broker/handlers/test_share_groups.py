@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from minikafka import Acl
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from minikafka.broker.group import share_groups
 from minikafka.broker.share.persister import Persister
@@ -19,6 +20,7 @@ from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.errors import ErrorCode
 
 from ...waiting import until
+from .. import permission_table as table
 from ..clusters import Cluster
 from ..in_process import ServedNode, as_after_kill, batch_of, serving
 from .other_brokers import OTHER, register
@@ -32,6 +34,7 @@ from .share_member import (
     describe_offsets,
     offsets,
 )
+from .with_acls import with_acls
 
 SMALL = {"offsets_topic_num_partitions": 1, "share_coordinator_state_topic_num_partitions": 1}
 NOT_STARTED = -1, -1
@@ -108,6 +111,46 @@ async def test_invalid_heartbeats_create_no_group(node: ServedNode) -> None:
     assert await listed(node) == []
 
 
+async def test_an_id_belongs_to_one_kind_of_group(node: ServedNode) -> None:
+    topic_id = await node.create("jobs")
+
+    async def errors(api: str, group_id: str, **values) -> set[int]:
+        case = table.Case(api, "", {"group_id": group_id} | values)
+        version = case.served_versions()[-1]
+        answer = await node.call(table.request_of(case, version, "jobs", topic_id), version)
+        return set(table.values_of(answer, "error_code")) - {0}
+
+    await alter_offsets(node, jobs={0: 0})
+    outsider = {"generation_id_or_member_epoch": -1, "member_id": ""}
+    assert await errors("offset_commit", GROUP, **outsider) == {ErrorCode.GROUP_ID_NOT_FOUND}
+    assert await errors("offset_delete", GROUP) == {ErrorCode.GROUP_ID_NOT_FOUND}
+    assert await errors("offset_fetch", GROUP) == set()
+    join = {"member_id": "", "session_timeout_ms": 10_000}
+    assert await errors("join_group", GROUP, **join) == {ErrorCode.INCONSISTENT_GROUP_PROTOCOL}
+    join = {"topic_partitions": [], "rebalance_timeout_ms": 1}
+    assert await errors("consumer_group_heartbeat", GROUP, **join) == {ErrorCode.GROUP_ID_NOT_FOUND}
+
+    assert await errors("offset_commit", "classic", **outsider) == set()
+    for refused in (
+        ShareMember(node, group_id="classic").heartbeat("jobs"),
+        describe(node, "classic"),
+        alter_offsets(node, "classic", jobs={0: 0}),
+        delete_offsets(node, "jobs", group_id="classic"),
+    ):
+        assert (await refused).error_code == ErrorCode.GROUP_ID_NOT_FOUND
+
+
+async def test_a_description_names_no_topic_that_the_client_may_not_describe(tmp_path) -> None:
+    async with with_acls(tmp_path, **SMALL) as node:
+        await node.served.create("jobs")
+        await ShareMember(node.served).join("jobs")
+        await node.set_acls(Acl("User:guest", "describe", "group", GROUP))
+        guest = await node.connect("User:guest")
+        group = await describe(guest)
+        assert (group.error_code, group.members) == (ErrorCode.TOPIC_AUTHORIZATION_FAILED, [])
+        assert await offsets(guest) == {}
+
+
 async def test_a_member_follows_its_topic(node: ServedNode) -> None:
     member = await ShareMember(node).join("jobs", count=0)
     await node.create("jobs")
@@ -138,8 +181,8 @@ async def test_offsets_are_altered_and_deleted_only_without_members(node: Served
     answer = await alter_offsets(node, jobs={0: 1, 1: -2, 2: 0}, missing={0: 0})
     errors = [each.error_code for topic in answer.responses for each in topic.partitions]
     assert errors == [0, ErrorCode.INVALID_REQUEST, *[ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] * 2]
-    assert await offsets(node, jobs=[0], missing=[0]) == {
-        "jobs": [(1, 9)],
+    assert await offsets(node, jobs=[0, 7], missing=[0]) == {
+        "jobs": [(1, 9), NOT_STARTED],
         "missing": [NOT_STARTED],
     }
     assert await leader.write(key, 0, 0, 2, []) is ErrorCode.FENCED_STATE_EPOCH
@@ -155,7 +198,7 @@ async def test_offsets_are_altered_and_deleted_only_without_members(node: Served
     assert (await offsets(node), stored_states(node)) == ({}, [])
 
 
-async def test_a_deleted_group_leaves_nothing_behind(node: ServedNode, tmp_path) -> None:
+async def test_a_deleted_group_leaves_nothing_behind(node: ServedNode) -> None:
     await node.create("jobs", 2)
     assert not (await alter_offsets(node, jobs={1: 0})).error_code
     assert await listed(node) == [(GROUP, "share", "share", "Empty")]

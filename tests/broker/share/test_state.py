@@ -79,6 +79,22 @@ def test_a_write_to_thousands_of_batches_stores_few_of_them():
     assert size / 200 < snapshot_size / 20
 
 
+def test_records_have_the_bytes_that_kafka_writes():
+    topic_id = "d98cffdeb6754b459a4044cccb8fd46f"
+    key = SharePartitionKey("raw", bytes.fromhex(topic_id), 0)
+    snapshot = records.encode(key, Stored(ShareState(2, 0)), 1798259888585)
+    assert [each.hex() for each in snapshot] == [
+        f"00000003726177{topic_id}00000000",
+        "0000000000000000000200000000ffffffffffffffff000001a2b0a451c9000001a2b0a451c90100",
+    ]
+    state = ShareState(2, 3, 2, (StateBatch(5, 6, ACKNOWLEDGED, 1),))
+    assert [each.hex() for each in records.encode(key, Stored(state, 0, state, 2), 0)] == [
+        f"00010003726177{topic_id}00000000",
+        "00000000000000000003000000000000000202000000000000000500000000000000060200010000",
+    ]
+    assert key.coordinator_key == "raw:2Yz_3rZ1S0WaQETMy4_Ubw:0"
+
+
 def test_epochs_fence_writers():
     state = ShareState(3).read_by(5)
     assert state.refuse_write(3, 5) is ErrorCode.NONE
