@@ -19,6 +19,8 @@ from ...waiting import until
 from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of
 
 GROUP = "workers"
+FEW = {"share_coordinator_state_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
+ONE = {"max_records": 1, "share_acquire_mode": share_fetch.RECORD_LIMIT}
 Ack = tuple[int, ...]
 """First offset, last offset, and the types."""
 

@@ -5,7 +5,6 @@ import logging
 from dataclasses import replace
 
 import pytest
-import pytest_asyncio
 
 from minikafka import Acl
 from minikafka.broker.handlers.shared import share_requests
@@ -34,24 +33,10 @@ from ..in_process import (
     serving,
 )
 from ..transaction.raw_producer import PRODUCER, RawProducer
-from .member import GROUP, Member, Queue, acquired
+from .member import FEW, GROUP, ONE, Member, Queue, acquired
 
 NONE = ErrorCode.NONE
-FEW = {"share_coordinator_state_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
-ONE = {"max_records": 1, "share_acquire_mode": RECORD_LIMIT}
 RENEWING = {"is_renew_ack": True, "min_bytes": 0, "max_bytes": 0, "max_records": 0}
-
-
-@pytest_asyncio.fixture
-async def served(tmp_path):
-    options = FEW | {"group_share_max_share_sessions": 3}
-    async with serving(tmp_path / "node", clock=SetClock(), **options) as served:
-        yield served
-
-
-@pytest_asyncio.fixture
-async def queue(served):
-    return await Queue.create(served)
 
 
 class HeldWrites:
