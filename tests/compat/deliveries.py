@@ -41,10 +41,6 @@ class Delivery:
     answered_s: float = math.inf
 
     @property
-    def is_confirmed_acceptance(self) -> bool:
-        return self.accepts and self.error_code == 0
-
-    @property
     def may_be_accepted(self) -> bool:
         return self.accepts and self.error_code not in (None, ErrorCode.INVALID_RECORD_STATE)
 
@@ -100,14 +96,17 @@ class Rules:
         for one, other in permutations(deliveries, 2):
             if one.received_s <= other.received_s < min(self._end_s(one), self._end_s(other)):
                 yield "held twice"
-            is_later = other.since_s > one.answered_s or other.is_confirmed_acceptance
-            if one.is_confirmed_acceptance and is_later:
+            is_later = one.error_code == 0 and other.since_s > one.answered_s
+            is_twice = other.accepts and self._has_counted(one) and self._has_counted(other)
+            if one.accepts and (is_later or is_twice):
                 yield "delivered again"
+
+    def _has_counted(self, delivery: Delivery) -> bool:
+        """A broker confirms a late one too if others have finished the record, as in Kafka."""
+        return delivery.error_code == 0 and delivery.answered_s < delivery.since_s + self.lock_s
 
     def _end_s(self, delivery: Delivery) -> float:
         """Return until when its lock was certainly valid."""
-        if delivery.error_code == 0:
-            return delivery.held_until_s
-        if self.do_leaders_change:
+        if self.do_leaders_change and not self._has_counted(delivery):
             return delivery.received_s
         return min(delivery.held_until_s, delivery.since_s + self.lock_s)

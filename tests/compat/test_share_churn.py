@@ -137,7 +137,7 @@ class ShareChurn:
         return {name.partition: each.start_offset or 0 for name, each in found.items()}
 
     def _is_in_sync(self) -> bool:
-        topics = self.admin.describe_topics([self.topic, "__share_group_state"]).values()
+        topics = self.admin.describe_topics([self.topic, "__share_group_state"])
         return all(len(p.in_sync_replicas) == len(p.replicas) for t in topics for p in t.partitions)
 
 
