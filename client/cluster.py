@@ -43,7 +43,7 @@ from .errors import CannotConnect, UnsupportedByCluster
 from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
 from .network import requests
 from .network.control_plane import ControlPlane
-from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo
+from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo, error_code_of
 from .network.network import ANY_NODE, CONTROLLER, Network
 from .network.outcome import raise_first
 from .network.requests import EARLIEST, LATEST, list_offsets
@@ -168,7 +168,10 @@ class Cluster(Client[Running]):
         return await _list_offsets(self._require_running(), names)
 
     async def groups(self) -> dict[str, GroupDescription]:
-        """Return the classic, consumer and share groups with their members, in order of name."""
+        """Return the classic, consumer and share groups with their members, in order of name.
+
+        A group that is deleted during the call is left out.
+        """
         network, _, timeout_ms = self._require_running()
         node_ids = [broker.id for broker in self.brokers]
         found: dict[str, GroupDescription] = {}
@@ -176,7 +179,7 @@ class Cluster(Client[Running]):
             group, outcome = await describe_group(network, each.group_id, timeout_ms)
             if group is not None:
                 found[each.group_id] = group
-            elif outcome.error_code != ErrorCode.GROUP_ID_NOT_FOUND:  # Else it is gone by now.
+            elif error_code_of(outcome.error_code) is not ErrorCode.GROUP_ID_NOT_FOUND:
                 raise_first([outcome])
         return found
 

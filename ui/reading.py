@@ -253,10 +253,7 @@ class ClusterReader:
         ]
 
     async def describe_group(self, group_id: str) -> Fields:
-        """Return the members of a group, and its lag in each partition.
-
-        Groups with the newer protocol (KIP-848) are described without their members.
-        """
+        """Return the members of a group, and its lag in each partition."""
         cluster, admin = await self.connect()
         group, committed = await asyncio.gather(
             _find_group(admin, group_id), admin.list_group_offsets(group_id)

@@ -70,7 +70,7 @@ from ..errors import UnsupportedByCluster
 from ..group.coordinator import Coordinator
 from ..group.offsets import OffsetAndMetadata, Offsets, commit_topics, partition_codes
 from ..network import requests
-from ..network.metadata import BrokerAddress
+from ..network.metadata import BrokerAddress, error_code_of
 from ..network.network import Network
 from ..network.outcome import Outcome, raise_first
 from ..network.reactions import ADMIN_GROUP
@@ -289,7 +289,7 @@ async def remove_member(
 
 def group_outcome(group_id: str, error_code: int, message: str | None = None) -> Outcome:
     """Return the result for one group."""
-    has_members = error_code == ErrorCode.NON_EMPTY_GROUP
+    has_members = error_code_of(error_code) is ErrorCode.NON_EMPTY_GROUP
     return Outcome(f"group {group_id!r}", error_code, HAS_MEMBERS if has_members else message)
 
 
