@@ -252,6 +252,14 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
         line, self._log_line = self._log_line, ""
         return line
 
+    def names_of(self, partitions: Collection[PartitionId]) -> str:
+        """Return the first few of these partitions, for the log."""
+        named = sorted(
+            (self._image.topic_names.get(each, "?"), index) for each, index in partitions
+        )
+        names = [f"{topic}-{index}" for topic, index in named[:MAX_MOVES]]
+        return ", ".join(names if len(named) <= MAX_MOVES else [*names, "..."])
+
     def restore(self, key: ModernKey, value: bytes) -> None:
         """Read the newest record of a key; may raise ProtocolError. Call `start` after the last."""
         if key.record_type == self.record_types.target_epoch:
@@ -517,16 +525,9 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
         count = len(self.members)
         members = "no members" if not count else "1 member" if count == 1 else f"{count} members"
         cause = f", because {reasons}" if reasons else ""
-        moves = [f"; {member} gets {self._names(gained)}" for member, gained in gains[:MAX_MOVES]]
+        moves = [f"; {member} gets {self.names_of(gained)}" for member, gained in gains[:MAX_MOVES]]
         more = "; ..." if len(gains) > MAX_MOVES else ""
         return f"assignment for epoch {self.epoch} with {members}{cause}{''.join(moves)}{more}"
-
-    def _names(self, partitions: Collection[PartitionId]) -> str:
-        named = sorted(
-            (self._image.topic_names.get(each, "?"), index) for each, index in partitions
-        )
-        names = [f"{topic}-{index}" for topic, index in named[:MAX_MOVES]]
-        return ", ".join(names if len(named) <= MAX_MOVES else [*names, "..."])
 
 
 def _topic_change(name: str, topic: Topic | None) -> str:

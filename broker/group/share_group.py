@@ -48,6 +48,11 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
         self.initialized: set[PartitionId] = set()
         self.deleting: set[bytes] = set()
         """The ids of the topics whose states must be deleted; the sets above have none of them."""
+        self.unchecked: set[PartitionId] = set()
+        """The initialized partitions of a group that was loaded, until they are initialized again.
+
+        That restores a state that a power cut has taken, and changes no other one.
+        """
         self.is_closed = False
         """Whether an administrator is changing the states, so that no member may join yet."""
 
@@ -64,7 +69,7 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
     @property
     def has_work(self) -> bool:
         """Whether states must be initialized or deleted."""
-        return bool(self.initializing or self.deleting)
+        return bool(self.initializing or self.unchecked or self.deleting)
 
     def state_topic_ids(self) -> set[bytes]:
         """Return the existing topics for which the share coordinator may have a state."""
@@ -78,14 +83,15 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
             self.initializing |= new
             self._touch(STATE_TOPICS)
 
-    def end_initialization(self, partitions: Iterable[PartitionId]) -> None:
+    def end_initialization(self, partitions: Collection[PartitionId]) -> None:
         """Note that these partitions have a state, so that they can be assigned."""
+        self.unchecked.difference_update(partitions)
         if ready := self.initializing.intersection(partitions):
             self.initializing -= ready
             self.initialized |= ready
             self._touch(STATE_TOPICS)
             if self.members:
-                self.raise_epoch(f"the state of {self._names(ready)} is initialized")
+                self.raise_epoch(f"the state of {self.names_of(ready)} is initialized")
 
     def begin_deletion(self, topic_ids: Collection[bytes]) -> None:
         """Note that the states of these topics must be deleted; the group must be empty."""
@@ -139,6 +145,7 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
         if topic_ids:
             self.initializing = {each for each in self.initializing if each[0] not in topic_ids}
             self.initialized = {each for each in self.initialized if each[0] not in topic_ids}
+            self.unchecked &= self.initialized
             self.deleting.difference_update(topic_ids)
             self._touch(STATE_TOPICS)
 
@@ -208,6 +215,7 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
             topics = decode_versioned(ShareGroupStatePartitionMetadataValue, value)
             self.initializing = set(partition_ids(topics.initializing_topics))
             self.initialized = set(partition_ids(topics.initialized_topics))
+            self.unchecked = set(self.initialized)
             self.deleting = {each.topic_id for each in topics.deleting_topics}
         elif key.record_type == RECORD_TYPES.group:
             group = decode_versioned(ShareGroupMetadataValue, value)

@@ -109,8 +109,10 @@ class ShareGroups(ModernGroups[ShareGroup]):
             results = await _for_each(
                 group_id, offsets, lambda key: self._persister.reset(key, offsets[key[1:]])
             )
-            found.group.end_initialization(each for each in results if not results[each])
-            log.info("group %s: start offsets were reset", loggable(group_id))
+            if altered := [each for each, error in results.items() if not error]:
+                found.group.end_initialization(altered)
+                names = found.group.names_of(altered)
+                log.info("group %s: the start offset of %s is reset", loggable(group_id), names)
             return Refusal(error) if (error := await self._saved(found)) else results
 
         return await self._administer(group_id, alter)
@@ -197,7 +199,7 @@ class ShareGroups(ModernGroups[ShareGroup]):
                 await asyncio.sleep(RETRY_S)
 
     async def _initialize_states(self, found: _Found) -> ErrorCode:
-        group, partitions = found.group, list(found.group.initializing)
+        group, partitions = found.group, found.group.initializing | found.group.unchecked
         if not partitions:
             return ErrorCode.NONE
         if error := await self._saved(found):
@@ -223,6 +225,8 @@ class ShareGroups(ModernGroups[ShareGroup]):
         if failed := _failed(await _for_each(group.group_id, partitions, self._persister.delete)):
             return next(iter(failed.values()))
         group.end_deletion(topic_ids)
+        if names := group.names_of(partitions):
+            log.info("group %s: the state of %s is deleted", loggable(group.group_id), names)
         return await self._saved(found)
 
     async def _saved(self, found: _Found) -> ErrorCode:

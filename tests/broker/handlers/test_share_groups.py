@@ -253,6 +253,16 @@ async def test_a_failed_initialization_is_repeated(node: ServedNode, tmp_path, m
         await member.join()
 
 
+async def test_a_state_that_a_power_cut_took_is_initialized_again(node: ServedNode, tmp_path):
+    key = SharePartitionKey(GROUP, await node.create("jobs"), 0)
+    await ShareMember(node).join("jobs")
+    await persister_of(node).delete(key)  # Without flushes, one log may lose more than another.
+    async with serving(as_after_kill(tmp_path / "node")) as restarted:
+        await ShareMember(restarted).join("jobs")
+        await persister_of(restarted).summarize(key)
+        await until(lambda: stored_states(restarted) == [key])
+
+
 async def test_the_coordinators_and_the_leader_may_be_on_other_nodes(tmp_path) -> None:
     nodes = Cluster(tmp_path, **SMALL | {"share_coordinator_state_topic_num_partitions": 3})
     await nodes.start(1, 2, 3)
