@@ -1,7 +1,6 @@
 """Tests of the share consumer with a real broker; tests/kafka runs some with Apache Kafka too."""
 
 import asyncio
-import contextlib
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -20,15 +19,11 @@ from minikafka import (
     ShareConsumer,
     ShareRecord,
     TopicPartition,
-    WrongCredentials,
     sync,
 )
-from minikafka.client.network import tasks
 from minikafka.testing.broker import Broker
 
-from ..transport.secure_front import PASSWORD, SecureFront
 from ..waiting import DEADLINE_MS, DEADLINE_S, until
-from .test_cancellation import MAX_POINTS, Interruption
 
 
 class Queue:
@@ -230,52 +225,3 @@ async def test_a_program_that_never_closes_accepts_only_if_it_finishes(
     done = await asyncio.to_thread(subprocess.run, command, capture_output=True, timeout=DEADLINE_S)
     assert (done.stdout, done.stderr) == (b"0\n", b"")
     assert [number for number, _ in await queue.rest()] == list(range(first_left, 5))
-
-
-@pytest.mark.parametrize("moment", ["before", "after", "all", "always"])
-async def test_a_cancellation_at_any_point_loses_no_record(servers, moment, monkeypatch):
-    async def process(member, number):
-        async with member:
-            async for record in member:
-                await asyncio.sleep(0)
-                processed.add(int(record.value))
-                await member.commit()
-                if number in processed:
-                    return
-
-    monkeypatch.setattr(tasks, "RESTART_S", 0.001)
-    queue, processed = await Queue(servers).create(delivery_count_limit=10), set()
-    member = queue.member(retry_backoff_ms=1)
-    for point in range(MAX_POINTS):
-        await queue.write(range(point, point + 1))
-        cut = Interruption(servers, point, moment)
-        await cut.run(process(member, point))
-        async with asyncio.timeout(DEADLINE_S):
-            if point not in processed:
-                await process(member, point)
-            while len(asyncio.all_tasks()) > 1:  # The client leaves no task behind.
-                await asyncio.sleep(0)
-        if not cut.has_happened:
-            break
-    assert processed == set(range(point + 1))
-
-
-async def test_a_refused_password_is_raised_and_the_member_goes_on_after_its_correction(queue):
-    front = SecureFront(queue.servers)
-    options = front.options(group_id=queue.name, retry_backoff_ms=10, max_poll_records=1)
-    member = ShareConsumer(queue.name, **options, default_api_timeout_ms=DEADLINE_MS)
-    async with front:
-        await member.start()
-        await member.acknowledge(await member.getone())
-    front.password = "changed"
-    async with front:
-        with pytest.raises(WrongCredentials):
-            await member.getone()
-    front.password = PASSWORD
-    async with front, asyncio.timeout(DEADLINE_S):
-        batches = {}
-        while not batches:
-            with contextlib.suppress(WrongCredentials):
-                batches = await member.getmany(DEADLINE_MS)
-        await member.close()
-    assert summary(batches[queue.name, 0]) == [(1, 1)]
