@@ -25,8 +25,9 @@ from ...protocol.records import BatchBuilder, Record, RecordHeader
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
 from ..coordinator.shard import NO_DEADLINE_MS, AppendWait
+from ..log.files import StorageError
 from ..log.log import Log
-from ..log.scan import open_batch
+from ..log.scan import CorruptLog, open_batch
 from ..options import shown
 from ..refusal_log import RefusalLog
 from ..replica.appending import ALL_ACKS
@@ -77,31 +78,38 @@ class DeadLetters:
         self, key: SharePartitionKey, source: Partition, runs: list[Run]
     ) -> Written | None:
         """Write one batch for the first records of these runs; return None after a failure."""
-        config = self._parts.group_config(key.group_id)
-        name = config.errors_deadletterqueue_topic_name
+        name = self._parts.group_config(key.group_id).errors_deadletterqueue_topic_name
         if not name:
             return Written(runs[-1].end_offset, 0)
         topic = await self._find_topic(name)
         if isinstance(topic, str):
             return self._failed(key, source, name, topic)
-        copies = config.errors_deadletterqueue_copy_record_enable
+        try:
+            builder, end_offset = self._letters(key.group_id, source, runs, topic)
+        except (CorruptLog, StorageError) as error:
+            return self._failed(key, source, name, str(error))
+        index = key.partition % len(topic.partitions)
+        if builder.record_count and (error := await self._produce(topic, index, builder.build())):
+            return self._failed(key, source, name, f"partition {index} returns {error.name}")
+        return Written(end_offset, builder.record_count)
+
+    def _letters(
+        self, group_id: str, source: Partition, runs: list[Run], topic: "TopicImage"
+    ) -> tuple[BatchBuilder, int]:
+        """Return the dead letters that fit into a batch, and the offset after their records."""
+        copies = self._parts.group_config(group_id).errors_deadletterqueue_copy_record_enable
         max_bytes = self._live.of_topic(topic).max_message_bytes
-        builder, end_offset = BatchBuilder(), runs[-1].end_offset
-        now_ms = self._parts.clock.now_ms()
+        builder, now_ms = BatchBuilder(), self._parts.clock.now_ms()
         for record, status in _originals(source.log, runs, copies=copies):
-            headers = _headers(key.group_id, source, record.offset, status)
+            headers = _headers(group_id, source, record.offset, status)
             letter = _with_headers(record, headers)
             if not copies or HEADER_BYTES + _size_bytes(letter) > max_bytes:
                 letter = Record(record.offset, -1, None, None, headers)
             is_full = builder.size_bytes + _size_bytes(letter) > max_bytes
             if builder.record_count and (is_full or builder.record_count == MAX_LETTERS):
-                end_offset = record.offset
-                break
+                return builder, record.offset
             builder.append(now_ms, letter.key, letter.value, letter.headers)
-        index = key.partition % len(topic.partitions)
-        if builder.record_count and (error := await self._produce(topic, index, builder.build())):
-            return self._failed(key, source, name, f"partition {index} returns {error.name}")
-        return Written(end_offset, builder.record_count)
+        return builder, runs[-1].end_offset
 
     async def _find_topic(self, name: str) -> "TopicImage | str":
         """Return the dead letter topic, or why it cannot be used."""
