@@ -37,7 +37,7 @@ from ..share.window import Refusal
 from .context import Context
 from .exchange import Exchange
 from .fetch_responses import MAX_WAIT_MS
-from .shared.share_requests import CONFIRMED, ShareRequest, find_session, share_leader
+from .shared.share_requests import ShareRequest, find_session, share_leader
 from .shared.topics import unreadable
 
 OVERTIME_MS = 5_000
@@ -63,7 +63,10 @@ def handle(
         message = f"a share session has at most {MAX_PARTITIONS} partitions"
         session = Refusal(ErrorCode.INVALID_REQUEST, message)
     response = ShareFetchResponse(
-        error_code=session.error_code, error_message=session.message, responses=[]
+        error_code=session.error_code,
+        error_message=session.message,
+        acquisition_lock_timeout_ms=0,
+        responses=[],
     )
     if session.error_code is not ErrorCode.SHARE_SESSION_LIMIT_REACHED:
         return response
@@ -118,7 +121,11 @@ class ShareFetch(ShareRequest):
         """Return the response's entry for a partition, and add it if necessary."""
         if key not in self._partitions:
             self._partitions[key] = ShareFetchResponsePartition(
-                partition_index=key.partition, records=b"", acquired_records=[]
+                partition_index=key.partition,
+                error_code=0,
+                acknowledge_error_code=0,
+                records=b"",
+                acquired_records=[],
             )
         return self._partitions[key]
 
@@ -126,7 +133,7 @@ class ShareFetch(ShareRequest):
         for key, result in self._results.items():
             entry = self._entry(key)
             entry.acknowledge_error_code, entry.acknowledge_error_message = result
-            self._has_news |= result != CONFIRMED
+            self._has_news |= bool(result.error_code)
         self._try()
         if not self._is_over:
             self._is_waiting = True
@@ -255,7 +262,7 @@ class ShareFetch(ShareRequest):
             ShareFetchResponseTopic(topic_id=topic_id, partitions=partitions)
             for topic_id, partitions in topics.items()
         ]
-        return ShareFetchResponse(error_code=0, responses=responses)
+        return ShareFetchResponse(error_code=0, acquisition_lock_timeout_ms=0, responses=responses)
 
     def _end(self) -> None:
         super()._end()

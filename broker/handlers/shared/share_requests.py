@@ -38,7 +38,6 @@ CONFIRM_TIMEOUT_MS = 15_000
 """Maximum wait for the share coordinator: longer than its failover, shorter than the request
 timeout of clients."""
 MAX_MEMBER_ID_CHARACTERS = 36
-CONFIRMED = Refusal(ErrorCode.NONE)
 _UNCONFIRMED = Refusal(ErrorCode.REQUEST_TIMED_OUT, "the share coordinator has not confirmed it")
 
 Request: TypeAlias = ShareFetchRequest | ShareAcknowledgeRequest
@@ -131,7 +130,7 @@ class ShareRequest(ABC):
         found: dict[SharePartitionKey, list[Acknowledgement]] = {}
         for topic in request.topics:
             for each in topic.partitions:
-                if each.acknowledgement_batches or isinstance(request, ShareAcknowledgeRequest):
+                if each.acknowledgement_batches:
                     key = self._key(topic.topic_id, each.partition_index)
                     found.setdefault(key, []).extend(
                         (batch.first_offset, batch.last_offset, batch.acknowledge_types)
@@ -145,8 +144,6 @@ class ShareRequest(ABC):
         partition = self._find(key)
         if isinstance(partition, ErrorCode):
             return Refusal(partition)
-        if not batches:
-            return CONFIRMED
         if not may_renew and any(RENEW in types for _, _, types in batches):
             return Refusal(ErrorCode.INVALID_REQUEST, "a renewal needs is_renew_ack")
         share = self._leader.find(key)

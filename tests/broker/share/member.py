@@ -105,7 +105,8 @@ class Member:
 
     async def acknowledged(self) -> ErrorCode:
         response = await self.client.receive(share_acknowledge.ShareAcknowledgeRequest)
-        return ErrorCode(response.error_code or response.responses[0].partitions[0].error_code)
+        errors = (each.error_code for topic in response.responses for each in topic.partitions)
+        return ErrorCode(response.error_code or next(errors, 0))
 
 
 def _batches(cls: type, acks: tuple[Ack, ...]) -> list[Any]:

@@ -21,6 +21,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import assign_offset, read_header
 
 from ...waiting import until
+from ..handlers.other_brokers import change
 from ..handlers.with_acls import with_acls
 from ..in_process import (
     LONG_WAIT_MS,
@@ -319,6 +320,19 @@ async def test_a_group_beyond_the_end_of_the_log_skips_no_new_record(served):
     assert acquired(await a.fetched()) == [(2, 2, 1)]
 
 
+async def test_a_group_gets_the_records_that_replace_those_lost_in_an_unclean_election(queue):
+    await queue.produce(1, 1, 1)
+    a, partition = await queue.member("a"), queue.served.partition("jobs")
+    assert await a.take() == [(0, 2, 1)]
+    assert await a.ack((0, 2, ACCEPT)) is NONE
+    partition.log.truncate_to(1)
+    partition.high_watermark = 1
+    change(queue.served, "jobs", leader=partition.leader_id)
+    partition.unclean_epoch = partition.leader_epoch
+    await queue.produce(4)
+    assert await a.take() == [(1, 4, 1)]
+
+
 async def test_the_deletion_of_the_topic_ends_waiting_fetches_and_the_state(queue):
     a = await queue.member("a")
     await queue.wait(a)
@@ -350,3 +364,4 @@ async def test_a_waiting_fetch_loses_its_permission(tmp_path):
         await queue.produce(1)
         result = await a.fetched()
         assert (result.error_code, acquired(result)) == (ErrorCode.TOPIC_AUTHORIZATION_FAILED, [])
+        assert await a.ack((0, 0, ACCEPT)) is ErrorCode.TOPIC_AUTHORIZATION_FAILED
