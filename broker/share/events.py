@@ -21,8 +21,8 @@ _BACK = "share group %s: offsets %d to %d of %s come back after delivery %d, bec
 _GIVEN_UP = "share group %s: offsets %d to %d of %s are given up after delivery %d, because %s"
 _DELETED = "share group %s: %d unfinished offsets of %s are deleted; the log starts at offset %d"
 _LOADED = (
-    "share group %s: this broker delivers %s from offset %d in leader epoch %d; records that were "
-    "acquired before and not acknowledged come back"
+    "share group %s: this broker delivers %s from offset %d in leader epoch %d; locks of an "
+    "earlier leader have ended"
 )
 
 log = logging.getLogger("minikafka.share")

@@ -17,6 +17,7 @@ def test_every_decision_has_a_korean_sentence():
     decisions = {
         *texts_of("broker/controller/cluster_log.py"),
         *texts_of("broker/group/group.py"),
+        *texts_of("broker/share/events.py"),
         *logged_decisions(),
     }
     parts = {part.strip(" ,;:") for text in decisions for part in PLACEHOLDER.split(text)}

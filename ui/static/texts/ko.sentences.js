@@ -113,6 +113,20 @@ export default {
   "deleted partitions whose topics no longer exist: {} ({})": "삭제된 토픽의 파티션 {1}개를 지웠습니다({2})",
   "compacted the log up to offset {}, which freed {} bytes": "오프셋 {1}까지 로그를 컴팩션하여 {2}바이트를 확보했습니다",
 
+  // Share partitions
+  "share group {}: offsets {} to {} of {} come back after delivery {}, because {text}":
+    "공유 그룹 {1}: {6}. 그래서 {5}번 전달된 {4}의 오프셋 {2}~{3}을/를 다시 전달합니다",
+  "share group {}: offsets {} to {} of {} are given up after delivery {}, because {text}":
+    "공유 그룹 {1}: {6}. 그래서 {5}번 전달된 {4}의 오프셋 {2}~{3}을/를 더 이상 전달하지 않습니다",
+  "member {} has released them": "{1} 멤버가 레코드를 반환했습니다",
+  "member {} has rejected them": "{1} 멤버가 레코드를 거부했습니다",
+  "the lock of member {} has expired": "{1} 멤버의 잠금이 만료되었습니다",
+  "the share session of member {} has ended": "{1} 멤버의 공유 세션이 끝났습니다",
+  "share group {}: {} unfinished offsets of {} are deleted; the log starts at offset {}":
+    "공유 그룹 {1}: {3}에서 처리가 끝나지 않은 오프셋 {2}개가 삭제되었습니다. 로그는 오프셋 {4}에서 시작합니다",
+  "share group {}: this broker delivers {} from offset {} in leader epoch {}; locks of an earlier leader have ended":
+    "공유 그룹 {1}: 이 브로커가 리더 에포크 {4}에서 {2}의 레코드를 오프셋 {3}부터 전달합니다. 이전 리더의 잠금은 해제되었습니다",
+
   // Groups and transactions
   "group {}: {text}": "그룹 {1}: {2}",
   "rebalance to generation {} with {text}": "리밸런싱으로 세대 {1}이/가 시작되었습니다. {2}",
