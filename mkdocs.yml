@@ -82,6 +82,7 @@ nav:
       - The protocol: protocol.md
       - The log: log.md
       - Consumer groups: groups.md
+      - Share groups: share-groups.md
       - Transactions: transactions.md
       - Replication: replication.md
       - Controller: controller.md
