@@ -1,4 +1,4 @@
-"""`minikafka dead-letters`: list, show and resend the records that a worker has given up on.
+"""`minikafka dead-letters`: list, show and resend the records that were given up on.
 
 The output is printed while the topic is read, so memory does not grow with the number of letters.
 Errors and contents are text of strangers: control characters are escaped.
@@ -34,7 +34,7 @@ _OFFSETS: Final = re.compile(r"([0-9]{1,18})(?:-([0-9]{1,18}))?")
 
 @click.group("dead-letters")
 def dead_letters() -> None:
-    """List, show and resend the dead letters of a worker.
+    """List, show and resend dead letters.
 
     \b
     Example:
@@ -258,6 +258,8 @@ def _contents(letter: DeadLetter) -> dict[str, Any]:
 
 def _details(letter: DeadLetter) -> str:
     """Return a letter with one field on each line; further lines of a field are indented."""
+    is_read = letter.original_timestamp >= 0
+    written = shown_time(letter.original_timestamp) if is_read else "time unknown"
     fields = (
         ("letter", f"partition {letter.partition}, offset {letter.offset}"),
         ("failed", f"{shown_time(letter.timestamp)}, after {counted(letter.attempts, 'attempt')}"),
@@ -266,7 +268,7 @@ def _details(letter: DeadLetter) -> str:
         (
             "original",
             f"{letter.original_topic}, partition {letter.original_partition}, "
-            f"offset {letter.original_offset}, {shown_time(letter.original_timestamp)}",
+            f"offset {letter.original_offset}, {written}",
         ),
         ("key", _text(letter.key)),
         *(("header", f"{name}={_text(value)}") for name, value in letter.headers),

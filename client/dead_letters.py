@@ -1,4 +1,4 @@
-"""Reads the dead letters of a worker, and resends each of them once.
+"""Reads the dead letters of a worker or a share group, and resends each of them once.
 
     dead letter topic ──> claim a batch ──> write it to the original topics ──> store the result
                                └──────────────> TOPIC.resend-log <───────────────────┘
@@ -11,6 +11,9 @@ letters twice.
 
 Without transactions, two repeats remain: of records that retention or compaction has deleted before
 this search, and of a batch whose process was suspended for CLAIM_S just before it wrote.
+
+A broker's dead letter (KIP-1191) lacks the timestamp of its record, and by default its contents.
+Kafka never copies headers. So the record is read from its topic, as long as it is there.
 """
 
 import asyncio
@@ -29,7 +32,7 @@ from .config import parse_servers, suggest_keywords
 from .consumer import Consumer, IsolationLevel
 from .errors import KafkaTimeout
 from .network.metadata import TopicInfo
-from .network.requests import LATEST, log_end_offset
+from .network.requests import EARLIEST, LATEST, log_end_offset
 from .produce.accumulator import record_bytes
 from .produce.partitioner import murmur2
 from .producer import Producer
@@ -55,13 +58,21 @@ POLL_MS: Final = 50
 POLL_RECORDS: Final = 20
 """Few, because a small batch may decompress to large records."""
 _REASONS: Final = ("topic", "partition", "offset", "timestamp", "error", "attempts")
+_BROKER_PREFIX: Final = "__dlq.errors."
+_MARKS: Final = ("dead-letter.topic", f"{_BROKER_PREFIX}topic")
+_UNREADABLE: Final = (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.INVALID_TOPIC_EXCEPTION)
+MAX_SKEW_MS: Final = 60_000
+"""A record that is this much newer than a letter is not its original: the topic is a new one."""
 
 
 class DeadLetter(NamedTuple):
-    """A record that a worker has given up on; times are in ms since 1970.
+    """A record that a worker or a broker has given up on; times are in ms since 1970.
 
     `partition`, `offset` and `timestamp` are those in the dead letter topic, so the timestamp is
     the time of the failure. `key`, `value` and `headers` are those of the original record.
+
+    In a broker's letter, `attempts` counts deliveries. If its original record cannot be read any
+    more, `original_timestamp` is -1, and the letter has only what the broker has copied.
     """
 
     partition: int
@@ -87,24 +98,34 @@ class ResendResult(NamedTuple):
 
 
 def parse_letter(record: ConsumerRecord, is_resent: bool = False) -> DeadLetter | None:
-    """Return the dead letter in a record; None if it lacks the headers that a worker adds."""
+    """Return the dead letter in a record; None without the headers of a worker or a broker."""
+    is_of_broker = _is_of_broker(record)
     # The last header of each name counts: the original record may have had such headers too.
     last = {name: index for index, (name, _) in enumerate(record.headers)}
+    names = (
+        [name for name in last if name.startswith(_BROKER_PREFIX)]
+        if is_of_broker
+        else [f"dead-letter.{name}" for name in _REASONS]
+    )
     try:
-        added = [last[f"dead-letter.{name}"] for name in _REASONS]
-        topic, partition, offset, timestamp, error, attempts = (
-            (record.headers[index][1] or b"").decode(errors="replace") for index in added
-        )
+        added = [last[name] for name in names]
+        texts = {
+            name.rpartition(".")[2]: (value or b"").decode(errors="replace")
+            for name, value in map(record.headers.__getitem__, added)
+        }
+        if is_of_broker:
+            error, attempts = texts.get("message", ""), texts.get("count", "0")
+            texts |= {"timestamp": "-1", "error": error, "attempts": attempts}
         return DeadLetter(
             record.partition,
             record.offset,
             record.timestamp,
-            topic,
-            int(partition),
-            int(offset),
-            int(timestamp),
-            error,
-            int(attempts),
+            texts["topic"],
+            int(texts["partition"]),
+            int(texts["offset"]),
+            int(texts["timestamp"]),
+            texts["error"],
+            int(texts["attempts"]),
             is_resent,
             record.key,
             record.value,
@@ -112,6 +133,12 @@ def parse_letter(record: ConsumerRecord, is_resent: bool = False) -> DeadLetter 
         )
     except (KeyError, ValueError):
         return None
+
+
+def _is_of_broker(record: ConsumerRecord) -> bool:
+    """Return whether a broker has given up the record last: a letter may have failed again."""
+    marks = [name for name, _ in record.headers if name in _MARKS]
+    return bool(marks) and marks[-1].startswith(_BROKER_PREFIX)
 
 
 class DeadLetterTopic:
@@ -127,7 +154,7 @@ class DeadLetterTopic:
         request_timeout_ms: int = 30_000,
         **security: Unpack[SecurityOptions],
     ) -> None:
-        """`topic` is the `dead_letter_topic` of a worker. Raises ValueError or TypeError."""
+        """`topic` has the letters of a worker or a share group. Raises ValueError or TypeError."""
         parse_servers(bootstrap_servers)
         self._topic = topic
         self._clients = _Clients(
@@ -176,10 +203,15 @@ class DeadLetterTopic:
         "dead-letter.resent", and every group of their topic reads them. `on_letter` is called for
         each letter that was written; with `dry_run`, for each that would be. After an error or a
         crash, call this again: it waits for 20 s if a batch was unfinished, and then continues.
+
+        A broker's letter without a copy is left out, with a warning, if its original is gone.
         """
         selection = _select(partition, offset, since_ms, until_ms, error)
         resent = selected = 0
-        async with self._open() as run, aclosing(_batches(run.letters(selection))) as batches:
+        async with (
+            self._open() as run,
+            aclosing(_batches(run.letters(selection, needs_contents=True))) as batches,
+        ):
             if dry_run:
                 await run.note_unfinished()
             async for letters in batches:
@@ -264,6 +296,11 @@ class _Admin(AdminClient):
         """Return the end of the records that consumers can read."""
         return (await self.list_offsets({name: LATEST}))[name].offset
 
+    async def readable_offsets(self, name: TopicPartition) -> range:
+        """Return the offsets from the start of the log to the high watermark."""
+        start = (await self.list_offsets({name: EARLIEST}))[name].offset
+        return range(start, await self.high_watermark(name))
+
     async def log_end_offset(self, name: TopicPartition) -> int:
         """Return the end of the records that consumers can read once the followers have them."""
         end = await log_end_offset(self._require_running(), name, self._timeout_ms)
@@ -319,12 +356,16 @@ class _Run:
         self._stack = stack
         self._log = TopicPartition(topic.name + LOG_SUFFIX, 0)
         self._log_reader = clients.consumer()
+        self._original_reader = clients.consumer()
+        self._originals: dict[tuple[TopicPartition, int], ConsumerRecord] = {}
+        """The records that were read last: the next letters are often for those."""
         self._producer: Producer | None = None
         self._partition_counts: dict[str, int] = {}
 
     async def start(self) -> None:
         """Read the resend log, if there is one."""
         await self._stack.enter_async_context(self._log_reader)
+        self._stack.push_async_callback(self._original_reader.close)
         if await self._partition_count(self._log.topic):
             await self._read_log()
 
@@ -333,7 +374,9 @@ class _Run:
         if (claim := self.resent.open_claim) is not None:
             self.resent.add(await self._find_written(claim, self._admin.high_watermark))
 
-    async def letters(self, selection: _Selection) -> AsyncGenerator[DeadLetter]:
+    async def letters(
+        self, selection: _Selection, *, needs_contents: bool = False
+    ) -> AsyncGenerator[DeadLetter]:
         """Yield the selected letters, but none that arrive later: resent ones may fail again."""
         names = selection.partitions_of(self._topic)
         letter_count = other_count = 0
@@ -347,7 +390,11 @@ class _Run:
                     letter = parse_letter(record, (name.partition, record.offset) in self.resent)
                     if letter is not None:
                         letter_count += 1
-                        if selection.matches(letter):
+                        if not selection.matches(letter):
+                            continue
+                        if _is_of_broker(record):
+                            letter = await self._completed(letter, needs_contents)
+                        if letter is not None:
                             yield letter
                         continue
                     other_count += 1
@@ -357,6 +404,46 @@ class _Run:
             raise self._no_letters(other_count)
         if other_count:
             log.warning("%s: records that are no dead letters: %d", self._topic.name, other_count)
+
+    async def _completed(self, letter: DeadLetter, needs_contents: bool) -> DeadLetter | None:
+        """Return a broker's letter with its original record; None if it cannot be resent."""
+        is_copy = (letter.key, letter.value) != (None, None)
+        original = await self._original_of(letter)
+        if original is not None and (
+            (original.key, original.value) == (letter.key, letter.value)
+            if is_copy
+            else original.timestamp <= letter.timestamp + MAX_SKEW_MS
+        ):
+            return letter._replace(
+                original_timestamp=original.timestamp,
+                key=original.key,
+                value=original.value,
+                headers=original.headers,
+            )
+        if not needs_contents or letter.is_resent:
+            return letter
+        result = "may lack its headers" if is_copy else "has no copy of it, and is not resent"
+        log.warning("cannot read the original record of %s, which %s", _place(letter), result)
+        return letter if is_copy else None
+
+    async def _original_of(self, letter: DeadLetter) -> ConsumerRecord | None:
+        """Return the record at the place that a letter names, if it may be read."""
+        name = TopicPartition(letter.original_topic, letter.original_partition)
+        offset = letter.original_offset
+        if (name, offset) not in self._originals:
+            try:
+                if not 0 <= name.partition < await self._partition_count(name.topic):
+                    return None
+                kept = await self._admin.readable_offsets(name)
+                if offset not in kept:
+                    return None
+                offsets = range(offset, min(offset + POLL_RECORDS, kept.stop))
+                records = self._read(await self._original_reader.start(), name, offsets)
+                self._originals = {(name, each.offset): each async for each in records}
+            except KafkaError as error:
+                if error.code not in _UNREADABLE:
+                    raise
+        return self._originals.get((name, offset))
 
     async def rehearse(self, letters: list[DeadLetter]) -> list[DeadLetter]:
         """Return the letters that `resend` would write; raises its error for a missing topic."""
@@ -524,7 +611,8 @@ class _Run:
     def _no_letters(self, count: int) -> ValueError:
         return ValueError(
             f"found no dead letters in topic {self._topic.name!r}, only records without the "
-            f"headers dead-letter.* ({count} read): name the dead_letter_topic of a worker"
+            f"headers dead-letter.* or __dlq.errors.* ({count} read): name the dead_letter_topic "
+            "of a worker or a share group"
         )
 
 

@@ -293,3 +293,34 @@ def test_the_blocking_version(shop):
     assert [each.is_resent for each in letters.letters()] == [False, True]
     assert (0, 1) in letters.resent_offsets()
     assert [(each.key, each.value) for each in shop.records()] == [(None, None)]
+
+
+async def test_a_letter_of_a_broker_gets_its_contents_from_the_original_topic(shop, caplog):
+    def reasons(offset: int) -> list[tuple[str, bytes]]:
+        texts = {"topic": shop.topic, "partition": 1, "offset": offset, "group": "g"}
+        texts |= {"delivery.count": 5, "message": "too often"}
+        return [(f"__dlq.errors.{name}", str(text).encode()) for name, text in texts.items()]
+
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        for number in range(4):
+            await producer.send_and_wait(shop.topic, b"%d" % number, b"key", HEADERS, 1, NOW_MS)
+        for offset, copy in [(0, None), (1, b"1"), (2, None), (3, b"3"), (2, b"other"), (9, None)]:
+            await producer.send_and_wait(shop.dead, copy, copy and b"key", reasons(offset))
+    async with shop.admin() as admin:
+        await admin.delete_records({TopicPartition(shop.topic, 1): 2})
+
+    letters = [each async for each in shop.letters.letters(error="often")]
+    assert {(each.original_topic, each.attempts) for each in letters} == {(shop.topic, 5)}
+    assert [(each.value, each.headers, each.original_timestamp) for each in letters] == [
+        (None, (), -1),
+        (b"1", (), -1),
+        (b"2", HEADERS, NOW_MS),
+        (b"3", HEADERS, NOW_MS),
+        (b"other", (), -1),
+        (None, (), -1),
+    ]
+    resent = []
+    assert await shop.letters.resend(on_letter=resent.append) == (4, 0)
+    assert [each.value for each in resent] == [b"1", b"2", b"3", b"other"]
+    assert len(caplog.records) == 4
+    assert await shop.letters.resend() == (0, 4)
