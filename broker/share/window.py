@@ -268,6 +268,12 @@ class Window:
         self._tidy()
         return returned
 
+    def extend_locks(self, start_ms: int) -> None:
+        """Let no lock end sooner than one that starts at this time."""
+        for run in self._acquired():
+            deadline_ms = max(run.status.deadline_ms, start_ms + self.limits.lock_duration_ms)
+            run.status = run.status._replace(deadline_ms=deadline_ms)
+
     def deadline_ms(self) -> int | None:
         """Return when the next lock expires; None if there is no lock."""
         return min((run.status.deadline_ms for run in self._acquired()), default=None)

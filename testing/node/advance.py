@@ -7,7 +7,7 @@ from .clock import stamp_records, wait_for_writes, wait_until
 from .node import TestedNode
 
 if TYPE_CHECKING:
-    from ...broker.group.coordinator import GroupCoordinator
+    from ...broker.handlers.context import Context
 
 MAX_ADVANCE_MS: Final = 10 * 366 * 24 * 3600 * 1000
 FIRST_ROUND_MS: Final = 60_000
@@ -17,7 +17,8 @@ FIRST_ROUND_MS: Final = 60_000
 async def advance(node: TestedNode, body: dict[str, Any]) -> dict[str, float]:
     """Advance the clock by `advance_ms`, and do all work that becomes due.
 
-    The members of the groups in the list `keep_sessions` stay, as if they had sent heartbeats.
+    The members of the groups in the list `keep_sessions` stay, as if they had sent heartbeats and
+    renewed their locks.
     """
     advance_ms: object = body.get("advance_ms")
     if not isinstance(advance_ms, int) or not 0 < advance_ms <= MAX_ADVANCE_MS:
@@ -34,7 +35,7 @@ async def advance(node: TestedNode, body: dict[str, Any]) -> dict[str, float]:
     async def settle() -> None:
         await wait_for_writes(context.groups)
         # Before each jump of the clock, because a heartbeat shortens the session again.
-        _keep_sessions(context.groups, kept, end_ms)
+        _keep_sessions(context, kept, end_ms)
 
     stamp_records(context.replicas, node.clock)
     first_ms = min(FIRST_ROUND_MS, advance_ms)
@@ -42,7 +43,7 @@ async def advance(node: TestedNode, body: dict[str, Any]) -> dict[str, float]:
     try:
         for part_ms in (first_ms, advance_ms - first_ms):
             if part_ms:
-                _keep_sessions(context.groups, kept, end_ms)
+                _keep_sessions(context, kept, end_ms)
                 await node.timers.advance(part_ms / 1000, settle)
                 await _do_regular_work(node)
     finally:
@@ -51,11 +52,14 @@ async def advance(node: TestedNode, body: dict[str, Any]) -> dict[str, float]:
     return {"ahead_s": node.clock.ahead_s}
 
 
-def _keep_sessions(groups: "GroupCoordinator", group_ids: list[object], end_ms: int) -> None:
-    """Let the sessions in these groups start again at `end_ms`, in the time of the group timers."""
-    for state in groups.loaded_groups():
+def _keep_sessions(context: "Context", group_ids: list[object], end_ms: int) -> None:
+    """Let the sessions and locks of these groups start again at `end_ms`, in the timers' time."""
+    for state in context.groups.loaded_groups():
         if state.group.group_id in group_ids:
             state.group.extend_sessions(end_ms)
+    for share in context.coordinators.shares or ():
+        if share.key.group_id in group_ids and share.window is not None:
+            share.window.extend_locks(end_ms)
 
 
 async def _do_regular_work(node: TestedNode) -> None:
