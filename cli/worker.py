@@ -27,11 +27,13 @@ from ..broker.controller.topics import refuse_topic_name
 from ..broker.installation import how_to_install
 from ..broker.options import ConfigError
 from ..client.consume.session import RebalanceListener
-from ..client.consumer import Consumer
+from ..client.consumer import Consumer, GroupProtocol
 from ..client.errors import KafkaError
 from ..client.record import ConsumerRecord
+from ..client.share_consumer import ShareConsumer
 from ..client.work.handler import Handler, describe, is_async
 from ..client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
+from ..client.work.share_group import default_dead_letter_topic
 from ..client.worker import Worker
 from ..protocol.topic_partition import TopicPartition
 from . import command, completion
@@ -96,7 +98,17 @@ def _check_seconds(
     required=True,
     shell_complete=completion.groups,
     callback=command.check_group,
-    help="Consumer group; its workers share the partitions.",
+    help="Group; its workers share the partitions, or with --share the records.",
+)
+@click.option(
+    "--share",
+    is_flag=True,
+    help="Use a share group: more workers than partitions, but no order by key.",
+)
+@click.option(
+    "--group-protocol",
+    type=click.Choice(["classic", "consumer"]),
+    help="Protocol of a consumer group; default: classic.",
 )
 @_count("--tasks", f"Run N calls at once as asyncio tasks; default if async: {HANDLERS}.")
 @_count("--threads", f"Run N calls at once in threads; default if not async: {HANDLERS}.")
@@ -113,7 +125,8 @@ def _check_seconds(
     "--dead-letter-topic",
     metavar="NAME",
     shell_complete=completion.topics,
-    help="Topic for records that fail for good; without it, such a record stops the worker.",
+    help="Topic for records that fail for good; without it, such a record stops the worker. "
+    "Default with --share: dlq.GROUP.",
 )
 @_seconds("--handler-timeout", "Time limit of a call; in threads, only a warning. Default: none.")
 @_seconds("--stop-timeout", "Wait for running calls at a stop or a rebalance.", STOP_TIMEOUT_S)
@@ -147,6 +160,8 @@ def worker(
     name: str,
     topics: tuple[str, ...],
     group: str,
+    share: bool,
+    group_protocol: GroupProtocol | None,
     tasks: int | None,
     threads: int | None,
     processes: int | None,
@@ -169,7 +184,7 @@ def worker(
 
     The function gets a ConsumerRecord, and may be async. MODULE is imported from the working
     directory or from the environment of minikafka. If the function raises an exception, it is
-    called again. Records with the same key are handled in order.
+    called again. Records with the same key are handled in order, except with --share.
 
     SIGTERM and Ctrl-C stop the worker when the running calls have ended; a second signal does not
     wait for them. For more throughput, start more workers with the same group.
@@ -177,9 +192,13 @@ def worker(
     \b
     Examples:
       minikafka worker shop:charge --topic orders --group billing
+      minikafka worker mail:send --topic mails --group mailer --share
       minikafka worker images.jobs:resize --topic uploads --group images \\
           --processes 4 --handler-timeout 60 --dead-letter-topic uploads.dead
     """
+    if share:
+        _check_share(inline, exactly_once, group_protocol)
+        dead_letter_topic = dead_letter_topic or default_dead_letter_topic(group)
     _check_topics(topics, dead_letter_topic)
     address = None if metrics is None else _metrics_address(metrics, insecure_listen)
     chosen = _chosen_concurrency(tasks, threads, processes, inline)
@@ -192,16 +211,12 @@ def worker(
     if max_in_flight is not None and max_in_flight < slots:
         raise click.UsageError(f"--max-in-flight must be at least {slots}, the calls at once")
     client_id = f"{socket.gethostname()}-{os.getpid()}"
-    consumer = Consumer(
-        **bootstrap.options,
-        client_id=client_id,
-        group_id=group,
-        auto_offset_reset="earliest",
-        isolation_level="read_committed",
-        partition_assignment_strategy="cooperative-sticky",
-        max_poll_interval_ms=round((max(stop_timeout_s, STOP_TIMEOUT_S) + REJOIN_S) * 1000),
+    options: dict[str, Any] = {**bootstrap.options, "client_id": client_id, "group_id": group}
+    consumer = (
+        ShareConsumer(*topics, **options)
+        if share
+        else _consumer(topics, options, group_protocol or "classic", stop_timeout_s)
     )
-    consumer.subscribe(topics, listener=_AssignmentLog())
     service = Worker(
         consumer,
         _LoadedByChild(handler, load) if processes else handler,
@@ -214,17 +229,48 @@ def worker(
         exactly_once=exactly_once,
         handler_timeout_s=handler_timeout_s,
         stop_timeout_s=stop_timeout_s,
+        isolation_level="read_committed",
     )
 
     async def work() -> None:
         async with _metrics_port(address, service, group):
             await command.check_advertised(bootstrap)
             await command.connect(service)
-            started = "worker %s started: %s for %s in group %s, %s"
-            log.info(started, client_id, name, ", ".join(topics), group, concurrency)
+            started = "worker %s started: %s for %s in %s %s, %s"
+            kind = "share group" if share else "group"
+            log.info(started, client_id, name, ", ".join(topics), kind, group, concurrency)
             await _run(service, client_id)
 
     command.run(work())
+
+
+def _consumer(
+    topics: tuple[str, ...], options: dict[str, Any], protocol: GroupProtocol, stop_timeout_s: float
+) -> Consumer:
+    """Return a consumer whose rebalances move only the partitions that they must."""
+    if protocol == "classic":
+        options = options | {"partition_assignment_strategy": "cooperative-sticky"}
+    consumer = Consumer(
+        **options,
+        group_protocol=protocol,
+        auto_offset_reset="earliest",
+        isolation_level="read_committed",
+        max_poll_interval_ms=round((max(stop_timeout_s, STOP_TIMEOUT_S) + REJOIN_S) * 1000),
+    )
+    consumer.subscribe(topics, listener=_AssignmentLog())
+    return consumer
+
+
+def _check_share(is_inline: bool, exactly_once: bool, protocol: GroupProtocol | None) -> None:
+    """Raise click.UsageError for an option that needs a consumer group."""
+    if is_inline:
+        raise click.UsageError(
+            "--inline keeps the order, but a share group has none: leave out --share, or use "
+            "--threads 1"
+        )
+    if exactly_once or protocol:
+        option = "--exactly-once" if exactly_once else "--group-protocol"
+        raise click.UsageError(f"{option} needs a consumer group: leave out --share")
 
 
 def _check_topics(topics: tuple[str, ...], dead_letter_topic: str | None) -> None:

@@ -2,7 +2,7 @@
 
     consumer <──> source <──> dispatcher ──> runner ──> handler
 
-    source       takes records, and commits those that are done (work/partitions)
+    source       takes records, and commits (work/partitions) or accepts (work/shares) them
     dispatcher   starts handlers; retries, pauses and dead letters (work/dispatcher)
     runner       calls the handler in tasks, threads or processes (work/runners)
 
@@ -15,6 +15,7 @@ Programs for version 0.2.0 may import the names with `as` from here.
 
 import asyncio
 import contextlib
+import inspect
 import logging
 import signal
 from collections.abc import Iterator
@@ -22,15 +23,16 @@ from functools import partial
 from itertools import count
 from random import Random
 from types import TracebackType
-from typing import Final
+from typing import Final, get_args
 
 from ..protocol.topic_partition import TopicPartition as TopicPartition
 from .config import suggest_keywords
 from .consume.session import RebalanceListener as RebalanceListener
-from .consumer import Consumer
+from .consumer import Consumer, IsolationLevel
 from .errors import ClientNotRunning
 from .errors import KafkaError as KafkaError
 from .producer import Producer
+from .share_consumer import ShareConsumer
 from .shared_start import SharedStart
 from .work.clock import REAL_CLOCK, Clock
 from .work.dispatcher import TURN_MS, Source, Until, WorkSettings
@@ -43,6 +45,7 @@ from .work.pauses import Backoff
 from .work.real_time import monotonic_s
 from .work.results import WorkStatistics as WorkStatistics
 from .work.runners import Concurrency, Inline, require_fitting, slots_of
+from .work.shares import ShareSource
 
 log = logging.getLogger(__name__)
 
@@ -60,7 +63,7 @@ class Worker:
     @suggest_keywords
     def __init__(
         self,
-        consumer: Consumer,
+        consumer: Consumer | ShareConsumer,
         handler: Handler,
         *,
         concurrency: Concurrency = INLINE,
@@ -76,6 +79,8 @@ class Worker:
         commit_interval_ms: int = 1000,
         random: Random | None = None,
         clock: Clock = REAL_CLOCK,
+        order_by_key: bool | None = None,
+        isolation_level: IsolationLevel | None = None,
     ) -> None:
         """Check the options; raises ValueError or TypeError. `start` opens the connections.
 
@@ -92,9 +97,19 @@ class Worker:
         this time, and at least 5 s.
 
         Delayed jobs and backoff follow `clock`, which a test can take from its broker and advance.
+
+        Records with the same key run in order, unless `order_by_key` is False. A ShareConsumer has
+        no order, so it refuses True, and also `exactly_once`. Its `dead_letter_topic` is
+        "dlq.GROUP" by default. `start` sets the configs of its group that the user has not set: the
+        start at the oldest record, the broker's dead letters, and `isolation_level`, if given.
         """
+        if not inspect.iscoroutinefunction(consumer.start):
+            raise TypeError("a Worker needs a consumer from minikafka, not from minikafka.sync")
         if max_in_flight < slots_of(concurrency):
             raise ValueError(f"max_in_flight={max_in_flight} is too low for {concurrency}")
+        if isolation_level not in (None, *get_args(IsolationLevel)):
+            choices = " or ".join(get_args(IsolationLevel))
+            raise ValueError(f"isolation_level must be {choices}, not {isolation_level!r}")
         if max_attempts < 1:
             raise ValueError("max_attempts must be 1 or more: it includes the first attempt")
         require_fitting(concurrency, handler)
@@ -113,8 +128,14 @@ class Worker:
             commit_interval_ms / 1000,
             random,
             clock,
+            order_by_key,
+            isolation_level,
         )
-        self._source: Source = PartitionSource(consumer, settings)
+        self._source: Source = (
+            ShareSource(consumer, settings)
+            if isinstance(consumer, ShareConsumer)
+            else PartitionSource(consumer, settings)
+        )
         self._dispatcher = self._source.dispatcher
         self.statistics = self._dispatcher.statistics
         self._consumer = consumer
@@ -230,8 +251,8 @@ class Worker:
     def pause(self) -> None:
         """Start no more handlers until `resume`; running ones continue.
 
-        The worker stays in its group, keeps its partitions and commits. From another thread, use
-        `loop.call_soon_threadsafe`.
+        The worker stays in its group, keeps its partitions or locks, and commits. From another
+        thread, use `loop.call_soon_threadsafe`.
         """
         self._dispatcher.pauses.pause()
         self._dispatcher.empty_runner()

@@ -11,8 +11,11 @@ from typing import Final
 from ...protocol.errors import ErrorCode, KafkaError
 from ..admin import AdminClient, ConfigResource, NewTopic
 from ..consumer import Consumer
+from ..share_consumer import ShareConsumer
 
 log = logging.getLogger(__name__)
+
+AnyConsumer = Consumer | ShareConsumer
 
 DEFAULT_RECORD_BYTES: Final = 1_050_000
 """The default of max.message.bytes, rounded up."""
@@ -23,7 +26,7 @@ MAX_RECORD_BYTES: Final = 2**31 - 1
 class DeadLetterSetup:
     """Provides the topic for the dead letters of one consumer's records."""
 
-    def __init__(self, name: str, consumer: Consumer) -> None:
+    def __init__(self, name: str, consumer: AnyConsumer) -> None:
         """`name` is a topic in the cluster of the consumer."""
         self.name = name
         self._consumer = consumer

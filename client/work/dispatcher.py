@@ -16,12 +16,12 @@ from functools import partial
 from random import Random
 from typing import Any, Final, Generic, Protocol, cast
 
-from ..consumer import Consumer
+from ..consumer import IsolationLevel
 from ..network.network import Signal
 from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
-from .dead_letter_topic import DeadLetterSetup
+from .dead_letter_topic import AnyConsumer, DeadLetterSetup
 from .handler import (
     CannotStartHandler,
     Handler,
@@ -70,6 +70,8 @@ class WorkSettings:
     commit_interval_s: float
     random: Random
     clock: Clock
+    order_by_key: bool | None
+    isolation_level: IsolationLevel | None
 
 
 class Source(Protocol):
@@ -103,7 +105,7 @@ class Dispatcher(Generic[W]):
     def __init__(
         self,
         settings: WorkSettings,
-        consumer: Consumer,
+        consumer: AnyConsumer,
         queue: WorkQueue[W],
         on_ended: Callable[[W], None],
         keep: Callable[[W, list[ProducerRecord], bool], object] | None = None,
@@ -293,8 +295,8 @@ class Dispatcher(Generic[W]):
         """Start the next handlers after one has ended, and tell the source."""
         self.count_in_flight()
         self._check_until()
-        self.dispatch()
         self._on_ended(ended)
+        self.dispatch()
         self.news.fire()
 
     def _check_until(self) -> None:
@@ -325,9 +327,9 @@ class Dispatcher(Generic[W]):
             self._queue.retry(work, self._backoff_now_s() + delay_s)
             self._dispatch_after(delay_s)
         else:
-            self._give_up(work, error)
+            self.give_up(work, error)
 
-    def _give_up(self, work: W, error: BaseException) -> None:
+    def give_up(self, work: W, error: BaseException) -> None:
         """Make a record a dead letter, or stop the worker if it has no topic for them."""
         if self._dead_letters is not None:
             self._queue.leave_slot(work)

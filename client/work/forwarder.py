@@ -39,6 +39,7 @@ from ..network.outcome import raise_first, topic_outcome
 from ..producer import Producer
 from ..record import ConsumerRecord, OffsetAndMetadata, ProducerRecord
 from .clock import Clock
+from .dead_letter_topic import AnyConsumer
 
 log = logging.getLogger(__name__)
 
@@ -71,7 +72,7 @@ _REBALANCED: Final = frozenset(
 class Forwarders:
     """Runs a forwarder for each topic of a consumer that has a delay topic."""
 
-    def __init__(self, consumer: Consumer, clock: Clock) -> None:
+    def __init__(self, consumer: AnyConsumer, clock: Clock) -> None:
         """Nothing runs before `poll`."""
         self._consumer = consumer
         self._clock = clock
@@ -398,7 +399,7 @@ def _park(record: ConsumerRecord, reason: str) -> ProducerRecord:
 
 
 @contextlib.asynccontextmanager
-async def _connect(consumer: Consumer) -> AsyncGenerator[Network]:
+async def _connect(consumer: AnyConsumer) -> AsyncGenerator[Network]:
     settings = NetworkSettings(
         bootstrap_servers=parse_servers(consumer.known_servers()),
         connector=consumer.connector,

@@ -88,6 +88,10 @@ class HandlerFailed(Exception):
     decision: Decision | None = None
 
 
+class TooManyDeliveries(Exception):
+    """A share group has delivered the record so often that it would drop it next."""
+
+
 class CannotStartHandler(Exception):
     """The handler's thread or process does not start. This is no fault of the record."""
 

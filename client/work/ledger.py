@@ -6,7 +6,8 @@
 
 A *lane* is a sequence of records that have to be processed in order: those with the same key in one
 partition or, with `by_partition`, all records of a partition. The first record of a lane is ready,
-running or backing off; the others wait for it. A record without a key has no lane.
+running or backing off; the others wait for it. A record without a key has no lane, and without
+`is_ordered` none has one.
 
     offset       10   11   12   13   14   15
                 done  run done wait done  (not admitted yet)
@@ -125,6 +126,7 @@ class WorkLedger(WorkQueue[OffsetWork]):
         max_in_flight: int,
         *,
         by_partition: bool = False,
+        is_ordered: bool = True,
         skips_finished: bool = True,
     ) -> None:
         """Start without records. With `exactly_once`, only a committed offset finishes a record."""
@@ -133,6 +135,7 @@ class WorkLedger(WorkQueue[OffsetWork]):
         """How many records of a partition may be in work, and how many to take at least at once."""
         self.partitions: dict[TopicPartition, PartitionWork] = {}
         self._by_partition = by_partition
+        self._is_ordered = is_ordered
         self._skips_finished = skips_finished
         self._orphans: dict[tuple[TopicPartition, int], OffsetWork] = {}
         """The running records of partitions that were revoked or lost, by their offset."""
@@ -180,7 +183,8 @@ class WorkLedger(WorkQueue[OffsetWork]):
         try:
             for record in partition.read.read(records, topic_id):
                 offset = record.offset
-                lane = name if self._by_partition else _lane(name, record.key)
+                key = record.key if self._is_ordered else None
+                lane = name if self._by_partition else _lane(name, key)
                 if (orphans or offset in unfinished) and self._continues(partition, record, lane):
                     continue
                 work = unfinished[offset] = OffsetWork(record, partition, lane, now_s)

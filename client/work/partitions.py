@@ -40,11 +40,14 @@ class PartitionSource:
 
     def __init__(self, consumer: Consumer, settings: WorkSettings) -> None:
         """Take over the commits of a consumer that is not started; raises ValueError."""
-        concurrency = settings.concurrency
+        if settings.isolation_level not in (None, consumer.isolation_level):
+            raise ValueError(f'give isolation_level="{settings.isolation_level}" to the Consumer')
+        concurrency, is_ordered = settings.concurrency, settings.order_by_key is not False
         self._ledger = ledger = WorkLedger(
             slots_of(concurrency) + ahead_of(concurrency),
             settings.max_in_flight,
-            by_partition=isinstance(concurrency, Inline),
+            by_partition=is_ordered and isinstance(concurrency, Inline),
+            is_ordered=is_ordered,
             skips_finished=not settings.exactly_once,
         )
         keep = ledger.keep if settings.exactly_once else None

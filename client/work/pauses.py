@@ -41,7 +41,8 @@ class Pauses(Generic[W]):
         self.is_paused = False
         self._queue = queue
         self._backoff = backoff
-        self._is_requested = False
+        self.is_requested = False
+        """Whether the program has paused the worker."""
         self._probes: dict[W, float] = {}
         """The probes of this outage that have not ended, and their start."""
         self._probe_at_s = math.inf
@@ -49,16 +50,16 @@ class Pauses(Generic[W]):
 
     def pause(self) -> None:
         """Start nothing until `resume`, not even a probe."""
-        self.is_paused = self._is_requested = True
+        self.is_paused = self.is_requested = True
 
     def resume(self) -> None:
         """End a pause of either kind."""
-        self._is_requested = False
+        self.is_requested = False
         self._end_outage()
 
     def take_probe(self, now_s: float) -> W | None:
         """While paused, return the record to probe with, if it is time for one."""
-        if self._is_requested or now_s < self._probe_at_s:
+        if self.is_requested or now_s < self._probe_at_s:
             return None
         # A probe that was taken back before it started has no result.
         self._probes = {work: at_s for work, at_s in self._probes.items() if work.is_running}
@@ -92,7 +93,7 @@ class Pauses(Generic[W]):
         return delay_s
 
     def _end_outage(self) -> None:
-        self.is_paused = self._is_requested
+        self.is_paused = self.is_requested
         self._probes.clear()
         self._probe_at_s = math.inf
         self._failures = 0

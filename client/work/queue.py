@@ -5,7 +5,7 @@
       └── due ── backing off  <──retry
 
 At most `slots` records run at the same time. A subclass admits the records, and knows what it means
-that one is done: work/ledger for partitions.
+that one is done: work/ledger for partitions, work/share_queue for a share group.
 """
 
 from abc import ABC, abstractmethod
@@ -63,7 +63,7 @@ class WorkQueue(ABC, Generic[W]):
         self.max_in_flight = max_in_flight
         self.running: set[W] = set()
         """The records that occupy a slot."""
-        self.in_flight = 0
+        self.in_flight: int = 0
         """The number of records that are not done, including those that the worker has lost."""
         self._ready: deque[W] = deque()
         self._backing_off: list[tuple[float, int, W]] = []

@@ -49,7 +49,7 @@ from ..consumer import Consumer
 from ..group.offsets import OffsetAndMetadata
 from ..producer import Producer
 from ..record import ConsumerRecord, ProducerRecord
-from .dead_letter_topic import MAX_RECORD_BYTES, DeadLetterSetup
+from .dead_letter_topic import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
 from .finished import encode
 from .ledger import WorkLedger
 
@@ -194,7 +194,7 @@ class DeadLetters:
     """Writes records that could not be processed to a topic."""
 
     def __init__(
-        self, topic: DeadLetterSetup, consumer: Consumer, producer: Producer | None
+        self, topic: DeadLetterSetup, consumer: AnyConsumer, producer: Producer | None
     ) -> None:
         """Write with `producer`; with None, create one for the consumer's cluster."""
         self._topic = topic

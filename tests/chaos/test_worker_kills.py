@@ -2,7 +2,7 @@
 
 At least once: in the end each record was handled. In order: whoever looks at one key in one life of
 the worker sees number after number, and where a life begins, none was passed over. (A number may
-come twice: its handler was killed between its work and its answer.)
+come twice: its handler was killed between its work and its answer.) A share group has no order.
 
 MINIKAFKA_WORKER_KILLS sets how often the worker is killed (`make kills`: twenty times each).
 """
@@ -18,11 +18,11 @@ from random import Random
 
 import pytest
 
-from minikafka import AdminClient, NewTopic, Producer, TopicPartition
+from minikafka import AdminClient, DeadLetterTopic, NewTopic, Producer, TopicPartition
 
 from .. import effort
 from ..waiting import DEADLINE_S, block_until
-from .worker_life import CONCURRENCIES, GROUP
+from .worker_life import CONCURRENCIES, GROUP, POISON
 from .worker_scaling import Scaling
 
 KILLS = int(os.environ.get("MINIKAFKA_WORKER_KILLS", "2"))
@@ -32,6 +32,7 @@ NUMBERS = 20 * (KILLS + 2)
 """Of each key."""
 MOST_LINES_OF_A_LIFE = 400
 MAX_DELAY_S = 0.05
+DEAD_LETTER_TOPIC = "dlq.the-killed"
 
 
 class Line:
@@ -45,13 +46,23 @@ class Line:
 class Trial:
     """A worker that is killed and started again and again."""
 
-    def __init__(self, bootstrap: str, topic: str, sink: Path, concurrency: str) -> None:
+    def __init__(
+        self,
+        bootstrap: str,
+        topic: str,
+        sink: Path,
+        concurrency: str,
+        kind: str = "classic",
+        numbers: int = NUMBERS,
+    ) -> None:
         sink.touch()
         self._sink = sink
-        self._arguments = [bootstrap, topic, str(sink), concurrency]
+        self._arguments = [bootstrap, topic, str(sink), concurrency, kind]
         self._has_processes = concurrency == "processes"
         self._random = Random(SEED)
         self._lives = 0
+        self._records = KEYS * numbers
+        self._most_lines = MOST_LINES_OF_A_LIFE * numbers // NUMBERS
 
     def run(self) -> list[Line]:
         """Kill it so many times, let it come to its end, and return what it did."""
@@ -66,12 +77,25 @@ class Trial:
                 worker.wait()
         worker = self._begin()
         try:
-            self._wait(lambda: len({(e.key, e.number) for e in self._lines()}) == KEYS * NUMBERS)
+            self._wait(lambda: len({(e.key, e.number) for e in self._lines()}) == self._records)
             worker.send_signal(signal.SIGTERM)
             assert worker.wait(DEADLINE_S) == 0
         finally:
             worker.kill()
         return self._lines()
+
+    def run_until(self, is_over: Callable[[list[Line]], bool]) -> int:
+        """Start it again whenever it dies, until `is_over`; return the number of its deaths."""
+        while True:
+            worker = self._begin()
+            try:
+                self._wait(lambda life=worker: life.poll() is not None or is_over(self._lines()))
+                if worker.poll() is None:
+                    return self._lives - 1
+                assert worker.returncode == -signal.SIGKILL
+            finally:
+                worker.kill()
+                worker.wait()
 
     def _begin(self) -> "subprocess.Popen[bytes]":
         self._lives += 1
@@ -80,8 +104,8 @@ class Trial:
 
     def _work_for_a_while(self) -> None:
         """Until it has written some lines, and then some milliseconds; or all there are."""
-        goal = len(self._lines()) + self._random.randint(1, MOST_LINES_OF_A_LIFE)
-        goal = min(goal, KEYS * NUMBERS - 1)
+        goal = len(self._lines()) + self._random.randint(1, self._most_lines)
+        goal = min(goal, self._records - 1)
         self._wait(lambda: len(self._lines()) >= goal)
         time.sleep(self._random.random() * MAX_DELAY_S)
 
@@ -95,7 +119,7 @@ class Trial:
         time.sleep(self._random.random() * MAX_DELAY_S)
 
     def _has_all(self) -> bool:
-        return len(self._lines()) >= KEYS * NUMBERS
+        return len(self._lines()) >= self._records
 
     def _wait(self, is_reached: Callable[[], bool]) -> None:
         block_until(is_reached, lambda: f"no progress in life {self._lives}")
@@ -128,12 +152,14 @@ def judge(lines: list[Line]) -> list[str]:
     ]
 
 
-async def write(bootstrap: str, topic: str) -> None:
+async def write(
+    bootstrap: str, topic: str, partitions: int = PARTITIONS, numbers: int = NUMBERS
+) -> None:
     """Each key's numbers, one key after the other in turns."""
     async with AdminClient(bootstrap_servers=bootstrap) as admin:
-        await admin.create_topics([NewTopic(topic, PARTITIONS, 1)])
+        await admin.create_topics([NewTopic(topic, partitions, 1)])
     async with Producer(bootstrap_servers=bootstrap) as producer:
-        for number in range(NUMBERS):
+        for number in range(numbers):
             for key in range(KEYS):
                 await producer.send(topic, b"%d" % number, key=b"key-%d" % key)
 
@@ -157,6 +183,33 @@ async def test_kill_9_of_a_worker_loses_no_record_and_no_order(
         committed = await admin.list_group_offsets(GROUP)
     assert sum(each.offset for each in committed.values()) == KEYS * NUMBERS
     assert set(committed) <= {TopicPartition("numbers", index) for index in range(PARTITIONS)}
+
+
+@pytest.mark.parametrize("concurrency", CONCURRENCIES if KILLS > 2 else ["pool"])
+async def test_kill_9_of_a_worker_in_a_share_group_loses_no_record(broker, tmp_path, concurrency):
+    servers, numbers = broker.bootstrap_servers, NUMBERS // 10
+    # With more partitions, a killed member would keep some until its session ends.
+    await write(servers, "numbers", 1, numbers)
+    lines = Trial(servers, "numbers", tmp_path / "sink", concurrency, "share", numbers).run()
+    expected = {(f"key-{key}", number) for key in range(KEYS) for number in range(numbers)}
+    assert {(each.key, each.number) for each in lines} == expected, f"seed {SEED}"
+    assert broker.records(DEAD_LETTER_TOPIC) == [], f"seed {SEED}"
+
+
+async def test_only_the_job_that_kills_its_workers_becomes_a_dead_letter(broker, tmp_path):
+    servers, dead = broker.bootstrap_servers, DEAD_LETTER_TOPIC
+    broker.create_topic("jobs", 1)
+    async with Producer(bootstrap_servers=servers, linger_ms=1000) as producer:
+        for value in (b"0", POISON, *(b"%d" % number for number in range(1, 9))):
+            await producer.send("jobs", value, key=b"key")
+
+    def is_over(lines: list[Line]) -> bool:
+        return len({each.number for each in lines}) == 9 and bool(broker.records(dead))
+
+    assert Trial(servers, "jobs", tmp_path / "sink", "pool", "share").run_until(is_over) == 4
+    letters = [each async for each in DeadLetterTopic(dead, bootstrap_servers=servers).letters()]
+    assert [(each.value, each.attempts) for each in letters] == [(POISON, 4)]
+    assert letters[0].error.startswith("TooManyDeliveries")
 
 
 @pytest.mark.parametrize("strategy", ["cooperative-sticky", "range"][: 1 if KILLS <= 2 else 2])

@@ -145,6 +145,26 @@ def test_it_handles_old_records_retries_and_serves_its_statistics(
     assert sum(each["committed_offset"] or 0 for each in described(on_broker, topic)) == 2
 
 
+def test_with_share_it_handles_old_records_and_has_a_dead_letter_topic(
+    start: Start, shared_broker: Broker, topic: str, on_broker: Command
+):
+    for value in (b"bad", b"good"):
+        shared_broker.produce(topic, value, key=b"alice")
+    worker = start("jobs:awaiting", "--share", "--max-attempts", "1")
+    worker.wait_for("handled good")
+    worker.wait_for("sent to the dead-letter topic")
+    assert worker.stop() == 0
+    assert re.search(r"(?s)started.*share group.*stopped: 1 done, 0 retried, 1 f", worker.output)
+    assert "a bad job" in on_broker("dead-letters", "list", f"dlq.{topic}").out
+
+
+@pytest.mark.parametrize("option", ["--inline", "--exactly-once", "--group-protocol=consumer"])
+def test_share_refuses_the_options_of_consumer_groups(minikafka: Command, option: str):
+    outcome = minikafka("worker", "jobs:awaiting", *WHERE, "--share", option)
+    assert outcome.status == 2
+    assert option.partition("=")[0] in outcome.err
+
+
 def test_workers_have_their_own_names_and_finish_their_calls_after_sigterm(
     start: Start, shared_broker: Broker, topic: str, on_broker: Command
 ):

@@ -10,6 +10,7 @@ import pytest
 
 from minikafka import (
     ConfigResource,
+    Consumer,
     ConsumerRecord,
     Inline,
     NewTopic,
@@ -18,6 +19,7 @@ from minikafka import (
     Producer,
     Reject,
     Retry,
+    ShareConsumer,
     Tasks,
     Threads,
     TopicPartition,
@@ -39,6 +41,13 @@ async def topic(admin) -> str:
     name = str(uuid.uuid4())
     await admin.create_topics([NewTopic(name, 1, 1, {"max.message.bytes": "3000000"})])
     return name
+
+
+@pytest.fixture(params=["classic", "share"])
+def consumer(request, shared_broker, topic) -> Consumer | ShareConsumer:
+    if request.param == "classic":
+        return consumer_of(shared_broker, topic)
+    return ShareConsumer(topic, bootstrap_servers=shared_broker.bootstrap_servers, group_id=topic)
 
 
 async def send(broker, topic: str, *values: bytes, key: bytes | None = None) -> None:
@@ -75,7 +84,7 @@ async def test_the_handler_decides(shared_broker, topic, tmp_path, concurrency, 
     assert (worker.statistics.done, worker.statistics.retried) == (2, 2)
 
 
-async def test_retry_replaces_the_backoff(shared_broker, topic):
+async def test_retry_replaces_the_backoff(shared_broker, topic, consumer):
     calls = []
 
     def handle(record: ConsumerRecord) -> None:
@@ -85,7 +94,6 @@ async def test_retry_replaces_the_backoff(shared_broker, topic):
 
     await send(shared_broker, topic, b"3600", b"0.01")
     hour: dict[str, Any] = {"retry_backoff_ms": 3_600_000, "retry_backoff_max_ms": 3_600_000}
-    consumer = consumer_of(shared_broker, topic)
     await finish(Worker(consumer, handle, concurrency=Threads(1), **hour), 1)
     assert calls == [(b"3600", 1), (b"0.01", 1), (b"0.01", 2)]
 
@@ -120,7 +128,7 @@ async def test_a_dead_letter_topic_that_the_worker_creates_keeps_everything(
     assert (configs["retention.ms"].value, configs["max.message.bytes"].value) == ("-1", "6000000")
 
 
-async def test_in_an_outage_one_record_probes_at_a_time(shared_broker, topic):
+async def test_in_an_outage_one_record_probes_at_a_time(shared_broker, topic, consumer):
     running, at_once = set(), []
 
     async def handle(record: ConsumerRecord) -> None:
@@ -133,20 +141,20 @@ async def test_in_an_outage_one_record_probes_at_a_time(shared_broker, topic):
 
     await send(shared_broker, topic, *(b"%d" % number for number in range(20)))
     options: dict[str, Any] = {"max_attempts": 1, "retry_backoff_ms": 1}
-    worker = Worker(consumer_of(shared_broker, topic), handle, concurrency=Tasks(4), **options)
+    worker = Worker(consumer, handle, concurrency=Tasks(4), **options)
     await finish(worker, 20)
     assert at_once[4:11] == 7 * [1]
     assert max(at_once[11:]) == 4
     assert (worker.statistics.done, worker.is_paused) == (20, False)
 
 
-async def test_a_record_that_always_pauses_does_not_stop_the_others(shared_broker, topic):
+async def test_a_record_that_always_pauses_does_not_stop_the_others(shared_broker, topic, consumer):
     async def handle(record: ConsumerRecord) -> None:
         if record.value == b"bad":
             raise Pause
 
     await send(shared_broker, topic, b"bad", b"1", b"2")
-    worker = Worker(consumer_of(shared_broker, topic), handle, concurrency=Tasks(1))
+    worker = Worker(consumer, handle, concurrency=Tasks(1))
     await finish(worker, 2)
     assert (worker.statistics.done, worker.statistics.failed) == (2, 0)
 
@@ -164,6 +172,19 @@ async def test_a_paused_worker_joins_its_group_and_starts_nothing(shared_broker,
     worker.resume()
     await running
     assert len(calls) == 2
+
+
+async def test_without_order_by_key_records_with_one_key_run_at_once(shared_broker, topic):
+    await send(shared_broker, topic, b"1", b"2", key=b"key")
+    both = asyncio.Barrier(2)
+
+    async def handle(record: ConsumerRecord) -> None:
+        await both.wait()
+
+    consumer = consumer_of(shared_broker, topic)
+    worker = Worker(consumer, handle, concurrency=Tasks(2), order_by_key=False)
+    await finish(worker, 2)
+    assert worker.statistics.done == 2
 
 
 def test_only_a_probe_ends_an_outage_and_a_long_one_is_not_waited_for():

@@ -48,6 +48,7 @@ GATE = "tests/broker/handlers/test_gate.py"
 PERMISSIONS = "tests/broker/handlers/test_permissions.py"
 CONTROL_SECURITY = "tests/broker/network/test_control_security.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
+WORKER_SHARES = "tests/client/test_worker_shares.py"
 SASL = "tests/broker/security/test_authentication.py"
 SHARE_CONSUMER = "tests/client/test_share_consumer_sessions.py"
 TLS = "tests/broker/security/test_tls.py"
@@ -1005,5 +1006,26 @@ MUTATIONS = (
         " if each in self.initialized]",
         "]",
         "tests/broker/group/test_share_group.py",
+    ),
+    _mutation(
+        "worker: a stop accepts the records that it has not finished",
+        "client/work/shares.py",
+        'acknowledge(work.delivery, "release")',
+        'acknowledge(work.delivery, "accept")',
+        f"{WORKER_SHARES}::test_a_stop_finishes_running_jobs_and_releases_the_others_at_once",
+    ),
+    _mutation(
+        "worker: no spare delivery without the broker's dead letters",
+        "client/work/share_group.py",
+        "limit = max(limit - 1, 2)",
+        "limit = max(limit, 2)",
+        f"{WORKER_SHARES}::test_a_job_is_given_up_one_delivery_earlier_without_the_brokers_topic",
+    ),
+    _mutation(
+        "worker: a job that kills its worker takes the later ones along",
+        "client/work/share_queue.py",
+        "suspects if is_backwards else reversed(suspects)",
+        "reversed(suspects)",
+        "tests/client/work/test_share_queue.py",
     ),
 )

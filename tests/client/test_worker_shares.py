@@ -1,0 +1,345 @@
+"""The worker in a share group. tests/kafka runs the tests that use `jobs` with Apache Kafka."""
+
+import asyncio
+import contextlib
+import uuid
+from collections.abc import AsyncGenerator, AsyncIterator, Iterator
+from typing import Any
+
+import pytest
+
+from minikafka import (
+    Acl,
+    AdminClient,
+    ConfigChange,
+    ConfigResource,
+    Consumer,
+    DeadLetter,
+    DeadLetterTopic,
+    ErrorCode,
+    KafkaError,
+    NewTopic,
+    Pause,
+    Producer,
+    Reject,
+    Retry,
+    ShareConsumer,
+    Tasks,
+    Threads,
+    Worker,
+    current_attempt,
+    sync,
+)
+from minikafka.broker.config import STANDARD_AUTHORIZER
+from minikafka.client.work.share_group import ISOLATION, LIMIT, RENEWAL, RESET, TOPIC
+from minikafka.testing.broker import Broker
+
+from ..waiting import DEADLINE_MS, DEADLINE_S, until
+from .test_worker_decisions import finish
+from .work.test_forwarder import working
+
+
+class Jobs:
+    """A topic with one partition, and a share group with the same name."""
+
+    def __init__(self, servers: str, admin: AdminClient) -> None:
+        self.servers, self.admin, self.name = servers, admin, str(uuid.uuid4())
+        self.group = ConfigResource.group(self.name)
+
+    async def send(self, *values: bytes, headers: Any = ()) -> None:
+        async with Producer(bootstrap_servers=self.servers) as producer:
+            for value in values:
+                await producer.send(self.name, value, b"key", headers)
+
+    async def configure(self, configs: dict[str, str]) -> None:
+        changes = [ConfigChange(*each) for each in configs.items()]
+        await self.admin.incremental_alter_configs({self.group: changes})
+        async with asyncio.timeout(DEADLINE_S):  # Kafka's controller knows them first.
+            while not configs.items() <= (await self.configs()).items():
+                pass
+
+    async def configs(self) -> dict[str, str | None]:
+        found = (await self.admin.describe_configs([self.group]))[self.group]
+        return {name: each.value for name, each in found.items()}
+
+    def consumer(self, **options: Any) -> ShareConsumer:
+        return ShareConsumer(
+            self.name, bootstrap_servers=self.servers, group_id=self.name, **options
+        )
+
+    def worker(self, handler: Any, **options: Any) -> Worker:
+        return Worker(self.consumer(), handler, **{"retry_backoff_ms": 1} | options)
+
+    async def letters(self, topic: str | None = None) -> list[DeadLetter]:
+        dead = DeadLetterTopic(topic or f"dlq.{self.name}", bootstrap_servers=self.servers)
+        return [each async for each in dead.letters()]
+
+    async def left(self) -> list[bytes]:
+        """Return the records that the group delivers before a new one."""
+        await self.send(b"end")
+        values: list[bytes] = []
+        async with self.consumer() as consumer:
+            while (value := (await consumer.getone(DEADLINE_MS)).value) != b"end":
+                values.append(value)
+        return values
+
+
+@contextlib.asynccontextmanager
+async def new_jobs(servers: str) -> AsyncGenerator[Jobs]:
+    async with AdminClient(bootstrap_servers=servers) as admin:
+        jobs = Jobs(servers, admin)
+        await admin.create_topics([NewTopic(jobs.name, 1, 1)])
+        yield jobs
+
+
+@pytest.fixture
+def servers(shared_broker) -> str:
+    return shared_broker.bootstrap_servers
+
+
+@pytest.fixture
+async def jobs(servers) -> AsyncIterator[Jobs]:
+    async with new_jobs(servers) as jobs:
+        yield jobs
+
+
+def pause(record) -> None:
+    raise Pause
+
+
+async def test_workers_share_a_burst_that_was_written_to_one_partition_before_them(jobs):
+    await jobs.send(*(b"%d" % number for number in range(100)))
+    all_at_once, seen = asyncio.Barrier(10), []
+
+    async def handle(record) -> None:
+        seen.append(int(record.value))
+        if len(seen) <= 10:
+            await all_at_once.wait()
+
+    workers = [jobs.worker(handle, concurrency=Tasks(2)) for _ in range(5)]
+    async with contextlib.AsyncExitStack() as stack:
+        for worker in workers:
+            await stack.enter_async_context(working(worker))
+        await until(lambda: sum(each.statistics.done for each in workers) == 100)
+    assert sorted(seen) == list(range(100))
+    assert await jobs.left() == []
+
+
+async def test_retries_and_pauses_use_no_deliveries(jobs):
+    await jobs.configure({LIMIT: "2"})
+    await jobs.send(b"reject", b"retry", b"pause", headers=[("trace", b"1")])
+    calls = []
+
+    def handle(record) -> None:
+        calls.append((record.value, current_attempt(), record.delivery_count))
+        if calls.count((b"pause", 1, 1)) < 7 or record.value != b"pause":
+            raise {b"reject": Reject, b"retry": Retry, b"pause": Pause}[record.value]
+
+    options = {"max_attempts": 7, "retry_backoff_max_ms": 1, "dead_letter_topic": f"{jobs.name}.d"}
+    await finish(jobs.worker(handle, concurrency=Threads(3), **options), 3)
+    assert {count for _, _, count in calls} == {1}
+    letters = await jobs.letters(f"{jobs.name}.d")
+    assert sorted((each.value, each.attempts, each.headers) for each in letters) == [
+        (b"reject", 1, (("trace", b"1"),)),
+        (b"retry", 7, (("trace", b"1"),)),
+    ]
+    assert (await jobs.configs())[TOPIC] == f"dlq.{jobs.name}.d"
+    assert await jobs.left() == []
+
+
+async def test_a_job_that_each_stop_releases_becomes_a_dead_letter_before_it_is_dropped(jobs):
+    await jobs.configure({LIMIT: "3"})
+    await jobs.send(b"job")
+    async with asyncio.timeout(DEADLINE_S), jobs.worker(pause) as worker:
+        for _ in range(2):
+            worker.resume()
+            await worker.run(until=lambda _: worker.is_paused)
+        await worker.run(until=lambda statistics: statistics.failed == 1)
+    (letter,) = await jobs.letters()
+    assert (letter.value, letter.attempts) == (b"job", 2)
+    assert letter.error.startswith("TooManyDeliveries")
+
+
+async def test_if_the_worker_cannot_write_the_last_dead_letter_the_broker_does(jobs):
+    await jobs.configure({LIMIT: "2"})
+    await jobs.send(b"job", headers=[("trace", b"1")])
+    for _ in range(2):  # The producer of dead letters cannot serialize a str.
+        worker = Worker(jobs.consumer(value_deserializer=bytes.decode), int, max_attempts=1)
+        with pytest.raises(TypeError):
+            await finish(worker, 2)
+    async with asyncio.timeout(DEADLINE_S):
+        while not (letters := await jobs.letters()):
+            pass
+    assert [(each.value, each.headers, each.attempts) for each in letters] == [
+        (b"job", (("trace", b"1"),), 2)
+    ]
+
+
+async def test_a_stop_finishes_running_jobs_and_releases_the_others_at_once(jobs):
+    await jobs.send(b"running", b"in backoff")
+    may_end = asyncio.Event()
+
+    async def handle(record) -> None:
+        if record.value == b"in backoff":
+            raise Retry(after_s=3600)
+        await may_end.wait()
+
+    async with working(jobs.worker(handle, concurrency=Tasks(2), stop_timeout_s=600)) as first:
+        await until(lambda: first.statistics.retried)
+        first.stop()
+        await until(lambda: first.statistics.in_flight == 1)
+        left = await jobs.left()
+        may_end.set()
+    assert left == [b"in backoff"]
+    assert await jobs.left() == []
+
+
+async def test_aborted_jobs_are_skipped_and_delayed_ones_arrive(jobs):
+    async with Producer(bootstrap_servers=jobs.servers, transactional_id=jobs.name) as producer:
+        with contextlib.suppress(LookupError):
+            async with producer.transaction():
+                await producer.send_and_wait(jobs.name, b"aborted")
+                raise LookupError
+    async with Producer(bootstrap_servers=jobs.servers) as producer:
+        await producer.send_later(jobs.name, b"later", delay_s=0.01)
+    seen = []
+    await finish(jobs.worker(seen.append, isolation_level="read_committed"), 1)
+    assert [each.value for each in seen] == [b"later"]
+
+
+async def test_the_users_configs_stay_and_a_conflict_is_an_error(jobs):
+    chosen = {RESET: "latest", ISOLATION: "read_uncommitted", TOPIC: f"dlq.{jobs.name}.own"}
+    await jobs.configure(chosen)
+    async with jobs.worker(print):
+        assert chosen.items() <= (await jobs.configs()).items()
+    for name, configs in [(ISOLATION, chosen), (RENEWAL, {RENEWAL: "false"})]:
+        await jobs.configure(configs)
+        with pytest.raises(KafkaError, match=name) as raised:
+            await jobs.worker(print, isolation_level="read_committed").start()
+        assert raised.value.code is ErrorCode.INVALID_CONFIG
+
+
+async def test_a_paused_worker_takes_no_records(jobs):
+    await jobs.send(b"job")
+    paused, seen = jobs.worker(print), []
+    paused.pause()
+    async with working(paused):
+        await finish(jobs.worker(seen.append), 1)
+    assert seen[0].delivery_count == 1
+
+
+@pytest.mark.parametrize("option", ["exactly_once", "order_by_key"])
+def test_what_needs_partitions_is_refused(option):
+    with pytest.raises(ValueError, match=option):
+        Worker(ShareConsumer("t", group_id="g"), print, **{option: True})
+
+
+def test_a_blocking_consumer_is_refused():
+    with pytest.raises(TypeError, match="sync"):
+        Worker(sync.ShareConsumer("t", group_id="g"), print)  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("level", ["read_committed", "committed"])
+def test_an_isolation_level_that_would_not_apply_is_refused(level):
+    with pytest.raises(ValueError, match=level):
+        Worker(Consumer("t"), print, isolation_level=level)
+
+
+@pytest.fixture(scope="module")
+def own_broker() -> Iterator[Broker]:
+    """A broker whose time may advance, and on which a resource without ACLs is open to all."""
+    configs = (
+        f"authorizer.class.name={STANDARD_AUTHORIZER}",
+        "allow.everyone.if.no.acl.found=true",
+    )
+    with Broker(*(part for each in configs for part in ("-c", each))) as broker:
+        yield broker
+
+
+@pytest.fixture
+async def own_jobs(own_broker) -> AsyncIterator[Jobs]:
+    async with new_jobs(own_broker.bootstrap_servers) as jobs:
+        yield jobs
+
+
+async def test_locks_are_renewed_while_a_job_runs_and_in_its_backoff(
+    own_broker, own_jobs, monkeypatch
+):
+    await own_jobs.send(b"long", b"in backoff")
+    may_end, renewals, calls = asyncio.Event(), [], []
+    acknowledge = ShareConsumer.acknowledge
+
+    def watched(consumer, record, kind="accept"):
+        result = acknowledge(consumer, record, kind)
+        result.add_done_callback(lambda _: renewals.append(record.value))
+        return result
+
+    async def handle(record) -> None:
+        calls.append(record.value)
+        if record.value == b"in backoff":
+            raise Retry(after_s=3600)
+        await may_end.wait()
+
+    monkeypatch.setattr(ShareConsumer, "acknowledge", watched)
+    monkeypatch.setattr("minikafka.client.work.shares.RENEW_AFTER", 0)
+    async with working(own_jobs.worker(handle, concurrency=Tasks(2))) as worker:
+        await until(lambda: worker.statistics.retried)
+        for _ in range(2):  # Together, this is longer than a lock.
+            await asyncio.to_thread(own_broker.clock.advance, seconds=16)
+            renewals.clear()
+            await until(lambda: min(map(renewals.count, calls)) >= 2)
+        may_end.set()
+    async with own_jobs.consumer() as consumer:
+        record = await consumer.getone(DEADLINE_MS)
+    assert (len(calls), record.value, record.delivery_count) == (2, b"in backoff", 2)
+
+
+async def test_an_advance_of_the_workers_clock_ends_backoff_but_no_locks(own_broker, own_jobs):
+    await own_jobs.send(b"job")
+    calls = []
+
+    def handle(record) -> None:
+        calls.append((current_attempt(), record.delivery_count))
+        if current_attempt() < 7:
+            raise Retry(after_s=3600)
+
+    worker = own_jobs.worker(handle, clock=own_broker.clock, max_attempts=7)
+    async with working(worker):
+        for count in range(1, 7):
+            await until(lambda: worker.statistics.retried == count)  # noqa: B023
+            await asyncio.to_thread(own_broker.clock.advance, hours=1)
+        await until(lambda: worker.statistics.done)
+    assert calls == [(attempt, 1) for attempt in range(1, 8)]
+    assert (await own_jobs.left(), await own_jobs.letters()) == ([], [])
+
+
+async def allow_only(jobs: Jobs, kind: str, name: str, *operations: str) -> None:
+    await jobs.admin.create_acls([Acl("User:*", each, kind, name) for each in operations])
+
+
+async def test_without_permission_for_configs_it_starts_only_if_it_skips_nothing(own_jobs, caplog):
+    await allow_only(own_jobs, "group", own_jobs.name, "read")
+    async with own_jobs.worker(print):
+        assert RESET in caplog.text
+    await own_jobs.send(b"burst")
+    for options, config in [({}, RESET), ({"isolation_level": "read_committed"}, ISOLATION)]:
+        with pytest.raises(KafkaError, match=config) as raised:
+            await own_jobs.worker(print, **options).start()
+        assert raised.value.code is ErrorCode.GROUP_AUTHORIZATION_FAILED
+
+
+async def test_a_job_is_given_up_one_delivery_earlier_without_the_brokers_topic(own_jobs):
+    await own_jobs.configure({LIMIT: "3", RESET: "earliest"})
+    await allow_only(own_jobs, "group", own_jobs.name, "read", "describe-configs")
+    await own_jobs.send(b"job")
+    async with asyncio.timeout(DEADLINE_S), own_jobs.worker(pause) as worker:
+        await worker.run(until=lambda _: worker.is_paused)
+        worker.resume()
+        await worker.run(until=lambda statistics: statistics.failed or worker.is_paused)
+    assert worker.statistics.failed == 1
+    assert [each.attempts for each in await own_jobs.letters()] == [1]
+
+    await allow_only(own_jobs, "topic", f"dlq.{own_jobs.name}", "read")
+    with pytest.raises(KafkaError, match=f"dlq.{own_jobs.name}") as raised:
+        await own_jobs.worker(print).start()
+    assert raised.value.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED
