@@ -1,5 +1,6 @@
 """A member of a share group that sends raw ShareFetch and ShareAcknowledge requests."""
 
+import asyncio
 from typing import Any
 
 from minikafka.broker.node import Node
@@ -163,3 +164,17 @@ class Queue:
         """Return the stored state, when all is written."""
         await until(lambda: self.shares.is_idle)
         return await self.states.summarize(self.key)
+
+
+class HeldWrites:
+    """Holds the writes of share partitions back until `resume` is set."""
+
+    def __init__(self, queue):
+        self.resume, self.count = asyncio.Event(), 0
+        self._write = queue.shares._host.persister.write
+        queue.shares._host.persister.write = self.write
+
+    async def write(self, *arguments):
+        self.count += 1
+        await self.resume.wait()
+        return await self._write(*arguments)

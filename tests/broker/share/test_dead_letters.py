@@ -10,7 +10,7 @@ from minikafka.protocol.records import BatchBuilder, read_header, write_header
 
 from ...waiting import until
 from ..in_process import SetClock, as_after_kill, batch_of, serving
-from .member import FEW, GROUP, Queue
+from .member import FEW, GROUP, HeldWrites, Queue
 
 DEAD = "dlq.jobs"
 ENABLED = {"errors_deadletterqueue_group_enable": "true"}
@@ -83,6 +83,22 @@ async def test_a_record_waits_while_its_topic_is_unusable(queue, caplog, name, c
     assert (await queue.states.summarize(queue.key)).start_offset == 0
     await queue.configure(errors_deadletterqueue_topic_name="")
     assert (await queue.stored()).start_offset == 1
+
+
+async def test_a_dead_letter_waits_for_the_stored_state(queue):
+    await queue.served.create(DEAD, **ENABLED)
+    await queue.configure(errors_deadletterqueue_topic_name=DEAD)
+    await queue.produce(1)
+    a = await queue.member("a")
+    assert await a.take() == [(0, 0, 1)]
+    writes = HeldWrites(queue)
+    a.client.send(a.ack_request((0, 0, REJECT)))
+    await until(lambda: writes.count)
+    assert queue.served.partition(DEAD).log.log_end_offset == 0
+    writes.resume.set()
+    assert await a.acknowledged() is ErrorCode.NONE
+    assert (await queue.stored()).start_offset == 1
+    assert await letters(queue.served) == [(None, None, headers(0))]
 
 
 async def test_a_crash_before_the_dead_letter_loses_none(queue, tmp_path, monkeypatch):

@@ -1,6 +1,5 @@
 """ShareFetch and ShareAcknowledge on one node: sessions, acquisition, waiting, and the log."""
 
-import asyncio
 import logging
 from dataclasses import replace
 
@@ -34,24 +33,10 @@ from ..in_process import (
     serving,
 )
 from ..transaction.raw_producer import PRODUCER, RawProducer
-from .member import FEW, GROUP, ONE, Member, Queue, acquired
+from .member import FEW, GROUP, ONE, HeldWrites, Member, Queue, acquired
 
 NONE = ErrorCode.NONE
 RENEWING = {"is_renew_ack": True, "min_bytes": 0, "max_bytes": 0, "max_records": 0}
-
-
-class HeldWrites:
-    """Holds the writes of share partitions back until `resume` is set."""
-
-    def __init__(self, queue):
-        self.resume, self.count = asyncio.Event(), 0
-        self._write = queue.shares._host.persister.write
-        queue.shares._host.persister.write = self.write
-
-    async def write(self, *arguments):
-        self.count += 1
-        await self.resume.wait()
-        return await self._write(*arguments)
 
 
 async def delete_records(served, offset):
