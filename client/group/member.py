@@ -183,6 +183,7 @@ class Member(ABC):
         if not self._waits_for_poll:
             return []
         self._waits_for_poll, self.error = False, None
+        self._retry_at_ms = 0  # The timer is off, and only effects set it again.
         return self.tick(now_ms)
 
     def begin_processing(self, now_ms: int) -> None:

@@ -152,7 +152,7 @@ def test_one_poll_raises_the_refusal_of_a_join_and_the_next_tries_again(error):
     each = ScriptedMember()
     each.sent()
     assert each.respond(error) == [Notify()]
-    assert (each.member.poll(0), each.sent(POLL_MS)) == ([], None)
+    assert (each.member.poll(0), each.member.deadline_ms()) == ([], None)
     with pytest.raises(KafkaError) as raised:
         each.member.raise_error()
     assert raised.value.code is getattr(error, "code", error)
