@@ -1,7 +1,7 @@
 """The option --client-config: a properties file of Java or librdkafka, as providers hand it out.
 
-Only the address of the cluster and the settings for TLS and SASL count. Such files often configure
-a schema registry, a producer or a consumer too, so other properties are ignored.
+Only the address of the cluster, the settings for TLS and SASL, and group.protocol count. Such files
+often configure a schema registry, a producer or a consumer too, so other properties are ignored.
 
 The variable MINIKAFKA_CLIENT_CONFIG stands for the option. Where a command has two clusters, or
 starts its own, `is_for` keeps the credentials away from a cluster that the file does not name.

@@ -18,7 +18,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import Any, Final, TypedDict, TypeVar
+from typing import Any, Final, Literal, TypedDict, TypeVar
 
 import click
 from click.core import ParameterSource
@@ -79,6 +79,17 @@ class Bootstrap:
     def options(self) -> _ClientOptions:
         """The keyword arguments for a client of this cluster."""
         return {"bootstrap_servers": self.servers, "connector": self.connector}
+
+    @property
+    def group_protocol(self) -> Literal["classic", "consumer"]:
+        """The property group.protocol of the file; raises click.UsageError for an unknown one."""
+        properties = {} if self.config is None else self.config.properties
+        name = properties.get("group.protocol", "classic").lower()
+        if name != "classic" and name != "consumer":
+            raise click.UsageError(
+                f"the client config has group.protocol={name}: set it to classic or consumer"
+            )
+        return name
 
     def __str__(self) -> str:
         return self.servers

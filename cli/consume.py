@@ -19,10 +19,10 @@ from typing import Final
 
 import click
 
-from ..client.consume.session import RebalanceListener
-from ..client.consumer import ISOLATION, Consumer, IsolationLevel
+from ..client.consume.session import GroupProtocol, RebalanceListener
+from ..client.consumer import GROUP_PROTOCOLS, ISOLATION, Consumer, IsolationLevel
 from ..client.record import ConsumerRecord
-from ..protocol.errors import ErrorCode, error_class
+from ..protocol.errors import ErrorCode, KafkaError, error_class
 from ..protocol.topic_partition import TopicPartition
 from . import command, completion
 from .command import Bootstrap
@@ -69,6 +69,11 @@ class Task:
     help="Read as a member of this consumer group, and commit offsets.",
 )
 @click.option(
+    "--group-protocol",
+    type=click.Choice(list(GROUP_PROTOCOLS)),
+    help="Protocol of the consumer group. Default: group.protocol of --client-config, or classic.",
+)
+@click.option(
     "--share",
     is_flag=True,
     help="--group is a share group: accept each record after writing it. A new share group starts"
@@ -109,6 +114,7 @@ class Task:
 def consume(
     topics: tuple[str, ...],
     group: str | None,
+    group_protocol: GroupProtocol | None,
     share: bool,
     start: str | None,
     max_records: int | None,
@@ -136,13 +142,19 @@ def consume(
             "--share needs --group, and does not work with --from, --exit-at-end or "
             "--isolation-level: the configs of a share group say which records it gets"
         )
+    if group_protocol and (group is None or share):
+        raise click.UsageError("--group-protocol needs --group, and does not work with --share")
     try:
         position = _start_in_group(start) if group is not None else _start_alone(start)
         formatter = json_line if output == "json" else parse_format(format_text)
     except ValueError as error:
         raise click.BadParameter(str(error)) from error
     task = Task(topics, group, position, max_records, exit_at_end, isolation_level, formatter)
-    command.run_until_terminated((_consume_shared if share else _consume)(bootstrap, task))
+    if share:
+        command.run_until_terminated(_consume_shared(bootstrap, task))
+    else:
+        protocol = "classic" if group is None else group_protocol or bootstrap.group_protocol
+        command.run_until_terminated(_consume(bootstrap, task, protocol))
 
 
 def _start_alone(start: str | None) -> StartPosition:
@@ -176,12 +188,36 @@ class Membership(RebalanceListener):
         """Note that a rebalance has begun."""
         self.is_assigned = False
 
+    async def is_final(self, consumer: Consumer) -> bool:
+        """Return whether the consumer has all partitions that the rebalance gives it."""
+        return True
 
-async def _consume(bootstrap: Bootstrap, task: Task) -> None:
-    membership = Membership()
+
+class GradualMembership(Membership):
+    """For the consumer protocol, in which a member cannot tell whether it gets more partitions."""
+
+    def __init__(self, bootstrap: Bootstrap) -> None:
+        """`bootstrap` is the consumer's cluster."""
+        self._bootstrap = bootstrap
+
+    async def is_final(self, consumer: Consumer) -> bool:
+        """Ask the coordinator whether the group is stable, with this assignment of the consumer."""
+        try:
+            me = consumer.group_metadata()
+        except KafkaError:
+            return False
+        async with await command.connect_admin(self._bootstrap) as admin:
+            group = (await admin.describe_groups([me.group_id]))[me.group_id]
+        mine = [set(each.assignment) for each in group.members if each.member_id == me.member_id]
+        return group.state == "Stable" and mine == [consumer.assignment()]
+
+
+async def _consume(bootstrap: Bootstrap, task: Task, protocol: GroupProtocol) -> None:
+    membership = Membership() if protocol == "classic" else GradualMembership(bootstrap)
     consumer = Consumer(
         **bootstrap.options,
         group_id=task.group,
+        group_protocol=protocol,
         auto_offset_reset="latest" if isinstance(task.start, End) else "earliest",
         allow_auto_create_topics=not task.exit_at_end,  # A misspelt name creates no topic.
         isolation_level=task.isolation_level,
@@ -254,7 +290,7 @@ async def write_records(consumer: Consumer, task: Task, membership: Membership) 
             if task.exit_at_end and membership.is_assigned:
                 new = [name for name in consumer.assignment() if name not in ends]
                 ends |= await consumer.end_offsets(new)
-                if await _has_reached(consumer, ends):
+                if await _has_reached(consumer, ends) and await membership.is_final(consumer):
                     return
             limit = POLL_RECORDS if room is None else min(room, POLL_RECORDS)
             batches = await consumer.getmany(POLL_MS, limit)

@@ -104,6 +104,7 @@ async def _consume(options: Namespace) -> None:
         options.topic,
         **options.bootstrap.options,
         group_id=task.group,
+        group_protocol=options.bootstrap.group_protocol,
         auto_offset_reset="earliest" if options.from_beginning else "latest",
         isolation_level=task.isolation_level,
         request_timeout_ms=command.REQUEST_TIMEOUT_MS,

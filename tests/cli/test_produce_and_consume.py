@@ -5,17 +5,18 @@ import signal
 import subprocess
 import sys
 from collections.abc import Generator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
-from minikafka import ConfigChange, ConfigResource, Consumer
+from minikafka import ConfigChange, ConfigResource, Consumer, sync
 from minikafka.client.errors import KafkaTimeout
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
-from ..waiting import DEADLINE_S
+from ..waiting import DEADLINE_S, block_until
 from .conftest import Command, run_process
 
 FORMAT = r"%t [%p] %o %k %v %K %S %h\n"
@@ -116,6 +117,31 @@ def test_a_group_continues_at_its_committed_offsets(on_broker: Command, tmp_path
         assert "".join(sorted(on_broker(*read).out.splitlines(True))) == values
     assert on_broker(*read).out == ""
     assert len(on_broker("consume", "shared", "--exit-at-end").out.splitlines()) == 5
+
+
+def test_the_consumer_protocol_exits_only_when_it_has_read_its_partitions(
+    on_broker: Command, shared_broker: Broker, tmp_path: Path
+) -> None:
+    on_broker("topic", "create", "gradual", "--partitions", "2")
+    config = _file(tmp_path, b"group.protocol=CONSUMER")
+    options = {"bootstrap_servers": shared_broker.bootstrap_servers, "group_id": "gradual"}
+    with sync.Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        for partition in range(2):
+            producer.send("gradual", b"v", partition=partition)
+    read = ("consume", "gradual", "--group", "gradual", "--exit-at-end")
+    with sync.Consumer(
+        "gradual", **options, group_protocol="consumer", enable_auto_commit=False
+    ) as other:
+        block_until(lambda: not other.getmany(10) and len(other.assignment()) == 2)
+        with ThreadPoolExecutor() as threads:
+            polling = threads.submit(
+                block_until, lambda: not other.getmany(10) and len(other.assignment()) == 1
+            )
+            assert on_broker(*read, "--client-config", config).out == "v\n"
+            polling.result()
+    assert on_broker(*read, "--group-protocol", "consumer").out == "v\n"
+    assert on_broker("consume", "gradual", "--group-protocol", "consumer").status == 2
+    assert on_broker(*read, "--client-config", _file(tmp_path, b"group.protocol=new")).status == 2
 
 
 def test_max_commits_only_the_records_written_to_stdout(on_broker: Command, tmp_path: Path) -> None:
