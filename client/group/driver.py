@@ -99,7 +99,17 @@ class MembershipDriver(Generic[M]):
             if isinstance(effect, SendRequest) and self._coordinator.node_id is not None:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(LEAVE_TIMEOUT_MS / 1000):
-                        await self._response_to(effect.request, LEAVE_TIMEOUT_MS)
+                        await self._leave(effect.request)
+
+    async def _leave(self, request: object) -> None:
+        """Send the request; repeat it as its reactions say, if the coordinator can have moved."""
+        network, (_, reactions) = self._network, self.member.APIS[type(request)]
+        while True:
+            result = await self._response_to(request, LEAVE_TIMEOUT_MS)
+            code = result.code if isinstance(result, KafkaError) else result.error_code
+            if not reactions[code].asks_again or len(network.metadata.brokers) == 1:
+                return
+            await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
 
     async def _run(self) -> None:
         """Call the member's `tick` whenever it is due, until this task is cancelled."""

@@ -76,6 +76,21 @@ async def test_a_consumer_that_has_left_fetches_offsets_without_an_epoch(scripte
     assert scripted.requests_of(OFFSET_FETCH)[-1].groups[0].member_id is None
 
 
+async def test_a_member_leaves_although_its_coordinator_has_moved(scripted, cluster, group):
+    def heartbeat(request):
+        if request.member_epoch < 0 and codes:
+            return ConsumerGroupHeartbeatResponse(
+                error_code=codes.pop(), member_epoch=0, heartbeat_interval_ms=0
+            )
+        return group.consumer_heartbeat(request)
+
+    codes = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_COORDINATOR]
+    cluster.brokers[2], scripted.handlers[CONSUMER_GROUP_HEARTBEAT] = scripted, heartbeat
+    async with member_at(scripted) as consumer:
+        await take(consumer, 1)
+    assert group.has_left
+
+
 @pytest.mark.parametrize("has_api", [False, True], ids=["old broker", "during an upgrade"])
 async def test_a_cluster_without_the_protocol_is_an_error(scripted, group, has_api):
     scripted.handlers[CONSUMER_GROUP_HEARTBEAT] = lambda _: ConsumerGroupHeartbeatResponse(
