@@ -283,10 +283,11 @@ class ClassicMember(Member):
     def commit_refused(self, code: ErrorCode, generation: int, now_ms: int) -> list[Effect]:
         """Process the error of a commit with this generation.
 
-        An error is ignored while a join is in flight: the generation may just have ended, and the
-        response to the join will show whether the member is still known.
+        While a join is in flight, the generation may just have ended, so only UNKNOWN_MEMBER_ID
+        counts. The join may not show that error: Kafka lets any member id join a consumer group.
         """
-        is_stale = generation != self.generation or self._is_join_in_flight()
+        may_have_ended = self._is_join_in_flight() and code is not ErrorCode.UNKNOWN_MEMBER_ID
+        is_stale = generation != self.generation or may_have_ended
         return [] if is_stale else self._process_result(code, now_ms)
 
     def leave(self) -> list[Effect]:

@@ -351,6 +351,13 @@ def test_a_member_cannot_commit_until_the_user_knows_of_the_loss():
     assert one.machine.is_member
 
 
+def test_a_member_that_is_unknown_during_a_join_loses_its_partitions():
+    world, one = settled("A", strategies=["cooperative-sticky"])
+    world.perform(one, one.machine.subscribe([TOPIC, "u"], world.now_ms))
+    one.machine.commit_refused(ErrorCode.UNKNOWN_MEMBER_ID, one.machine.generation, world.now_ms)
+    assert one.machine.begin_change().lost == partitions(*range(6))
+
+
 def test_a_refused_commit_during_a_join_keeps_the_partitions():
     world, one = settled("A", strategies=["cooperative-sticky"])
     generation, code = one.machine.generation, ErrorCode.ILLEGAL_GENERATION
