@@ -108,7 +108,7 @@ def _check_seconds(
 @click.option(
     "--group-protocol",
     type=click.Choice(["classic", "consumer"]),
-    help="Protocol of a consumer group; default: classic.",
+    help="Protocol of the consumer group. Default: group.protocol of --client-config, or classic.",
 )
 @_count("--tasks", f"Run N calls at once as asyncio tasks; default if async: {HANDLERS}.")
 @_count("--threads", f"Run N calls at once in threads; default if not async: {HANDLERS}.")
@@ -215,7 +215,7 @@ def worker(
     consumer = (
         ShareConsumer(*topics, **options)
         if share
-        else _consumer(topics, options, group_protocol or "classic", stop_timeout_s)
+        else _consumer(topics, options, group_protocol or bootstrap.group_protocol, stop_timeout_s)
     )
     service = Worker(
         consumer,

@@ -20,6 +20,7 @@ the records again.
 
 import asyncio
 import contextlib
+import sys
 from collections.abc import Awaitable, Callable, Collection
 
 from ...protocol.topic_partition import TopicPartition
@@ -57,7 +58,8 @@ class PartitionSource:
         self._consumer = consumer
         self._stop_timeout_s = settings.stop_timeout_s
         self._commit_interval_s = settings.commit_interval_s
-        self._handovers = Handovers(ledger, settings.stop_timeout_s)
+        together = consumer.group_protocol == "consumer"
+        self._handovers = Handovers(ledger, settings.stop_timeout_s, together=together)
         self._commits = self._new_commits(settings)
         self._commit_at_s = 0.0
         self._hand_over_at_s = 0.0
@@ -66,7 +68,9 @@ class PartitionSource:
         self._is_turn_complete = True
         self._is_rebalancing = False
         """Whether partitions were given up that the consumer still has."""
-        consumer.hand_over(_Listener(self._release, self._end_rebalance), holds_partitions=True)
+        listener = _Listener(self._release, self._end_rebalance)
+        hold_ms = int(min(2 * settings.stop_timeout_s * 1000, sys.maxsize))  # It waits twice.
+        consumer.hand_over(listener, holds_partitions=True, hold_ms=hold_ms)
 
     def _new_commits(self, settings: WorkSettings) -> WorkCommits:
         if not settings.exactly_once:

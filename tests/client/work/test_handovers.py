@@ -3,6 +3,8 @@
 import asyncio
 import uuid
 
+import pytest
+
 from minikafka import ConsumerRecord, NewTopic, Producer, Tasks, TopicPartition, Worker
 from minikafka.client.work.handovers import Handovers
 from minikafka.client.work.ledger import WorkLedger
@@ -34,7 +36,29 @@ def test_each_handler_gets_the_timeout_once():
     assert (handovers.closed, handovers.ready) == (set(), set())
 
 
-async def test_a_worker_serves_all_its_partitions_until_the_long_jobs_end(shared_broker, admin):
+def test_partitions_that_move_together_are_served_until_the_last_job_ends():
+    ledger = WorkLedger(5, 10)
+    handovers = Handovers(ledger, 10, together=True)
+    work = start(ledger, 0)
+    handovers.update([P0, P1], 0)
+    assert (handovers.closed, handovers.ready) == (set(), set())
+    ledger.done(work)
+    handovers.update([P0, P1], 1)
+    assert handovers.ready == {P0, P1}
+
+
+@pytest.mark.parametrize(
+    ("options", "exactly_once"),
+    [
+        ({"partition_assignment_strategy": "cooperative-sticky"}, False),
+        ({"group_protocol": "consumer"}, False),
+        ({"group_protocol": "consumer", "isolation_level": "read_committed"}, True),
+    ],
+    ids=["classic", "consumer", "exactly once"],
+)
+async def test_a_worker_serves_all_its_partitions_until_the_long_jobs_end(
+    shared_broker, admin, options, exactly_once
+):
     topic, calls, may_end = str(uuid.uuid4()), [], asyncio.Event()
     await admin.create_topics([NewTopic(topic, 3, 1)])
 
@@ -49,15 +73,20 @@ async def test_a_worker_serves_all_its_partitions_until_the_long_jobs_end(shared
             await producer.send(topic, value, partition=partition)
         await until(lambda: len(calls) >= count)
 
-    strategy = {"partition_assignment_strategy": "cooperative-sticky"}
-    consumers = [consumer_of(shared_broker, topic, **strategy) for _ in range(3)]
-    workers = [Worker(each, handle, concurrency=Tasks(9), stop_timeout_s=600) for each in consumers]
+    # With the consumer protocol, a member learns of no other change while it revokes.
+    most_leaving = 1 if "group_protocol" in options else 2
+    consumers = [consumer_of(shared_broker, topic, **options) for _ in range(3)]
+    workers = [
+        Worker(each, handle, concurrency=Tasks(9), stop_timeout_s=600, exactly_once=exactly_once)
+        for each in consumers
+    ]
     async with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
         runs = []
         try:
             for number, worker in enumerate(workers):
                 runs.append(asyncio.create_task((await worker.start()).run()))
-                await until(lambda number=number: len(consumers[0].leaving()) == number)
+                count = min(number, most_leaving)
+                await until(lambda count=count: len(consumers[0].leaving()) == count)
                 await send(b"short" if number else b"long")
             assert len(consumers[0].assignment()) == 3
             may_end.set()
