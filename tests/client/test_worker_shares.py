@@ -35,7 +35,6 @@ from minikafka.client.work.share_group import ISOLATION, LIMIT, RENEWAL, RESET, 
 from minikafka.testing.broker import Broker
 
 from ..waiting import DEADLINE_MS, DEADLINE_S, until
-from .test_worker_decisions import finish
 from .work.test_forwarder import working
 
 
@@ -101,6 +100,11 @@ def servers(shared_broker) -> str:
 async def jobs(servers) -> AsyncIterator[Jobs]:
     async with new_jobs(servers) as jobs:
         yield jobs
+
+
+async def finish(worker: Worker, count: int) -> None:
+    async with asyncio.timeout(DEADLINE_S), worker:
+        await worker.run(until=lambda now: now.done + now.failed >= count)
 
 
 def pause(record) -> None:
