@@ -109,6 +109,8 @@ class Pattern:
             return self._empty
         if _limits(token) is not None:
             raise InvalidPattern(f"nothing to repeat before {token}")
+        if token.startswith("[[:"):  # Python would read it as a set of other characters.
+            raise InvalidPattern("classes such as [[:alpha:]] are not supported")
         test = re.compile(token).fullmatch
         return lambda after: self._state(test, after)
 
@@ -116,6 +118,8 @@ class Pattern:
         """Apply the repetitions that follow a part to it."""
         while (limits := _limits(self._next())) is not None:
             self._tokens.pop()
+            if self._next() == "?":  # A lazy repetition matches the same texts.
+                self._tokens.pop()
             link = partial(self._repeat, link, *limits)
         return link
 

@@ -27,6 +27,15 @@ def test_it_matches_like_python(pattern: str, text: str) -> None:
     assert Pattern(pattern).matches(text) == bool(re.fullmatch(pattern, text))
 
 
+def test_a_lazy_repetition_is_not_optional() -> None:
+    assert [Pattern("ab+?").matches(text) for text in ("a", "abb")] == [False, True]
+
+
+def test_a_posix_class_is_refused() -> None:
+    with pytest.raises(InvalidPattern):
+        Pattern("[[:digit:]]+")
+
+
 def test_a_malicious_pattern_takes_linear_time() -> None:
     assert not Pattern("(a*)*(a|a)*b").matches("a" * 5000)
 
