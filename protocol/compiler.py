@@ -351,7 +351,10 @@ class _Decoder(_Source):
         _, unpack, _ = self.struct([_element_of(field, primitives.INT8)])
         self.add(f"({present},) = {unpack}(view, position)")
         self.add("position += 1")
-        self.block(f"if {present} < 0:", lambda: self.add(f"{name} = None"))
+        # Kafka marks a null structure with -1, but in a tagged field with 0.
+        self.block(
+            f"if {present} < {int(field.tag is not None)}:", lambda: self.add(f"{name} = None")
+        )
         self.block("else:", lambda: self.add(f"{name} = {self.structure(cls)}"))
 
     def tags(self, schema: Schema, names: dict[str, str]) -> None:

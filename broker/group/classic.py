@@ -30,6 +30,8 @@ from .shard import FindShard, GroupShard, GroupState
 from .timers import GroupTimers
 
 MEMBER_ID_BYTES = 16
+MAX_PREFIX_CHARACTERS = 1000
+"""A member id starts with the client id, and must fit into a string of the protocol."""
 WAKE_UP_S = 4.0
 """Time for a heartbeat after the machine was asleep: most clients send one every three seconds."""
 log = logging.getLogger("minikafka.group")
@@ -147,7 +149,7 @@ class ClassicGroups:
     def new_id(self, prefix: str) -> str:
         """Return a new member id."""
         number = self._random.getrandbits(8 * MEMBER_ID_BYTES).to_bytes(MEMBER_ID_BYTES, "big")
-        text = number.hex()
+        text, prefix = number.hex(), prefix[:MAX_PREFIX_CHARACTERS]
         return f"{prefix}-{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
     def _perform(self, found: _Found, effects: Iterable[Effect]) -> None:

@@ -51,6 +51,8 @@ from .server_assignors import SERVER_ASSIGNORS
 if TYPE_CHECKING:
     from ..controller.image import Image
 
+MAX_SUBSCRIPTION_BYTES = 500_000
+"""A member's record must fit into a batch: a failed write makes the whole shard load again."""
 MAX_CACHED_PATTERNS = 64
 MAX_CACHED_NAMES = 16_384
 """Number of topic names for which each cached pattern remembers whether they match."""
@@ -94,6 +96,8 @@ class ConsumerMember(ModernMember):
     assignor: str | None = None
     classic: stored.ClassicMemberMetadata | None = None
     revoking: frozenset[PartitionId] = frozenset()
+    unlisted: frozenset[PartitionId] = frozenset()
+    """Its partitions that none of its heartbeats has listed yet; this is not stored."""
     is_waiting: bool = False
     """Whether other members still own a part of its target."""
     owned_since: dict[PartitionId, int] = field(default_factory=dict[PartitionId, int])
@@ -368,22 +372,42 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
             owned = heartbeat.owned  # None confirms nothing.
             return bool(partitions) and (owned is None or not owned.isdisjoint(partitions))
 
+        if member.unlisted and heartbeat.owned:
+            member.unlisted -= heartbeat.owned
         if self._is_reconciled(member) or may_use(member.revoking):
             return
         has_revoked = bool(member.revoking)
-        self._release(member, member.revoking)
-        if lost := member.assigned - member.target:
-            member.assigned -= lost
-            if may_use(lost):
-                if has_revoked:  # Its old epoch must not commit for what it has just released.
-                    member.previous_epoch, member.epoch = member.epoch, member.epoch + 1
-                member.revoking, member.is_waiting = lost, False
-                self._touch(self.record_types.current, member.member_id)
+        if has_revoked:
+            self._release(member, member.revoking)
+        lost = member.assigned - member.target
+        if may_use(lost):
+            member.assigned, member.revoking = member.assigned - lost, lost
+            member.is_waiting = False
+            self._touch(self.record_types.current, member.member_id)
+            self._expect(member, NOT_REVOKED, now_ms)
+        elif heartbeat.epoch != JOIN_EPOCH and self._may_be_taking(member, lost):
+            if member.deadline is None:
                 self._expect(member, NOT_REVOKED, now_ms)
-                return
+        else:
+            if lost:
+                member.assigned -= lost
             self._release(member, lost)
-        self._advance(member)
-        self._acquire(member)
+            self._advance(member)
+            self._acquire(member)
+            return
+        if has_revoked:  # Its old epoch must not commit for what it has just released.
+            member.previous_epoch, member.epoch = member.epoch, member.epoch + 1
+
+    def _may_be_taking(self, member: ConsumerMember, partitions: frozenset[PartitionId]) -> bool:
+        """Return whether a list without these partitions may only be older than their assignment.
+
+        librdkafka lists nothing while it looks up the topics of its first assignment, and takes
+        the partitions while that heartbeat is under way.
+        """
+        if not (unlisted := partitions & member.unlisted):
+            return False
+        wanted = {self.topics[name].topic_id for name in self._topics_of(member)}
+        return any(topic_id in wanted for topic_id, _ in unlisted)
 
     def _release(self, member: ConsumerMember, partitions: Collection[PartitionId]) -> None:
         """End a member's revocation, and its ownership of these partitions."""
@@ -392,6 +416,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
             if self._owners.get(partition) is member:
                 del self._owners[partition]
         if partitions:
+            member.unlisted = member.unlisted.difference(partitions)
             self._touch(self.record_types.current, member.member_id)
         member.revoking, member.deadline = frozenset(), None
 
@@ -400,6 +425,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
         missing = member.target - member.assigned
         if free := [each for each in missing if each not in self._owners]:
             member.assigned = member.assigned.union(free)
+            member.unlisted = member.unlisted.union(free)
             member.owned_since.update(dict.fromkeys(free, member.epoch))
             self._owners.update(dict.fromkeys(free, member))
             self._touch(self.record_types.current, member.member_id)

@@ -24,7 +24,7 @@ from ...protocol.consumer_protocol import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from .consumer_group import ConsumerGroup, ConsumerHeartbeat, ConsumerMember
+from .consumer_group import MAX_SUBSCRIPTION_BYTES, ConsumerGroup, ConsumerHeartbeat, ConsumerMember
 from .consumer_records import ClassicMemberMetadata, ClassicProtocol
 from .group import Group, Join, Joined, Member, Sync, Synced
 from .kind import Identity
@@ -191,14 +191,18 @@ class MixedGroup(ConsumerGroup):
         """Add a member of the classic group, with its generation as the epoch."""
         member = self.members[heartbeat.member_id] = self._new_member(heartbeat.member_id)
         member.epoch = member.previous_epoch = self.epoch
-        taken = "client_id client_host rack_id topic_names instance_id rebalance_timeout_ms classic"
-        self._set(member, **{name: getattr(heartbeat, name) for name in taken.split()})
+        member.client_id, member.client_host = heartbeat.client_id, heartbeat.client_host
+        member.instance_id, member.rack_id = heartbeat.instance_id, heartbeat.rack_id
+        member.topic_names, member.classic = heartbeat.topic_names or frozenset(), heartbeat.classic
+        member.rebalance_timeout_ms = heartbeat.rebalance_timeout_ms or 0
         return member
 
     def _check_join(self, join: Join) -> ErrorCode:
         names = [name for name, _ in join.protocols]
         if join.protocol_type != CONSUMER_PROTOCOL_TYPE or not self._common_protocols(names):
             return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+        if sum(len(name) + len(data) for name, data in join.protocols) > MAX_SUBSCRIPTION_BYTES:
+            return ErrorCode.INVALID_REQUEST
         if join.member_id and join.instance_id is not None:
             member = self._identify(Identity(join.member_id, join.instance_id))
             if isinstance(member, Refusal):

@@ -415,7 +415,7 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
     def _assign_if_due(self, now_ms: int) -> None:
         if self.assignment_epoch == self.epoch or now_ms < self._next_assignment_ms:
             return
-        targets = self._assign() if self.members else {}
+        targets: Mapping[str, Collection[PartitionId]] = self._assign() if self.members else {}
         gains: list[tuple[MemberT, frozenset[PartitionId]]] = []
         for member in self.members.values():
             target = frozenset(targets.get(member.member_id, ()))

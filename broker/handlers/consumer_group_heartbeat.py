@@ -16,7 +16,7 @@ from ...protocol.api.consumer_group_heartbeat import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.patterns import InvalidPattern
-from ..group.consumer_group import ConsumerHeartbeat, matcher
+from ..group.consumer_group import MAX_SUBSCRIPTION_BYTES, ConsumerHeartbeat, matcher
 from ..group.modern_group import Refusal, Reply
 from ..group.modern_records import by_topic, partition_ids
 from .context import Context
@@ -89,6 +89,9 @@ def _fault(request: ConsumerGroupHeartbeatRequest, version: int) -> str:
     for name, text in texts.items():
         if text is not None and not text.strip():
             return f"the {name} is empty"
+    names = request.subscribed_topic_names or ()
+    if sum(len(name.encode()) + 1 for name in names) > MAX_SUBSCRIPTION_BYTES:
+        return f"the topic names have more than {MAX_SUBSCRIPTION_BYTES} bytes"
     if epoch < STATIC_LEAVE_EPOCH:
         return f"the member epoch {epoch} is invalid"
     if epoch == STATIC_LEAVE_EPOCH and request.instance_id is None:

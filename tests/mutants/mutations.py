@@ -38,6 +38,8 @@ LEADERSHIP = "tests/broker/controller/test_partitions.py"
 FETCHER = "tests/broker/replica/test_fetcher.py"
 FOLLOWER_SESSIONS = "tests/broker/replica/test_follower_sessions.py"
 GROUP = "tests/broker/group/test_group.py"
+CONSUMER_GROUP = "tests/broker/group/test_consumer_group.py::test_a_consumer_group"
+CONSUMER_HEARTBEAT = "tests/broker/handlers/test_consumer_group_heartbeat.py"
 MOVES = "tests/broker/group/test_moves.py"
 TRANSACTION = "tests/broker/transaction/test_transaction.py"
 COORDINATOR = "tests/broker/transaction/test_coordinator.py"
@@ -606,6 +608,48 @@ MUTATIONS = (
         "        if identity.generation != self.generation:\n",
         "        if identity.generation > self.generation:\n",
         GROUP,
+    ),
+    _mutation(
+        "consumer group: a null list of partitions confirms a revocation",
+        "broker/group/consumer_group.py",
+        "(owned is None or not owned.isdisjoint(partitions))",
+        "(owned is not None and not owned.isdisjoint(partitions))",
+        CONSUMER_GROUP,
+    ),
+    _mutation(
+        "consumer group: a partition is assigned before its release",
+        "broker/group/consumer_group.py",
+        "[each for each in missing if each not in self._owners]",
+        "list(missing)",
+        "tests/broker/group/test_consumer_group_machine.py",
+    ),
+    _mutation(
+        "consumer group: an old epoch commits for a partition that has moved",
+        "broker/group/consumer_group.py",
+        "member.owned_since.get(each, member.epoch)",
+        "member.owned_since.get(each, 0)",
+        CONSUMER_GROUP,
+    ),
+    _mutation(
+        "consumer group: a list from before an assignment releases its partitions",
+        "broker/group/consumer_group.py",
+        "member.unlisted = member.unlisted.union(free)",
+        "pass",
+        CONSUMER_GROUP,
+    ),
+    _mutation(
+        "consumer group: a response does not wait for replication",
+        "broker/group/modern.py",
+        "state.when_saved(done)",
+        "done(ErrorCode.NONE)",
+        f"{CONSUMER_HEARTBEAT}::test_no_response_tells_of_a_change_before_it_is_replicated",
+    ),
+    _mutation(
+        "consumer group: a change stays in memory after its write has failed",
+        "broker/group/shard.py",
+        "            self.is_outdated |= bool(error)\n            if state.last_save",
+        "            if state.last_save",
+        f"{CONSUMER_HEARTBEAT}::test_a_failed_write_takes_the_change_back",
     ),
     _mutation(
         "transactions: the next producer does not fence the last one",

@@ -1,7 +1,11 @@
-"""A group member that sends raw messages in any version."""
+"""Group members that send raw messages in any version."""
 
 from typing import Any
 
+from minikafka.protocol.api.consumer_group_heartbeat import (
+    ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatRequestTopic,
+)
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.heartbeat import HeartbeatRequest
 from minikafka.protocol.api.join_group import JoinGroupRequest, JoinGroupRequestProtocol
@@ -122,6 +126,50 @@ class RawMember:
         """Become the only member of a stable group."""
         await self.join()
         assert (await self.sync(assignment=b"all")).error_code == ErrorCode.NONE
+
+
+JOIN = {
+    "member_epoch": 0,
+    "rebalance_timeout_ms": 60_000,
+    "subscribed_topic_names": ["orders"],
+    "topic_partitions": [],
+}
+
+
+class Consumer:
+    """A member with the consumer protocol, which owns at once what it is assigned."""
+
+    def __init__(self, node: ServedNode, member_id: str) -> None:
+        self.node, self.member_id, self.epoch = node, member_id, 0
+        self.topics: list[ConsumerGroupHeartbeatRequestTopic] = []
+
+    @property
+    def partitions(self) -> list[int]:
+        return [index for topic in self.topics for index in topic.partitions]
+
+    async def beat(self, version: int = 1, **fields: Any) -> Any:
+        values = {"group_id": GROUP, "member_id": self.member_id, "member_epoch": self.epoch}
+        values |= {"topic_partitions": self.topics} | fields
+        answer = await self.node.call(ConsumerGroupHeartbeatRequest(**values), version)
+        if not answer.error_code:
+            self.member_id, self.epoch = answer.member_id, answer.member_epoch
+        if answer.assignment is not None:
+            self.topics = [
+                ConsumerGroupHeartbeatRequestTopic(
+                    topic_id=each.topic_id, partitions=each.partitions
+                )
+                for each in answer.assignment.topic_partitions
+            ]
+        return answer
+
+    async def join(self, version: int = 1, **fields: Any) -> Any:
+        await self.node.call(FindCoordinatorRequest(coordinator_keys=[GROUP]))
+        return await self.beat(version, **JOIN | fields)
+
+    async def commit(self, partition: int, epoch: int) -> ErrorCode:
+        raw = await RawMember.of(self.node)
+        raw.member_id, raw.generation = self.member_id, epoch
+        return await raw.commit(5, partition=partition)
 
 
 async def committed(node: ServedNode, topic: str = "orders", partition: int = 0) -> int:

@@ -6,18 +6,18 @@ from typing import Any
 
 import pytest
 
+from minikafka.broker.controller.image import BrokerImage, BrokerState
 from minikafka.broker.group.consumer_group import ConsumerHeartbeat
 from minikafka.broker.group.kind import Identity
+from minikafka.broker.handlers.permissions import Access
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import AppendResult
 from minikafka.protocol.api.consumer_group_describe import ConsumerGroupDescribeRequest
 from minikafka.protocol.api.consumer_group_heartbeat import (
-    ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatRequestTopic,
 )
 from minikafka.protocol.api.delete_groups import DeleteGroupsRequest
 from minikafka.protocol.api.describe_groups import DescribeGroupsRequest
-from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.api.offset_delete import (
     OffsetDeleteRequest,
@@ -36,50 +36,7 @@ from minikafka.protocol.topic_partition import TopicPartition
 
 from ...waiting import until
 from ..in_process import ServedNode, serving
-from .group_member import GROUP, RawMember, committed
-
-JOIN = {
-    "member_epoch": 0,
-    "rebalance_timeout_ms": 60_000,
-    "subscribed_topic_names": ["orders"],
-    "topic_partitions": [],
-}
-
-
-class Consumer:
-    """A member with the consumer protocol, which owns at once what it is assigned."""
-
-    def __init__(self, node: ServedNode, member_id: str) -> None:
-        self.node, self.member_id, self.epoch = node, member_id, 0
-        self.topics: list[ConsumerGroupHeartbeatRequestTopic] = []
-
-    @property
-    def partitions(self) -> list[int]:
-        return [index for topic in self.topics for index in topic.partitions]
-
-    async def beat(self, version: int = 1, **fields: Any) -> Any:
-        values = {"group_id": GROUP, "member_id": self.member_id, "member_epoch": self.epoch}
-        values |= {"topic_partitions": self.topics} | fields
-        answer = await self.node.call(ConsumerGroupHeartbeatRequest(**values), version)
-        if not answer.error_code:
-            self.member_id, self.epoch = answer.member_id, answer.member_epoch
-        if answer.assignment is not None:
-            self.topics = [
-                ConsumerGroupHeartbeatRequestTopic(
-                    topic_id=each.topic_id, partitions=each.partitions
-                )
-                for each in answer.assignment.topic_partitions
-            ]
-        return answer
-
-    async def join(self, version: int = 1, **fields: Any) -> Any:
-        await self.node.call(FindCoordinatorRequest(coordinator_keys=[GROUP]))
-        return await self.beat(version, **JOIN | fields)
-
-    async def commit(self, partition: int, epoch: int) -> ErrorCode:
-        raw = await RawMember.of(self.node)
-        raw.member_id, raw.generation = self.member_id, epoch
-        return await raw.commit(5, partition=partition)
+from .group_member import GROUP, Consumer, RawMember, committed
 
 
 def groups_of(node: ServedNode) -> Any:
@@ -152,6 +109,7 @@ async def test_an_invalid_heartbeat_is_refused_and_creates_no_group(node: Served
         ({"topic_partitions": [ConsumerGroupHeartbeatRequestTopic(partitions=[0])]}, invalid),
         ({"rebalance_timeout_ms": -1}, invalid),
         ({"subscribed_topic_names": None}, invalid),
+        ({"subscribed_topic_names": ["x" * 200] * 2500}, invalid),
         ({"member_epoch": -2}, invalid),
         ({"member_epoch": -3}, invalid),
         ({"member_epoch": 1}, ErrorCode.GROUP_ID_NOT_FOUND),
@@ -160,6 +118,33 @@ async def test_an_invalid_heartbeat_is_refused_and_creates_no_group(node: Served
     ):
         assert (await Consumer(node, "a").join(**fields)).error_code == error, fields
     assert await listed(node) == []
+
+
+async def test_a_cluster_with_an_older_broker_has_no_consumer_groups(node: ServedNode) -> None:
+    brokers = node.node._server.context.controller.image.brokers
+    brokers[2] = BrokerImage(2, 0, state=BrokerState.FENCED)
+    assert (await Consumer(node, "a").join()).error_code == ErrorCode.UNSUPPORTED_VERSION
+    assert (await described(node)).error_code == ErrorCode.UNSUPPORTED_VERSION
+    del brokers[2]
+    assert (await Consumer(node, "a").join()).error_code == ErrorCode.NONE
+
+
+async def test_topics_that_a_client_may_not_describe_stay_hidden(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await two_members(node)
+    denied = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    monkeypatch.setattr(Access, "allows", lambda _, __, ___, name="": name != "orders")
+    monkeypatch.setattr(
+        Access, "refuse", lambda self, *what: ErrorCode.NONE if self.allows(*what) else denied
+    )
+    assert (await described(node)).error_code == denied
+    assert (await Consumer(node, "c").join()).error_code == denied
+    topic_id = await node.create("others")
+    member = Consumer(node, "c")
+    await member.join(subscribed_topic_names=None, subscribed_topic_regex="o.*")
+    assert [each.topic_id for each in member.topics] == [topic_id]
+    assert groups_of(node).consumer.find(GROUP).matches == {"o.*": {"others"}}
 
 
 async def test_in_version_0_the_coordinator_chooses_the_member_id(node: ServedNode) -> None:

@@ -25,7 +25,7 @@ from minikafka.protocol.primitives import ZERO_UUID
 from ...waiting import until
 from ..in_process import ServedNode
 from ..transaction.raw_producer import RawProducer
-from .group_member import GROUP, RawMember, committed
+from .group_member import GROUP, Consumer, RawMember, committed
 
 pytestmark = pytest.mark.usefixtures("slow_disk")
 
@@ -127,6 +127,21 @@ async def test_a_transaction_can_begin_before_the_last_one_has_its_marker(
     last = TransactionEnd(ProducerEpoch(producer.producer_id, producer.epoch), Marker(True, 0), 2)
     append_markers(last, [name], node.node._replicas, 0, waiting[0])  # Then the answer: NONE.
     assert await answer == ErrorCode.NONE
+
+
+async def test_a_member_of_a_consumer_group_commits_with_its_epoch(
+    node: ServedNode, producer: RawProducer
+) -> None:
+    consumer, member = Consumer(node, "a"), await RawMember.of(node)
+    await consumer.join()
+    await Consumer(node, "b").join()
+    await consumer.beat()
+    member.member_id, member.generation = "a", consumer.epoch - 1
+    assert await commit(producer, 7, member=member) == ErrorCode.NONE
+    member.generation -= 1
+    assert await commit(producer, 8, member=member) == ErrorCode.ILLEGAL_GENERATION
+    by_id = {"topic": "", "topic_id": consumer.topics[0].topic_id}
+    assert await commit(producer, 8, 6, member=member, **by_id) == ErrorCode.STALE_MEMBER_EPOCH
 
 
 async def test_a_former_member_commits_no_offsets(node: ServedNode, producer: RawProducer) -> None:
