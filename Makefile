@@ -81,8 +81,9 @@ chaos: $(VENV)/.dev ## cause every kind of failure in a cluster, and check its r
 streams: $(VENV)/.dev kafka ## kill three brokers while Kafka Streams counts words, and check the counts
 	MINIKAFKA_STREAMS_KILLS=3 $(LONG_RUN) tests/chaos/test_streams.py $(ARGS)
 
-churn: $(VENV)/.dev ## kill and pause members of consumer groups, and check their records (ROUNDS=3)
-	MINIKAFKA_CHURN=100000 MINIKAFKA_ROUNDS=$(ROUNDS) $(LONG_RUN) tests/compat/test_churn.py $(ARGS)
+churn: $(VENV)/.dev ## kill and pause members of consumer and share groups, and check their records (ROUNDS=3)
+	MINIKAFKA_CHURN=100000 MINIKAFKA_ROUNDS=$(ROUNDS) $(LONG_RUN) tests/compat/test_churn.py \
+		tests/compat/test_share_churn.py $(ARGS)
 
 fuzz: $(VENV)/.dev ## send a million malformed inputs to each parser (one parser: ARGS="--seconds 30 requests")
 	@$(BIN)/pip install --quiet --disable-pip-version-check '.[fuzz]' 2> /dev/null \
