@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import click
 
 from ..client.delay_steps import PREFIX, delay_topic_of
+from ..client.work.share_group import DEFAULT_PREFIX, default_dead_letter_topic
 from ..protocol.acls import (
     CLUSTER_NAME,
     RESOURCE_OPERATIONS,
@@ -55,6 +56,7 @@ class AclOptions:
     consumer: bool = False
     worker: bool = False
     delayed: bool = False
+    share: bool = False
     dead_letter_topic: str | None = None
 
     def acls(self, alternative: str = "") -> list[Acl]:
@@ -83,7 +85,7 @@ class AclOptions:
 
     def filters(self, pattern_type: PatternType) -> list[AclFilter]:
         """Return filters for the ACLs with the given values; `pattern_type` is for whole names."""
-        if self._has_role or self.delayed or self.dead_letter_topic:
+        if self._has_role or self.delayed or self.share or self.dead_letter_topic:
             raise click.UsageError("--all selects by user, resource and operation, not by role")
         targets: list[tuple[Any, ...]] = [
             each if each.pattern_type is PatternType.PREFIXED else (*each[:2], pattern_type)
@@ -126,6 +128,8 @@ class AclOptions:
             raise click.UsageError("--consumer and --worker need --topic and --group")
         if self.delayed and not self.producer:
             raise click.UsageError("--delayed needs --producer")
+        if self.share and not self.worker:
+            raise click.UsageError("--share needs --worker; --consumer covers share groups too")
         if self.dead_letter_topic and not self.worker:
             raise click.UsageError("--dead-letter-topic needs --worker")
 
@@ -168,6 +172,18 @@ class AclOptions:
             yield resources, ["write", "describe-configs"]
             yield delay_topics, ["read", "write", "delete", "describe-configs"]
             yield delay_topics._replace(type=ResourceType.GROUP), ["read"]
+        if self.share and resources.type is ResourceType.GROUP:
+            yield resources, ["alter-configs"]
+            yield self._broker_dead_letters(resources), ["write", "create", "alter-configs"]
+
+    def _broker_dead_letters(self, groups: Resources) -> Resources:
+        """Return the topics that a worker names as the dead letter topics of its share groups."""
+        if self.dead_letter_topic:
+            name = DEFAULT_PREFIX + self.dead_letter_topic.removeprefix(DEFAULT_PREFIX)
+            return Resources(ResourceType.TOPIC, name)
+        if groups.name == WILDCARD:
+            return Resources(ResourceType.TOPIC, DEFAULT_PREFIX, PatternType.PREFIXED)
+        return groups._replace(type=ResourceType.TOPIC, name=default_dead_letter_topic(groups.name))
 
 
 def _delay_topics(topics: Resources) -> Resources:
@@ -243,6 +259,7 @@ def role_options(command: Command) -> Command:
         _flag("--delayed", "With --producer: also send delayed jobs."),
         _flag("--consumer", "Role: read the topics as a member of the groups."),
         _flag("--worker", "Role: a consumer that also moves delayed jobs into the topics."),
+        _flag("--share", "With --worker: configure the share groups and their dead letter topics."),
         click.option(
             "--dead-letter-topic",
             metavar="NAME",

@@ -5,7 +5,15 @@ import asyncio
 import pytest
 import pytest_asyncio
 
-from minikafka import Consumer, KafkaError, Producer, ProducerRecord, TopicPartition, Worker
+from minikafka import (
+    Consumer,
+    KafkaError,
+    Producer,
+    ProducerRecord,
+    ShareConsumer,
+    TopicPartition,
+    Worker,
+)
 from minikafka.broker.config import format_address
 from minikafka.cli.acl_options import AclOptions
 from minikafka.protocol.errors import ErrorCode
@@ -108,6 +116,23 @@ async def test_a_role_is_enough(node, program, commands):
     async with asyncio.timeout(DEADLINE_S):
         await program(node)
     assert not node.served.node._server.context.denials
+
+
+@pytest.mark.parametrize(("given", "of_broker"), [(None, "dlq.billing"), ("dead", "dlq.dead")])
+async def test_the_role_of_a_worker_in_a_share_group_is_enough(node, given, of_broker):
+    async def fail(_) -> None:
+        raise ValueError
+
+    await grant(node, WORKER | {"share": True, "dead_letter_topic": given})
+    consumer = ShareConsumer("orders", **node.alice, group_id="billing")
+    worker = Worker(consumer, fail, max_attempts=1, dead_letter_topic=given)
+    async with asyncio.timeout(DEADLINE_S), worker:
+        await worker.run(until=lambda statistics: statistics.failed > 0)
+    assert len(await node.served.records(given or of_broker)) == 1
+    context = node.served.node._server.context
+    assert context.live.of_group("billing").errors_deadletterqueue_topic_name == of_broker
+    # The worker may not read the broker's prefix for this topic, and assumes the default.
+    assert set(context.denials) == {("describe-configs", "cluster")}
 
 
 @pytest.mark.parametrize(
