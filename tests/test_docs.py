@@ -82,7 +82,7 @@ SHELL = re.compile(r"```sh\n(.*?)```", re.DOTALL)
 COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 THE_PROGRAM_ABOVE = "the program above"
 COMMAND_START = "$ minikafka "
-OPTION_READ = re.compile(r"(?:config|options|of_topic\(\w+\))\.(\w+)")
+OPTION_READ = re.compile(r"(?:config|options|of_topic)(?:\(\w+\))?\.(\w+)")
 OPTION_READ_BY_PROPERTY = re.compile(r"self\.(\w+)")
 
 
