@@ -964,11 +964,16 @@ class BrokerConfig:
                 raise ConfigError(f"{text(name)} is larger than {text(most)}")
         for kind in ("group.consumer", "group.share"):
             interval, timeout = f"{kind}.heartbeat.interval.ms", f"{kind}.session.timeout.ms"
-            if value(interval) >= value(timeout):
+            is_checked = of_group is None or interval in own or timeout in own
+            if is_checked and value(interval) >= value(timeout):
                 raise ConfigError(f"{text(interval)} is not smaller than {text(timeout)}")
 
     def contradictions(self) -> Iterator[str]:
         """Yield a warning for each pair of options that contradict each other."""
+        try:
+            self.check_group_limits()
+        except ConfigError as error:
+            yield f"{error}: the value applies, but Apache Kafka would refuse it"
         if self.message_max_bytes > self.socket_request_max_bytes:
             yield (
                 f"message.max.bytes={self.message_max_bytes} is larger than "

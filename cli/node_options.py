@@ -56,12 +56,7 @@ def build_config(
     # An option of a listener has several spellings, and the last one counts.
     merged = {name: text for name, text in merged.items() if name not in command_line}
     merged |= _checked("", command_line)
-    config = BrokerConfig.parse(merged)
-    try:
-        config.check_group_limits()
-    except ConfigError as error:
-        raise click.UsageError(str(error)) from None
-    return config
+    return BrokerConfig.parse(merged)
 
 
 def _checked(prefix: str, values: Mapping[str, str]) -> dict[str, str | None]:

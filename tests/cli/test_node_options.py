@@ -110,9 +110,12 @@ def test_precedence_also_holds_between_units_of_a_time(tmp_path: Path) -> None:
     assert build_config({}, environment, file).log_retention_ms == 7
 
 
-def test_the_limits_for_groups_are_checked_after_all_sources_are_merged() -> None:
+def test_a_default_for_groups_outside_its_limits_applies_with_a_warning() -> None:
     lock = {"group.share.record.lock.duration.ms": "2000"}
-    with pytest.raises(click.UsageError, match=r"group\.share\.min\.record\.lock"):
-        build_config(lock, {}, None)
+    config = build_config(lock, {}, None)
+    assert (config.group_share_record_lock_duration_ms, len([*config.contradictions()])) == (
+        2000,
+        1,
+    )
     environment = {"MINIKAFKA_GROUP_SHARE_MIN_RECORD_LOCK_DURATION_MS": "1000"}
-    assert build_config(lock, environment, None).group_share_record_lock_duration_ms == 2000
+    assert not [*build_config(lock, environment, None).contradictions()]
