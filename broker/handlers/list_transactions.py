@@ -29,7 +29,7 @@ async def handle(
     """Return the transactional ids that match all filters, and the unknown states among these."""
     found = context.transactions.transactions()
     if isinstance(found, ErrorCode):
-        return ListTransactionsResponse(error_code=found)
+        return _failure(found)
     now_ms = context.clock.now_ms()
     states, producer_ids = dict.fromkeys(request.state_filters), set(request.producer_id_filters)
     selected = [
@@ -45,11 +45,17 @@ async def handle(
         try:
             selected = await _matching(Pattern(request.transactional_id_pattern), selected)
         except InvalidPattern:
-            return ListTransactionsResponse(error_code=ErrorCode.INVALID_REGULAR_EXPRESSION)
+            return _failure(ErrorCode.INVALID_REGULAR_EXPRESSION)
     return ListTransactionsResponse(
         error_code=ErrorCode.NONE,
         unknown_state_filters=[each for each in states if each not in _STATES],
         transaction_states=await _describe(selected),
+    )
+
+
+def _failure(error: ErrorCode) -> ListTransactionsResponse:
+    return ListTransactionsResponse(
+        error_code=error, unknown_state_filters=[], transaction_states=[]
     )
 
 

@@ -18,7 +18,8 @@ isr_changes      asks the controller to change the in-sync replicas
 fetcher          fetches from other leaders, for followers
 aside            keeps records beside the log when a follower has to remove them
 fetch_sessions   incremental fetches of clients (KIP-227)
-follower_sessions   the same for followers, whose idle partitions then cost nothing
+follower_sessions
+                 the same for followers, whose idle partitions then cost nothing
 housekeeping     deletes old segments, executes DeleteRecords, schedules compaction
 compactor        compacts the logs of a node, one at a time
 """
