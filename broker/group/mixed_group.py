@@ -13,7 +13,9 @@ The coordinator takes the role of the classic members' leader, and translates th
     Heartbeat   returns REBALANCE_IN_PROGRESS if the member can take a step towards its target
 """
 
+from collections import deque
 from collections.abc import Callable, Iterable
+from functools import cached_property
 
 from ...protocol.assignors import ASSIGNORS, partitions_of
 from ...protocol.consumer_protocol import (
@@ -34,12 +36,18 @@ from .records import GroupMetadataValue, MemberMetadata
 
 NOT_JOINED = "has not joined again in time"
 NOT_SYNCED = "has not requested its partitions in time"
+MAX_OFFERED_IDS = 1000
 
 
 class MixedGroup(ConsumerGroup):
     """A consumer group that also serves the classic protocol."""
 
     _classic_count = 0
+
+    @cached_property
+    def _offered_ids(self) -> deque[str]:
+        """The member ids that clients have got, and have not joined with yet."""
+        return deque(maxlen=MAX_OFFERED_IDS)
 
     def upgrade(self, classic: Group, now_ms: int) -> Refusal | None:
         """Take over the members of a classic group with their partitions, if that is possible.
@@ -49,6 +57,7 @@ class MixedGroup(ConsumerGroup):
         roster = classic.roster
         if roster.members and roster.protocol_type != CONSUMER_PROTOCOL_TYPE:
             return _no_upgrade("its members are not consumers")
+        self._offered_ids.extend(each.member_id for each in roster.members.values() if each.is_new)
         self.epoch = self.assignment_epoch = max(classic.generation, FIRST_EPOCH)
         claims: list[tuple[ConsumerMember, frozenset[PartitionId]]] = []
         for old in (each for each in roster.members.values() if not each.is_new):
@@ -119,7 +128,14 @@ class MixedGroup(ConsumerGroup):
         if error := self._check_join(join):
             return Joined(join.handle, error, join.member_id)
         if not join.member_id and join.instance_id is None and join.needs_id_first:
+            self._offered_ids.append(member_id)
             return Joined(join.handle, ErrorCode.MEMBER_ID_REQUIRED, member_id)
+        if join.member_id and member_id not in self.members:
+            # Kafka accepts any id. But so a removed member would never learn that others have its
+            # partitions, and could commit them.
+            if member_id not in self._offered_ids:
+                return Joined(join.handle, ErrorCode.UNKNOWN_MEMBER_ID, member_id)
+            self._offered_ids.remove(member_id)
         try:
             reply = self.heartbeat(self._heartbeat_of(join, member_id), now_ms)
         except ProtocolError:
