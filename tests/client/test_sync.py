@@ -38,6 +38,7 @@ TWINS = [(getattr(minikafka, name), getattr(sync, name)) for name in sync.__all_
 
 FOR_THE_WORKER = {
     "hand_over",
+    "group_protocol",
     "take_fetched",
     "known_servers",
     "connector",
