@@ -48,6 +48,7 @@ WHOLE_TRANSACTIONS = "tests/broker/transaction/test_whole_transactions.py"
 GROUP_TRANSACTIONS = "tests/broker/group/test_transactions.py"
 GATE = "tests/broker/handlers/test_gate.py"
 PERMISSIONS = "tests/broker/handlers/test_permissions.py"
+CONSUMER_MEMBER = "tests/client/group/test_consumer_member.py"
 CONTROL_SECURITY = "tests/broker/network/test_control_security.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
 WORKER_SHARES = "tests/client/test_worker_shares.py"
@@ -972,6 +973,27 @@ MUTATIONS = (
         "return is_open and not",
         "return not",
         f"{CONTROL_SECURITY}::test_a_plaintext_control_port_is_not_open_if_no_listener_is",
+    ),
+    _mutation(
+        "consumer protocol: a member acknowledges a revocation before its user has stopped",
+        "client/group/consumer_member.py",
+        "self._target.union(self._owned, self._changing or ())",
+        "self._target",
+        f"{CONSUMER_MEMBER}::test_a_partition_is_claimed_until_the_user_has_given_it_up",
+    ),
+    _mutation(
+        "consumer protocol: a heartbeat after a lost response is not full",
+        "client/group/heartbeat_member.py",
+        "self.problem, self._reported = error, None",
+        "self.problem = error",
+        f"{CONSUMER_MEMBER}::test_a_partition_is_claimed_until_the_user_has_given_it_up",
+    ),
+    _mutation(
+        "consumer protocol: a fenced member joins while its user still reads",
+        "client/group/heartbeat_member.py",
+        "None if owns or self._waits_for_poll",
+        "None if self._waits_for_poll",
+        f"{CONSUMER_MEMBER}::test_a_fenced_member_joins_again_when_the_user_has_stopped",
     ),
     _mutation(
         "nodes: the control port asks for no permission",
