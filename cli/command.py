@@ -83,8 +83,9 @@ class Bootstrap:
     @property
     def group_protocol(self) -> Literal["classic", "consumer"]:
         """The property group.protocol of the file; raises click.UsageError for an unknown one."""
-        properties = {} if self.config is None else self.config.properties
-        name = properties.get("group.protocol", "classic").lower()
+        if self.config is None:
+            return "classic"
+        name = self.config.properties.get("group.protocol", "classic").lower()
         if name != "classic" and name != "consumer":
             raise click.UsageError(
                 f"the client config has group.protocol={name}: set it to classic or consumer"

@@ -144,7 +144,7 @@ class MembershipDriver(Generic[M]):
                 connection.abort("replaced by a newer join request")
                 connection = await self._network.connection(node_id, CONNECT_MS, lane)
             version = connection.version_of(type(request))
-            response: Any = await connection.request(
+            response = await connection.request(
                 _in_version(request, version), response_class, timeout_ms, version
             )
         except KafkaError as error:

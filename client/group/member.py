@@ -112,7 +112,7 @@ class MemberSettings:
 class Member(ABC):
     """One member of a group."""
 
-    APIS: ClassVar[Mapping[type, tuple[type, Reactions]]]
+    APIS: ClassVar[Mapping[type, tuple[type[Any], Reactions]]]
     """The class of the response to each kind of request, and the reactions to its errors."""
 
     def __init__(self, settings: MemberSettings) -> None:
