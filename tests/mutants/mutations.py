@@ -1046,6 +1046,42 @@ MUTATIONS = (
         "::test_a_node_that_would_be_open_or_shut_out_does_not_start",
     ),
     _mutation(
+        "share partition: an acknowledgement is confirmed before its write",
+        "broker/handlers/shared/share_requests.py",
+        "        self._unconfirmed += 1\n",
+        "        return Refusal(ErrorCode.NONE)\n",
+        "tests/broker/share/test_fetch.py::test_acknowledgements_are_confirmed_by_one_shared_write",
+    ),
+    _mutation(
+        "share partition: a deposed leader delivers records",
+        "broker/handlers/share_fetch.py",
+        "self._ticket if may_be_deposed else added_ticket",
+        "added_ticket",
+        "tests/broker/share/test_failover.py"
+        "::test_a_deposed_leader_delivers_nothing_and_names_its_successor",
+    ),
+    _mutation(
+        "share partition: a dead letter is written before the state of its record",
+        "broker/share/partition.py",
+        "if await outcome(self.confirm):",
+        "if False:",
+        "tests/broker/share/test_dead_letters.py::test_a_dead_letter_waits_for_the_stored_state",
+    ),
+    _mutation(
+        "share partition: only a member's release checks the delivery limit",
+        "broker/share/window.py",
+        "is_rejected or run.status.delivery_count",
+        "is_rejected or cause is Cause.RELEASED and run.status.delivery_count",
+        "tests/broker/share/test_window.py",
+    ),
+    _mutation(
+        "share partition: aborted records are delivered",
+        "broker/share/reading.py",
+        "if is_gap or (aborted and _is_aborted(header, aborted)):",
+        "if is_gap:",
+        "tests/broker/share/test_fetch.py::test_the_broker_filters_transactions",
+    ),
+    _mutation(
         "share state: a write is confirmed before it is stored",
         "broker/share/coordinator.py",
         "(error := await outcome(partial(shard.store, key, after)))",
