@@ -31,10 +31,13 @@ clients     producers, consumers and members of a group
 counting    clients that count records in transactions
 pipelining  producers that judge their first batches like librdkafka
 compacted   a client that sets and deletes keys of a compacted topic in transactions
+sharing     a share group, and the client that writes its jobs
 operator    moves partitions, changes options, and recreates a topic
 nemesis     injects faults
 world       runs a cluster with all of these, and checks safety and liveness
 watch       checks invariants during the run
+owners      checks that each partition has one owner in the group
+share_history    what happened to the jobs of the share group, and the checks of it
 cluster_history, cluster_check    what the clients sent and read, and the checks of it
 as_events   the same history for the checker in `minikafka.history`
 quorum_world, voter    a quorum of controllers without brokers

@@ -126,11 +126,12 @@ def print_summary(results: list[Result], seconds: float) -> None:
     """Print the totals of all seeds."""
     faults = sum((result.faults for result in results), Counter[str]())
     operated = sum((result.operated for result in results), Counter[str]())
+    groups = sum((result.groups for result in results), Counter[str]())
     found = [result.setup.seed for result in results if result.violations]
     doubtful = [result.setup.seed for result in results if result.doubts]
     operations = sum(result.operations for result in results)
     leaders = sum(result.leader_changes for result in results)
-    for what, counts in (("faults", faults), ("operator", operated)):
+    for what, counts in (("faults", faults), ("operator", operated), ("groups", groups)):
         print(f"{what}: {', '.join(f'{name} {count}' for name, count in sorted(counts.items()))}")
     print(
         f"{len(results)} seeds, {operations} operations, {leaders} leaders, {seconds:.0f} s; "

@@ -23,8 +23,9 @@ from minikafka.history.event import (
     Event,
 )
 
-from .clients import GROUP, TOPIC
+from .clients import TOPIC
 from .cluster_history import ClusterHistory, Commit, Send
+from .watch import GROUP
 
 LAST_READER = "last-reader"
 Records = list[tuple[int, bytes]]

@@ -1,11 +1,12 @@
 """The clients of a simulated cluster: producers, consumers, and members of a group.
 
-Each is a real client on its own host, and can be killed like a node. All operations and their
+Each is a real client in its own process, and can be killed like a node. All operations and their
 results are added to the history.
 """
 
 import asyncio
 from collections.abc import Callable
+from math import inf
 from random import Random
 from typing import Any
 
@@ -21,9 +22,9 @@ from .loop import SimulatedLoop
 from .machine import EPOCH_MS
 from .process import Process
 from .setup import Setup
-from .watch import Watch
+from .watch import GROUP, Watch
 
-TOPIC, GROUP = "orders", "billing"
+TOPIC = "orders"
 REQUEST_TIMEOUT_MS = 3000
 DELIVERY_TIMEOUT_MS = 12_000
 API_TIMEOUT_MS = 10_000
@@ -32,6 +33,12 @@ MAX_POLL_INTERVAL_MS = 20_000
 POLL_MS = 400
 MAX_POLL_RECORDS = 50
 RETRY_S = 0.3
+SESSION_TIMEOUT_MS = 6000
+VISIT_S = (3.0, 20.0)
+MAX_ABSENCE_S = 6.0
+MAX_PROCESSING_S = 0.3
+STALL_AFTER_MS = 4000
+"""The max.poll.interval.ms of members with the consumer protocol."""
 
 Batches = dict[TopicPartition, list[ConsumerRecord]]
 
@@ -40,10 +47,13 @@ class Client:
     """The base class of all clients: starts and kills the process, and retries after errors."""
 
     kind = "client"
+    is_guest = False
+    """Whether it runs on the host of another client, and shares its network faults."""
 
     def __init__(
         self,
         loop: SimulatedLoop,
+        number: int,
         host: str,
         bootstrap: str,
         setup: Setup,
@@ -51,6 +61,7 @@ class Client:
         watch: Watch,
         random: Random,
     ) -> None:
+        self.number = number
         self.host = host
         self.lives = 0
         self.is_over = False
@@ -67,7 +78,7 @@ class Client:
     @property
     def name(self) -> str:
         """The name of the client with the number of its process."""
-        return f"{self.kind}-{self.host.rpartition('.')[2]}.{self.lives}"
+        return f"{self.kind}-{self.number}.{self.lives}"
 
     def start(self) -> None:
         """Start a new process."""
@@ -214,45 +225,94 @@ class ReadingClient(Client):
                 self.note_poll(reader, batches, is_member=False)
 
 
+class Visitor(Client):
+    """A member that joins its group and leaves it, again and again."""
+
+    is_guest = True
+    is_settled = False
+    """Whether it stays until the end."""
+    _leaves_s = inf
+
+    @property
+    def stays(self) -> bool:
+        """Whether the present visit continues."""
+        return not self.is_over and (self.is_settled or self.loop.now_s < self._leaves_s)
+
+    async def _work(self) -> None:
+        self._leaves_s = self.loop.now_s + self.random.uniform(*VISIT_S)
+        await self._visit()
+        if not self.is_over:
+            await asyncio.sleep(MAX_ABSENCE_S * self.random.random())
+
+    async def _visit(self) -> None:
+        """Use one client object while `stays` is true, or until an error."""
+
+
 class Ownership(RebalanceListener):
-    """Adds the assignments of a member, with their generations, to the history."""
+    """Passes the partitions of a member to `Owners`; those of a classic one also to the history."""
 
     def __init__(self, client: Client, consumer: Consumer) -> None:
+        self.member_id = ""
         self._client = client
         self._consumer = consumer
 
     def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
-        running: Any = self._consumer._running
-        generation = running.group._driver.member._assigned_generation
-        partitions = tuple(sorted(each.partition for each in self._consumer.assignment()))
-        owned = Owned(self._client.name, generation, partitions, self._client.loop.now_s)
-        self._client.history.owned.append(owned)
+        client, consumer = self._client, self._consumer
+        running: Any = consumer._running
+        member = running.group._driver.member
+        self.member_id = member.member_id
+        partitions = tuple(sorted(each.partition for each in consumer.assignment()))
+        client.watch.owners.assign(self.member_id, partitions)
+        if consumer.group_protocol == "classic":
+            owned = Owned(client.name, member._assigned_generation, partitions, client.loop.now_s)
+            client.history.owned.append(owned)
+
+    def on_partitions_revoked(self, revoked: set[TopicPartition]) -> None:
+        self._client.watch.owners.revoke(self.member_id, (each.partition for each in revoked))
 
 
 class MemberClient(Client):
-    """A member of the group, which commits after some of its polls."""
+    """A classic member of the group, which commits after some of its polls."""
 
     kind = "member"
 
+    @property
+    def stays(self) -> bool:
+        """Whether the member goes on reading."""
+        return not self.is_over
+
     async def _work(self) -> None:
+        await self._read(
+            partition_assignment_strategy=self.setup.strategy,
+            session_timeout_ms=SESSION_TIMEOUT_MS,
+            max_poll_interval_ms=MAX_POLL_INTERVAL_MS,
+        )
+
+    async def _read(self, **options: Any) -> None:
         consumer = Consumer(
             group_id=GROUP,
             enable_auto_commit=False,
             auto_offset_reset="earliest",
             default_api_timeout_ms=API_TIMEOUT_MS,
-            session_timeout_ms=6000,
-            max_poll_interval_ms=MAX_POLL_INTERVAL_MS,
+            **options,
             **self.options(),
         )
-        consumer.subscribe([TOPIC], listener=Ownership(self, consumer))
+        ownership = Ownership(self, consumer)
+        consumer.subscribe([TOPIC], listener=ownership)
         async with consumer:
-            while True:
+            while self.stays:
                 batches = await consumer.getmany(POLL_MS, MAX_POLL_RECORDS)
                 self.note_poll(self.name, batches, is_member=True)
-                if batches and (self.is_over or self.random.random() < 0.5):
+                self.watch.owners.check_records(
+                    ownership.member_id, (index for _, index in batches)
+                )
+                await self._process()
+                if batches and (not self.stays or self.random.random() < 0.5):
                     await self._commit(consumer, batches)
-                elif self.is_over:
-                    return
+
+    async def _process(self) -> None:
+        """Take time between a poll and its commit."""
+        await asyncio.sleep(MAX_PROCESSING_S * self.random.random())
 
     async def _commit(self, consumer: Consumer, batches: Batches) -> None:
         offsets = {name: records[-1].offset + 1 for name, records in batches.items()}
@@ -261,3 +321,25 @@ class MemberClient(Client):
         self.history.commits.append(commit)
         await consumer.commit(offsets)  # type: ignore[arg-type] # TopicPartition is a tuple
         commit.ended_s, commit.outcome = self.loop.now_s, "ok"
+
+
+class ConsumerClient(Visitor, MemberClient):
+    """A member with the consumer protocol (KIP-848); it may be static, and sometimes stalls.
+
+    Beside classic members, its visits change the protocol of the group.
+    """
+
+    kind = "consumer"
+
+    async def _visit(self) -> None:
+        await self._read(
+            group_protocol="consumer",
+            group_remote_assignor=self.random.choice((None, "range")),
+            group_instance_id=f"static {self.number}" if self.random.random() < 0.2 else None,
+            max_poll_interval_ms=STALL_AFTER_MS,
+        )
+
+    async def _process(self) -> None:
+        if not self.is_settled and self.random.random() < 0.02:
+            await asyncio.sleep(2 * STALL_AFTER_MS / 1000 * self.random.random())
+        await super()._process()

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Literal, NamedTuple
 
+from .share_history import Place, ShareHistory
+
 Outcome = Literal["ok", "fail", "info"]
-Place = tuple[int, int]
-"""Partition and offset."""
 
 
 @dataclass(slots=True)
@@ -52,7 +52,7 @@ class Commit:
 
 @dataclass(slots=True)
 class Owned:
-    """The partitions of a member in one generation of the group."""
+    """The partitions of a classic member in one generation of the group."""
 
     client: str
     generation: int
@@ -129,6 +129,7 @@ class ClusterHistory:
     """Whether each key of the compacted topic exists: one answer, or both if it is unknown."""
     replica_keys: dict[int, set[bytes]] = field(default_factory=dict)
     """The keys that each node's replica of the compacted topic has at the end."""
+    shares: ShareHistory = field(default_factory=ShareHistory)
 
     @property
     def operations(self) -> int:
@@ -138,5 +139,6 @@ class ClusterHistory:
             + len(self.polls)
             + len(self.commits)
             + len(self.countings)
+            + len(self.shares.acknowledgements)
             + self.operated.total()
         )

@@ -4,10 +4,12 @@ Each transaction reads some records, writes one count for each input partition, 
 offsets. It writes the same counts to all partitions of the topic `counts`, so these contain the
 same transactions at the end. The clients may be killed or paused in the middle of a transaction,
 and they abort some on purpose. Each new producer draws its transactional id, so that it often
-fences another one, or leaves a transaction that ends at its timeout.
+fences another one, or leaves a transaction that ends at its timeout. Each new consumer draws its
+group protocol.
 """
 
 import asyncio
+from typing import Any
 
 from minikafka.client.consumer import Consumer
 from minikafka.client.producer import Producer
@@ -18,6 +20,7 @@ from .clients import (
     MAX_POLL_INTERVAL_MS,
     MAX_POLL_RECORDS,
     POLL_MS,
+    SESSION_TIMEOUT_MS,
     TOPIC,
     Batches,
     Client,
@@ -31,6 +34,10 @@ COUNTS_PARTITIONS = 2
 TRANSACTION_TIMEOUT_MS = 15_000
 MAX_WORK_S = 1.0
 """Maximum time between the first record of a transaction and its end."""
+PROTOCOLS: tuple[dict[str, Any], ...] = (
+    {"session_timeout_ms": SESSION_TIMEOUT_MS, "heartbeat_interval_ms": 500},
+    {"group_protocol": "consumer"},
+)
 
 
 class CountingClient(Client):
@@ -54,9 +61,8 @@ class CountingClient(Client):
             enable_auto_commit=False,
             auto_offset_reset="earliest",
             default_api_timeout_ms=API_TIMEOUT_MS,
-            session_timeout_ms=6000,
-            heartbeat_interval_ms=500,
             max_poll_interval_ms=MAX_POLL_INTERVAL_MS,
+            **self.random.choice(PROTOCOLS if self.setup.consumers else PROTOCOLS[:1]),
             **self.options(),
         )
         async with producer, consumer:

@@ -2,6 +2,9 @@
 
 Most faults end after a random time; a node that is off is started again. Each enabled fault occurs
 once before any is repeated. There are no new faults during a quarter of the time.
+
+In every run, the clients of consumer groups and share groups are killed and paused too.
+This *churn* has its own random numbers, so it does not change the faults of a seed.
 """
 
 import asyncio
@@ -9,6 +12,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from math import inf
 from random import Random
+from typing import Any
 
 from .clients import TOPIC, Client
 from .crash import Way
@@ -27,6 +31,7 @@ STOP_TIMEOUT_S = 15.0
 """Time for a clean shutdown, after which the node is killed."""
 AWAY_S = (8.0, 16.0)
 """Time for which a node is away: enough to compact tombstones and markers away without it."""
+MAX_CHURN_PAUSE_S = 8.0
 MIN_NEW_DISKS = 3
 MAX_OVERTIME_S = 60.0
 """Maximum time by which a run is extended until all its faults have occurred."""
@@ -51,7 +56,8 @@ class Nemesis:
         self._network = loop.network
         self._setup = setup
         self._machines = machines
-        self._clients = clients
+        self._clients = [each for each in clients if not each.is_guest]
+        self._guests = [each for each in clients if each.is_guest]
         self._random = random
         self._watch = watch
         self._away: Machine | None = None
@@ -64,6 +70,8 @@ class Nemesis:
         self.first_s = self._loop.now_s
         end_s = self._loop.now_s + seconds
         bag: list[str] = []
+        if self._guests:
+            self._begin(self._churn())
         while wanted := self._wanted_faults(self._loop.now_s - end_s):
             await asyncio.sleep(self._random.expovariate(1.2))
             if self._random.random() < 0.25:
@@ -74,9 +82,7 @@ class Nemesis:
             )
             if self._setup.counters and self._random.random() < 0.5:
                 await self._wait_for_commit()
-            task = self._loop.create_task(self._faults[bag.pop()]())
-            self._running[task] = None
-            task.add_done_callback(self._ended)
+            self._begin(self._faults[bag.pop()]())
         await asyncio.sleep(max(end_s - self._loop.now_s, 0))
 
     async def _wait_for_commit(self) -> None:
@@ -109,10 +115,15 @@ class Nemesis:
             self._slow(machine, 0.0)
             if not machine.is_on:
                 machine.start()
-        for client in self._clients:
+        for client in (*self._clients, *self._guests):
             client.resume()
             if client.process is None or client.process.is_dead:
                 client.start()
+
+    def _begin(self, fault: Any) -> None:
+        task = self._loop.create_task(fault)
+        self._running[task] = None
+        task.add_done_callback(self._ended)
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         self._running.pop(task)
@@ -346,16 +357,25 @@ class Nemesis:
     # Clients
 
     async def _disturb_client(self) -> None:
-        """Kill a client, or pause it for so long that it may lose its place in the group."""
         self.fired["client"] += 1
-        client = self._random.choice(self._clients)
-        if self._random.random() < 0.5:
+        await self._disturb(self._random.choice(self._clients), self._random)
+
+    async def _churn(self) -> None:
+        random = Random(f"churn {self._setup.seed}")
+        while True:
+            await asyncio.sleep(MAX_CHURN_PAUSE_S * random.random())
+            self.fired["churn"] += 1
+            self._begin(self._disturb(random.choice(self._guests), random))
+
+    async def _disturb(self, client: Client, random: Random) -> None:
+        """Kill a client, or pause it for so long that it may lose its place in the group."""
+        if random.random() < 0.5:
             client.pause()
-            await asyncio.sleep(MAX_CLIENT_PAUSE_S * self._random.random())
+            await asyncio.sleep(MAX_CLIENT_PAUSE_S * random.random())
             client.resume()
             return
         client.kill()
-        await self._wait_up_to(2)
+        await asyncio.sleep(2 * random.random() ** 2)
         if client.process is None or client.process.is_dead:
             client.start()
 

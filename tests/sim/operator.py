@@ -1,9 +1,10 @@
 """An administrator who moves partitions, elects leaders, changes options, and recreates a topic.
 
 The operations may fail or take effect later, but must never lose a record. Moves and option changes
-affect the topic that all clients use. The operator also deletes its own topic and creates it again
-with the same name. It then writes two records, and checks that exactly the acknowledged ones can be
-read: records of the deleted topic must not reappear (KAFKA-12257).
+affect the topic that all clients use, and moves also that of the share group. The operator deletes
+its own topic and creates it again with the same name. It then writes two records, and checks that
+exactly the acknowledged ones can be read: records of the deleted topic must not reappear
+(KAFKA-12257).
 
 After each operation, it commits offsets for some new groups and reads them again. The nodes search
 for expired groups all the time, and must not delete these offsets.
@@ -22,6 +23,7 @@ from minikafka.protocol.topic_partition import TopicPartition
 
 from .clients import API_TIMEOUT_MS, DELIVERY_TIMEOUT_MS, RETRY_S, TOPIC, Client
 from .machine import EPOCH_MS
+from .sharing import JOBS
 from .watch import SCRATCH
 
 PAUSE_S = 1.5
@@ -51,11 +53,12 @@ class OperatorClient(Client):
 
     async def _commit_to_new_groups(self, admin: AdminClient) -> None:
         partition = TopicPartition(TOPIC, 0)
-        for number in range(NEW_GROUPS):
-            group = f"{self.name} {self.loop.now_s} {number}"
+        groups = [f"{self.name} {self.loop.now_s} {number}" for number in range(NEW_GROUPS)]
+        for group in groups:
             await admin.alter_group_offsets(group, {partition: 1})
             if partition not in await admin.list_group_offsets(group):
                 self.history.expired.append(group)
+        await admin.delete_groups(groups)  # Each search for expired groups would visit them.
 
     async def _elect(self, admin: AdminClient) -> None:
         await admin.elect_leaders(ElectionType.PREFERRED)
@@ -63,12 +66,12 @@ class OperatorClient(Client):
     async def _reassign(self, admin: AdminClient) -> None:
         setup = self.setup
         nodes = range(1, setup.nodes + 1)
-        partition = TopicPartition(TOPIC, self.random.randrange(setup.partitions))
-        if self.random.random() < 0.2:
-            await admin.alter_partition_reassignments({partition: None})
-            return
-        replicas = self.random.sample(nodes, setup.replication_factor)
-        await admin.alter_partition_reassignments({partition: replicas})
+        partitions = [TopicPartition(TOPIC, self.random.randrange(setup.partitions))]
+        if setup.shares.members:
+            partitions.append(TopicPartition(JOBS, 0))
+        cancels = self.random.random() < 0.2
+        replicas = None if cancels else self.random.sample(nodes, setup.replication_factor)
+        await admin.alter_partition_reassignments(dict.fromkeys(partitions, replicas))
 
     async def _change_min_isr(self, admin: AdminClient) -> None:
         value = self.random.randint(1, self.setup.replication_factor)

@@ -7,6 +7,7 @@ segments (swarm testing). If all faults were always enabled, some would hide the
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from random import Random
+from typing import Literal
 
 FAULTS = (
     "kill",
@@ -34,6 +35,19 @@ CLUSTER_FAULTS_NEED = 3
 
 
 @dataclass(frozen=True)
+class Shares:
+    """The parameters of the share group."""
+
+    members: int = 0
+    partitions: int = 1
+    lock_ms: int = 1000
+    delivery_limit: int = 2
+    has_dead_letters: bool = False
+    has_transactions: bool = False
+    isolation_level: Literal["read_uncommitted", "read_committed"] = "read_uncommitted"
+
+
+@dataclass(frozen=True)
 class Setup:
     """The parameters of one run."""
 
@@ -49,6 +63,12 @@ class Setup:
     """The number of producers with acks=1."""
     readers: int = 1
     members: int = 2
+    """The number of members of the group that use the classic protocol."""
+    strategy: str = "range"
+    """Their assignment strategy."""
+    consumers: int = 0
+    """The number of its members with the consumer protocol, which come and go."""
+    shares: Shares = Shares()
     counters: int = 0
     """The number of clients with transactions."""
     pace_s: float = 0.05
@@ -70,6 +90,7 @@ class Setup:
             f"{self.nodes} nodes, {self.partitions} partitions x {self.replication_factor}, "
             f"min ISR {self.min_insync_replicas}, segments of {self.segment_bytes}, {self.flush}, "
             f"{self.observers} observers, {self.counters} counters, "
+            f"{self.members} members ({self.strategy}), {self.consumers} consumers, {self.shares}, "
             f"operations: {' '.join(self.operations) or 'none'}, "
             f"faults: {' '.join(self.faults) or 'none'}"
         )
@@ -89,7 +110,26 @@ def draw_setup(
     drawn = [each for each in RARE_FAULTS if random.random() < 0.4 and counters is None]
     possible = [each for each in rare or drawn if _can_have(setup, each)]
     wait_ms = Random(f"wait {seed}").choice((0, 3_600_000))
-    return replace(setup, faults=(*setup.faults, *possible), replica_wait_ms=wait_ms)
+    setup = replace(setup, faults=(*setup.faults, *possible), replica_wait_ms=wait_ms)
+    return _with_new_groups(setup) if counters is None else setup
+
+
+def _with_new_groups(setup: Setup) -> Setup:
+    random = Random(f"groups {setup.seed}")
+    has_transactions = random.random() < 0.4
+    reads_committed = has_transactions and random.random() < 0.75
+    shares = Shares(
+        members=random.choice((2, 2, 3)),
+        partitions=random.choice((1, 1, 2)),
+        lock_ms=random.choice((1000, 3000)),
+        delivery_limit=random.choice((2, 3, 5)),
+        has_dead_letters=random.random() < 0.6,
+        has_transactions=has_transactions,
+        isolation_level="read_committed" if reads_committed else "read_uncommitted",
+    )
+    strategy = random.choice(("range", "cooperative-sticky"))
+    consumers = random.choice((1, 2) if setup.members else (2, 3))
+    return replace(setup, strategy=strategy, consumers=consumers, shares=shares)
 
 
 def _can_have(setup: Setup, fault: str) -> bool:

@@ -15,20 +15,26 @@ below its high watermark. They are then read, and compared with the logs of all 
                  leads no partition, except as the last replica                             I8
     one leader   each epoch of a partition and of the quorum has only one leader            I9
     metadata     the same invariants are true for the metadata log                          I10
+    one owner    each partition has one owner in the group; see `owners`                    I11
 
 The checks read private attributes of the node by name, so they must be adapted when these are
 renamed.
 """
 
+from bisect import bisect_right
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 from zlib import crc32
 
+from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import iterate_batches
 
 from .machine import Machine
+from .owners import Owners
 
+GROUP = "billing"
+"""The group that reads the topic of all clients."""
 SCRATCH = "scratch"
 """The topic that `operator` deletes and creates again."""
 COMPACTED = "keys"
@@ -76,6 +82,7 @@ class Watch:
 
     def __init__(self, machines: list[Machine]) -> None:
         self.violations: list[str] = []
+        self.owners = Owners(GROUP, machines)
         self.looks = 0
         self.leader_changes = 0
         self.moves = 0
@@ -86,6 +93,8 @@ class Watch:
         self._machines = machines
         self._committed: dict[Name, list[Committed]] = {}
         self._seen: dict[tuple[str, Name], LastState] = {}
+        self._states: dict[str, dict[Name, tuple[Any, ...]]] = {}
+        """The result of `states_of` at the last check, by process."""
         self._leaders: dict[tuple[Name, int], int] = {}
 
     def committed_offset(self, name: Name) -> int:
@@ -150,24 +159,25 @@ class Watch:
         for each in self._machines:
             if each.may_have_lost:
                 self._check_new_broker(each)
-        for name, replica in replicas_of(machine.node):
-            if name[0] in (SCRATCH, COMPACTED):
-                continue  # Their committed batches are replaced by others.
-            life = machine.process.name, name
-            seen = self._seen.get(life)
-            if (
-                seen is None or seen.log is not replica.log
-            ):  # The partition may have been removed and added again.
-                seen = self._seen[life] = LastState(replica.log)
-            if replica.is_leader and seen.led_epoch != replica.epoch:
-                seen.led_epoch = replica.epoch
-                self._check_leader(machine, name, replica)
-            is_same = (replica.end_offset, replica.high_watermark) == (
-                seen.end_offset,
-                seen.high_watermark,
-            )
-            if not is_same:
-                self._check_replica(machine, name, replica, seen)
+        states, before = states_of(machine.node), self._states.get(machine.process.name, {})
+        if states != before:
+            self._states[machine.process.name] = states
+            for name, state in states.items():
+                # The committed batches of these two topics are replaced by others.
+                if state != before.get(name) and name[0] not in (SCRATCH, COMPACTED):
+                    self._check_log(machine, name, Replica(*state))
+
+    def _check_log(self, machine: Machine, name: Name, replica: Replica) -> None:
+        life = machine.process.name, name
+        seen = self._seen.get(life)
+        if seen is None or seen.log is not replica.log:  # A partition may be removed and return.
+            seen = self._seen[life] = LastState(replica.log)
+        if replica.is_leader and seen.led_epoch != replica.epoch:
+            seen.led_epoch = replica.epoch
+            self._check_leader(machine, name, replica)
+        self._check_replica(machine, name, replica, seen)
+        if name[0] == OFFSETS_TOPIC and replica.is_leader:
+            self.owners.check_coordinator(machine)
 
     def _check_replica(
         self, machine: Machine, name: Name, replica: Replica, seen: LastState
@@ -195,7 +205,8 @@ class Watch:
 
     def _compare(self, where: str, name: Name, replica: Replica, seen: LastState) -> None:
         known = self._committed.setdefault(name, [])
-        by_offset = {each.base_offset: each for each in known if each.next_offset > seen.compared}
+        first = bisect_right(known, seen.compared, key=lambda each: each.next_offset)
+        by_offset = {each.base_offset: each for each in known[first:]}
         for batch in batches_of(replica.log, seen.compared, replica.high_watermark):
             before = by_offset.get(batch.base_offset)
             if before is not None and before != batch:
@@ -234,8 +245,8 @@ class Watch:
         members, committed = self._members(name), self.committed_offset(name)
         for machine in self._machines:
             if machine.config.node_id in members and machine.is_ready and machine.node is not None:
-                replica = dict(replicas_of(machine.node)).get(name)
-                if replica is not None and replica.end_offset < committed:
+                state = states_of(machine.node).get(name)
+                if state is not None and (replica := Replica(*state)).end_offset < committed:
                     self._report(
                         f"in sync: {machine.name} is in the ISR or ELR of {name[0]}-{name[1]} and "
                         f"ends at {replica.end_offset}; {committed} is committed"
@@ -292,30 +303,22 @@ class Watch:
             self.violations.append(sentence)
 
 
-def replicas_of(node: Any) -> Iterator[tuple[Name, Replica]]:
-    """Yield all open logs of a node, the metadata log first."""
+def states_of(node: Any) -> dict[Name, tuple[Any, ...]]:
+    """Return the fields of `Replica` for all open logs of a node, the metadata log first.
+
+    This runs after each iteration, and plain tuples are much faster.
+    """
+    states: dict[Name, tuple[Any, ...]] = {}
     controller = getattr(node, "_controller", None)
-    if controller is not None and controller.committed_offset is not None:
+    if controller is not None and (committed := controller.committed_offset) is not None:
         log = getattr(controller._log, "_log", controller._log)
         leads = getattr(controller, "is_active", True)
-        yield (
-            METADATA_LOG,
-            Replica(log, log.log_end_offset, controller.committed_offset, leads, controller.epoch),
-        )
-    manager = getattr(node, "_replicas", None)
-    if manager is not None:
-        for name, partition in manager.partitions.items():
-            yield (
-                name,
-                Replica(
-                    partition.log,
-                    partition.log.log_end_offset,
-                    partition.high_watermark,
-                    getattr(partition, "is_leader", True),
-                    partition.leader_epoch,
-                    partition,
-                ),
-            )
+        states[METADATA_LOG] = log, log.log_end_offset, committed, leads, controller.epoch
+    if (manager := getattr(node, "_replicas", None)) is not None:
+        for name, each in manager.partitions.items():
+            log, epoch = each.log, each.leader_epoch
+            states[name] = log, log.log_end_offset, each.high_watermark, each.is_leader, epoch, each
+    return states
 
 
 def batches_of(log: Any, from_offset: int, end_offset: int) -> Iterator[Committed]:

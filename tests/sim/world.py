@@ -14,15 +14,18 @@ import asyncio
 import gc
 import traceback
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from random import Random
 from typing import Any
 
 from minikafka.broker.config import BrokerConfig
 from minikafka.client.admin import AdminClient, NewTopic
+from minikafka.client.administration.configs import ConfigResource
 from minikafka.client.consumer import Consumer
 from minikafka.client.errors import KafkaError
+from minikafka.client.record import ConsumerRecord
 from minikafka.history.check import check
 from minikafka.history.evidence import Promises
 from minikafka.protocol.errors import ErrorCode
@@ -31,14 +34,16 @@ from minikafka.protocol.records import iterate, iterate_batches
 from .as_events import events_of
 from .clients import (
     API_TIMEOUT_MS,
-    GROUP,
     REQUEST_TIMEOUT_MS,
+    SESSION_TIMEOUT_MS,
     TOPIC,
     Client,
+    ConsumerClient,
     MemberClient,
     ReadingClient,
     SendingClient,
     UnsafeClient,
+    Visitor,
 )
 from .cluster_check import check_history
 from .cluster_history import ClusterHistory, Replica
@@ -51,7 +56,18 @@ from .operator import OperatorClient
 from .pipelining import PipeliningClient
 from .process import Process
 from .setup import Setup
-from .watch import COMPACTED, READ_BYTES, Watch
+from .share_history import check_shares
+from .sharing import (
+    DEAD_LETTERS,
+    JOBS,
+    WORKERS,
+    JobClient,
+    WorkingClient,
+    group_configs,
+    noting_deliveries,
+    origin_of,
+)
+from .watch import COMPACTED, GROUP, READ_BYTES, Watch
 
 CLIENT_PORT, CONTROL_PORT = 9092, 19092
 START_S = 60.0
@@ -79,6 +95,8 @@ class Result:
     acknowledged: int = 0
     faults: Counter[str] = field(default_factory=Counter[str])
     operated: Counter[str] = field(default_factory=Counter[str])
+    groups: Counter[str] = field(default_factory=Counter[str])
+    """What has happened in the group and in the share group."""
     leader_changes: int = 0
     turns: int = 0
     virtual_s: float = 0.0
@@ -91,6 +109,7 @@ class World:
         self.setup = setup
         self.loop = SimulatedLoop(self._random_for("loop"))
         self.history = ClusterHistory()
+        self.history.shares.delivery_limit = setup.shares.delivery_limit
         self.violations: list[str] = []
         self.loop.max_turns = MAX_TURNS
         network = self.loop.network
@@ -101,7 +120,7 @@ class World:
         self.clients = self._make_clients()
         dice = self._random_for("nemesis")
         self.nemesis = Nemesis(self.loop, setup, self.machines, self.clients, dice, self.watch)
-        self._by_process: dict[str, Machine] = {each.name: each for each in self.machines}
+        self._by_host = {each.host: each for each in self.machines}
         self.loop.after_turn = self._check_invariants
         self.loop.set_exception_handler(self._failed)
 
@@ -111,7 +130,8 @@ class World:
         gc.disable()  # Its timing is not deterministic, and it may close unreferenced coroutines.
         try:
             asyncio.set_event_loop(self.loop)
-            self.loop.run_until_complete(self._main())
+            with noting_deliveries(self.history.shares):
+                self.loop.run_until_complete(self._main())
         except Exception as error:  # noqa: BLE001 - any error is a violation
             self.violations.append(f"{type(error).__name__}: {error}")
             if not isinstance(error, LivenessError):
@@ -127,7 +147,7 @@ class World:
         history, loop = self.history, self.loop
         return Result(
             self.setup,
-            [*self.watch.violations, *self.violations],
+            [*self.watch.violations, *self.watch.owners.violations, *self.violations],
             self._doubts(),
             loop.trace.hash,
             list(loop.trace.recent),
@@ -135,6 +155,7 @@ class World:
             sum(send.outcome == "ok" for send in history.sends),
             self.nemesis.fired,
             history.operated,
+            self.watch.owners.counts + history.shares.counts(),
             self.watch.leader_changes,
             loop.turns,
             loop.now_s,
@@ -156,6 +177,8 @@ class World:
             doubts.append("fewer than half of the first operations were acknowledged")
         if self.setup.nodes > 1 and not self.watch.moves:
             doubts.append("no leader changed")
+        if self.setup.shares.members and not self.history.shares.counts()["accept"]:
+            doubts.append("no acceptance was confirmed")
         missing = [each for each in self.setup.faults if not self.nemesis.fired[each]]
         if missing:
             doubts.append(f"faults that did not occur: {' '.join(missing)}")
@@ -187,7 +210,13 @@ class World:
             "offsets_topic_num_partitions": 2,
             "offsets_retention_check_interval_ms": 10 if setup.operations else 1000,
             "transaction_state_log_num_partitions": 2,
+            "share_coordinator_state_topic_num_partitions": 2,
+            "group_share_min_record_lock_duration_ms": 1000,
         }
+        for kind in ("group_consumer", "group_share"):
+            for name in (kind, f"{kind}_min"):
+                options[f"{name}_session_timeout_ms"] = SESSION_TIMEOUT_MS
+                options[f"{name}_heartbeat_interval_ms"] = SESSION_TIMEOUT_MS // 3
         if setup.nodes > 1:
             voters = range(1, setup.nodes - setup.observers + 1)
             if node_id in voters:
@@ -211,11 +240,16 @@ class World:
             *[CountsReader] * bool(setup.counters),
             *[PipeliningClient] * ("first-batch" in setup.faults),
             *[KeyClient] * ("away" in setup.faults),
+            *[ConsumerClient] * setup.consumers,
+            *[JobClient] * bool(setup.shares.members),
+            *[WorkingClient] * setup.shares.members,
         ]
+        hosts = sum(not kind.is_guest for kind in kinds)
         return [
             kind(
                 self.loop,
-                f"127.0.2.{number}",
+                number,
+                f"127.0.2.{(number - 1) % hosts + 1}",
                 self.bootstrap,
                 setup,
                 self.history,
@@ -229,7 +263,7 @@ class World:
 
     def _check_invariants(self, processes: list[Process]) -> None:
         for process in processes:
-            machine = self._by_process.get(process.name.partition(".")[0])
+            machine = self._by_host.get(process.host)
             if machine is not None and machine.process is process:
                 self.watch.check(machine)
 
@@ -249,8 +283,10 @@ class World:
         for machine in self.machines:
             machine.start()
         await self._until(lambda: all(each.is_ready for each in self.machines), "start", START_S)
+        if self.setup.shares.members:  # First, so that each node with the topic has the configs.
+            await self._as_client(self._prepare(self._configure_share_group))
         for topic in self._topics():
-            await self._as_client(self._create_topic(topic))
+            await self._as_client(self._prepare(partial(_create_topic, topic)))
         for client in self.clients:
             client.start()
         await asyncio.sleep(2)
@@ -260,8 +296,10 @@ class World:
         await self._as_client(self._read_all())
         if self.setup.counters:
             await self._as_client(self._read_counts())
+        if self.setup.shares.members:
+            await self._as_client(self._read_jobs())
         self._read_disks()
-        self.violations += check_history(self.history)
+        self.violations += check_history(self.history) + check_shares(self.history.shares)
         self._run_history_checker()
 
     def _run_history_checker(self) -> None:
@@ -282,19 +320,28 @@ class World:
             yield NewTopic(COUNTS, COUNTS_PARTITIONS, setup.replication_factor, configs)
         if "away" in setup.faults:
             yield NewTopic(COMPACTED, 1, 3, COMPACTED_CONFIGS)
+        if setup.shares.members:
+            yield NewTopic(JOBS, setup.shares.partitions, setup.replication_factor, configs)
+        if setup.shares.has_dead_letters:
+            enabled = configs | {"errors.deadletterqueue.group.enable": "true"}
+            yield NewTopic(DEAD_LETTERS, 1, setup.replication_factor, enabled)
 
-    async def _create_topic(self, topic: NewTopic) -> None:
+    async def _configure_share_group(self, admin: AdminClient) -> None:
+        await admin.alter_configs({ConfigResource.group(WORKERS): group_configs(self.setup.shares)})
+
+    async def _prepare(self, step: Callable[[AdminClient], Awaitable[None]]) -> None:
+        """Repeat a step until the new cluster has carried it out."""
         give_up_s = self.loop.now_s + START_S
         while True:
             try:
                 async with AdminClient(**self._client_options("admin")) as admin:
-                    await admin.create_topics([topic])
+                    await step(admin)
                 return
             except KafkaError as error:
                 if error.code == ErrorCode.TOPIC_ALREADY_EXISTS:
                     return
                 if self.loop.now_s > give_up_s:
-                    raise LivenessError(f"the topic is not created: {error}") from error
+                    raise LivenessError(f"the cluster is not prepared: {error}") from error
             await asyncio.sleep(0.5)
 
     def _client_options(self, client_id: str) -> dict[str, Any]:
@@ -312,13 +359,17 @@ class World:
                 machine.start()
         await asyncio.sleep(CHECK_EVERY_S)
         for client in self.clients:
-            client.is_over = not isinstance(client, MemberClient | CountingClient)
+            client.is_over = not isinstance(client, MemberClient | CountingClient | Visitor)
+            if isinstance(client, Visitor):
+                client.is_settled = True
         await self._until(self._are_clients_done, "clients finish")
         await self._until(self._is_healthy, "replicas are in sync")
         await self._until(lambda: all(map(self.watch.has_recovered, self.machines)), "voters vote")
         await self._until(self._is_group_at_the_end, "the group reaches the end")
         if self.setup.counters:
             await self._as_client(self._count_to_the_end())
+        if self.setup.shares.members:
+            await self._as_client(self._work_to_the_end())
         for client in self.clients:
             client.is_over = True
         await self._until(self._are_clients_done, "members leave")
@@ -340,6 +391,21 @@ class World:
                     give_up_s, known = self.loop.now_s + LIVENESS_S, committed
                 if self.loop.now_s > give_up_s:
                     raise LivenessError(f"the counters have committed {committed}, not {ends}")
+                await asyncio.sleep(CHECK_EVERY_S)
+
+    async def _work_to_the_end(self) -> None:
+        """Wait until the share group has finished all jobs; LIVENESS_S limits each step."""
+        give_up_s, known = self.loop.now_s + LIVENESS_S, {}
+        async with AdminClient(**self._client_options("admin")) as admin:
+            while True:
+                offsets = await admin.list_share_group_offsets(WORKERS)
+                starts = {name.partition: each.start_offset for name, each in offsets.items()}
+                if starts == self._ends(JOBS):
+                    return
+                if offsets != known:
+                    give_up_s, known = self.loop.now_s + LIVENESS_S, offsets
+                if self.loop.now_s > give_up_s:
+                    raise LivenessError(f"the share group stays at {offsets}; {self._state()}")
                 await asyncio.sleep(CHECK_EVERY_S)
 
     def _are_transactions_over(self) -> bool:
@@ -379,9 +445,11 @@ class World:
         return True
 
     def _is_group_at_the_end(self) -> bool:
-        """Whether the members of the group, if there are any, have read up to the end."""
-        if not self.setup.members:
+        """Whether the members of the group, if it has any, are stable and have read everything."""
+        if not self.setup.members + self.setup.consumers:
             return True
+        if not self.watch.owners.is_stable(self.setup.partitions):
+            return False
         seen: dict[int, int] = {}
         for poll in self.history.polls:
             if poll.is_member:
@@ -389,14 +457,14 @@ class World:
                     seen[partition] = max(seen.get(partition, 0), records[-1][0] + 1)
         return all(seen.get(index, 0) >= end for index, end in self._ends().items())
 
-    def _ends(self) -> dict[int, int]:
-        """Return the end of each partition of the topic that all clients use."""
+    def _ends(self, topic: str = TOPIC) -> dict[int, int]:
+        """Return the end of each partition of a topic."""
         return {
             name[1]: partition.log.log_end_offset
             for machine in self.machines
             if machine.node is not None
             for name, partition in machine.node._replicas.partitions.items()
-            if name[0] == TOPIC
+            if name[0] == topic
         }
 
     def _state(self) -> str:
@@ -442,23 +510,34 @@ class World:
 
     async def _read_counts(self) -> None:
         """Read the counts of all committed transactions."""
+        self.history.counts = {index: [] for index in range(COUNTS_PARTITIONS)}
+        for each in await self._read_topic(COUNTS, COUNTS_PARTITIONS, "read_committed"):
+            self.history.counts[each.partition].append((each.offset, each.value))
+
+    async def _read_jobs(self) -> None:
+        """Read the jobs as the share group sees them, and their dead letters."""
+        shares, history = self.setup.shares, self.history.shares
+        jobs = await self._read_topic(JOBS, shares.partitions, shares.isolation_level)
+        history.final = {(each.partition, each.offset): each.value for each in jobs}
+        if shares.has_dead_letters:
+            letters = await self._read_topic(DEAD_LETTERS, 1, "read_uncommitted")
+            history.letters = [(origin_of(each), each.value) for each in letters]
+
+    async def _read_topic(self, topic: str, partitions: int, level: Any) -> list[ConsumerRecord]:
         give_up_s = self.loop.now_s + LIVENESS_S
-        consumer = Consumer(
-            auto_offset_reset="earliest",
-            isolation_level="read_committed",
-            **self._client_options("last-counts-reader"),
-        )
-        names = [(COUNTS, index) for index in range(COUNTS_PARTITIONS)]
+        options = self._client_options(f"last-{topic}-reader")
+        consumer = Consumer(auto_offset_reset="earliest", isolation_level=level, **options)
+        names = [(topic, index) for index in range(partitions)]
         consumer.assign(names)
-        self.history.counts = {index: [] for _, index in names}
+        found: list[ConsumerRecord] = []
         async with consumer:
             ends = await consumer.end_offsets(names)
             while any([await consumer.position(name) < end for name, end in ends.items()]):
-                for name, records in (await consumer.getmany(500)).items():
-                    found = [(each.offset, each.value) for each in records]
-                    self.history.counts[name.partition] += found
+                for records in (await consumer.getmany(500)).values():
+                    found += records
                 if self.loop.now_s > give_up_s:
-                    raise LivenessError("the last reader of the counts does not reach the end")
+                    raise LivenessError(f"the last reader of {topic} does not reach the end")
+        return found
 
     def _read_disks(self) -> None:
         for machine in self.machines:
@@ -471,6 +550,10 @@ class World:
                     )
                 elif topic == COMPACTED:
                     self.history.replica_keys[machine.config.node_id] = keys_of(partition)
+
+
+async def _create_topic(topic: NewTopic, admin: AdminClient) -> None:
+    await admin.create_topics([topic])
 
 
 def _end_of(records: list[tuple[int, bytes]]) -> int:
