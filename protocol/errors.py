@@ -275,7 +275,8 @@ def error_class(code: ErrorCode) -> type[KafkaError]:
 
 def __getattr__(name: str) -> type[KafkaError]:
     """Return a subclass by name, such as `errors.NotCoordinator` (PEP 562)."""
-    for code in ErrorCode:
-        if code is not ErrorCode.NONE and code.name.title().replace("_", "") == name:
-            return error_class(code)
+    if name[:1].isupper():  # Each import from this module asks for `__path__`.
+        for code in ErrorCode:
+            if code is not ErrorCode.NONE and code.name.title().replace("_", "") == name:
+                return error_class(code)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
