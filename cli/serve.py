@@ -5,12 +5,14 @@ The imports of this file are part of the start-up time of a node: the broker and
 client or rich.
 """
 
+import gc
 import json
 import logging
 import os
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Generator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import click
@@ -153,8 +155,8 @@ def serve(
     set_up_logging(config.log_format, config.log_level)
     for warning in warnings:
         logging.getLogger("minikafka.node").warning("%s", warning)
-    # Not at the top: a wrong option is reported sooner.
-    from ..broker import data_dir, node, node_process
+    with _without_collections():  # Not at the top: a wrong option is reported sooner.
+        from ..broker import data_dir, node, node_process
 
     run_node = run_node or node_process.run
     try:
@@ -173,6 +175,17 @@ def serve(
         raise click.UsageError(str(error)) from error
     except node.NodeError as error:
         raise Failure(str(error)) from error
+
+
+@contextmanager
+def _without_collections() -> Generator[None, None, None]:
+    """Keep the garbage collector away from the modules that are imported here: they never die."""
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def _run_with_ui(
