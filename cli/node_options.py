@@ -51,7 +51,8 @@ def build_config(
     elif file is not None:
         merged |= _checked(f"{file}: ", read_file(file))
     for variable, value in environment.items():
-        _checked(f"environment variable {variable}: ", read_environment({variable: value}))
+        if options := read_environment({variable: value}):
+            _checked(f"environment variable {variable}: ", options)
     merged |= in_milliseconds(read_environment(environment))
     # An option of a listener has several spellings, and the last one counts.
     merged = {name: text for name, text in merged.items() if name not in command_line}
