@@ -9,7 +9,7 @@ from ...protocol.api.incremental_alter_configs import (
 from ..controller.alterations import Alteration, OptionChange
 from .context import Context
 from .exchange import Exchange
-from .shared.configs import alter_all
+from .shared.alterations import alter_all
 
 
 async def handle(

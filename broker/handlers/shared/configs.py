@@ -1,4 +1,4 @@
-"""Describe and change options: shared by DescribeConfigs, CreateTopics and both AlterConfigs APIs.
+"""Describes options, for DescribeConfigs and CreateTopics.
 
 A `ConfigEntry` is an option as responses contain it. Its synonyms are all values that exist for the
 option, the one in force first:
@@ -16,9 +16,7 @@ broker are not options of this program: BrokerFacts, and times in hours and minu
 The value of a Secret is sensitive: responses contain none, not even in synonyms.
 """
 
-import logging
-from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from ....protocol.api.describe_configs import (
@@ -26,15 +24,10 @@ from ....protocol.api.describe_configs import (
     ConfigType,
     DescribeConfigsSynonym,
 )
-from ....protocol.errors import ErrorCode
 from ... import config
-from ...config import BrokerConfig, TopicConfig
-from ...controller.alterations import Alteration, alter_configs
-from ...controller.command import CommandResult
+from ...config import BrokerConfig
 from ...controller.configs import ConfigLayers, LiveConfig
-from ...controller.features import with_needed_format
-from ...controller.image import Image, TopicImage
-from ...controller.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
+from ...controller.image import TopicImage
 from ...group_config import GroupConfig
 from ...options import (
     OptionRule,
@@ -42,17 +35,7 @@ from ...options import (
     option_rules,
     option_text,
     option_texts,
-    warn_of_no_effect,
 )
-from ..context import Context
-
-log = logging.getLogger("minikafka.configs")
-
-_CONFIG_CLASSES: Mapping[type, type] = {
-    TopicConfigsChanged: TopicConfig,
-    BrokerConfigsChanged: BrokerConfig,
-    GroupConfigsChanged: GroupConfig,
-}
 
 
 class ConfigEntry(NamedTuple):
@@ -183,34 +166,3 @@ def _synonyms(
         for source, texts in by_source.items()
         if name in texts
     ]
-
-
-async def alter_all(
-    alterations: Sequence[Alteration], validate_only: bool, context: Context
-) -> list[CommandResult]:
-    """Change the options of each resource independently; they are in force on return."""
-    count = Counter((each.resource_type, each.resource_name) for each in alterations)
-    decisions: list[CommandResult] = []
-    for alteration in alterations:
-        if count[alteration.resource_type, alteration.resource_name] > 1:
-            message = "a config resource appears more than once in the request"
-            decisions.append(CommandResult([], ErrorCode.INVALID_REQUEST, message))
-        else:
-            decisions.append(await _alter(alteration, validate_only, context))
-    return decisions
-
-
-async def _alter(alteration: Alteration, validate_only: bool, context: Context) -> CommandResult:
-    def decide(image: Image) -> CommandResult:
-        decision = alter_configs(image, context.config, alteration)
-        own_id, voters = context.config.node_id, context.controller.voters
-        decision = with_needed_format(decision, image, own_id, voters)
-        return decision.without_records() if validate_only else decision
-
-    decision = await context.controller.submit(decide)
-    for record in decision.records:
-        if isinstance(record, TopicConfigsChanged | BrokerConfigsChanged | GroupConfigsChanged):
-            changes = [name for name, text in record.changes.items() if text is not None]
-            for warning in warn_of_no_effect(_CONFIG_CLASSES[type(record)], changes):
-                log.warning("%s", warning)
-    return decision

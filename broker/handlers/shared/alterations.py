@@ -1,0 +1,57 @@
+"""Changes the options of topics, brokers and groups, for both AlterConfigs APIs."""
+
+import logging
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+from ....protocol.errors import ErrorCode
+from ...config import BrokerConfig, TopicConfig
+from ...controller.alterations import Alteration, alter_configs
+from ...controller.command import CommandResult
+from ...controller.features import with_needed_format
+from ...controller.image import Image
+from ...controller.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
+from ...group_config import GroupConfig
+from ...options import (
+    warn_of_no_effect,
+)
+from ..context import Context
+
+log = logging.getLogger("minikafka.configs")
+
+_CONFIG_CLASSES: Mapping[type, type] = {
+    TopicConfigsChanged: TopicConfig,
+    BrokerConfigsChanged: BrokerConfig,
+    GroupConfigsChanged: GroupConfig,
+}
+
+
+async def alter_all(
+    alterations: Sequence[Alteration], validate_only: bool, context: Context
+) -> list[CommandResult]:
+    """Change the options of each resource independently; they are in force on return."""
+    count = Counter((each.resource_type, each.resource_name) for each in alterations)
+    decisions: list[CommandResult] = []
+    for alteration in alterations:
+        if count[alteration.resource_type, alteration.resource_name] > 1:
+            message = "a config resource appears more than once in the request"
+            decisions.append(CommandResult([], ErrorCode.INVALID_REQUEST, message))
+        else:
+            decisions.append(await _alter(alteration, validate_only, context))
+    return decisions
+
+
+async def _alter(alteration: Alteration, validate_only: bool, context: Context) -> CommandResult:
+    def decide(image: Image) -> CommandResult:
+        decision = alter_configs(image, context.config, alteration)
+        own_id, voters = context.config.node_id, context.controller.voters
+        decision = with_needed_format(decision, image, own_id, voters)
+        return decision.without_records() if validate_only else decision
+
+    decision = await context.controller.submit(decide)
+    for record in decision.records:
+        if isinstance(record, TopicConfigsChanged | BrokerConfigsChanged | GroupConfigsChanged):
+            changes = [name for name, text in record.changes.items() if text is not None]
+            for warning in warn_of_no_effect(_CONFIG_CLASSES[type(record)], changes):
+                log.warning("%s", warning)
+    return decision
