@@ -15,7 +15,7 @@ for one of its mechanisms, with `listener.name.NAME.MECHANISM.` (KIP-103, KIP-22
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import cache
 from typing import Any, NamedTuple
 
@@ -25,6 +25,7 @@ from ..protocol.compression import (
     ZSTD_DEFAULT_LEVEL,
     CompressionType,
 )
+from ..protocol.lazy_dataclass import dataclass
 from .options import (
     ConfigError,
     Form,

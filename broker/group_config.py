@@ -8,10 +8,10 @@ Left out: the options of Streams groups.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
 
 from ..protocol.api.list_offsets import EARLIEST_TIMESTAMP, LATEST_TIMESTAMP
+from ..protocol.lazy_dataclass import dataclass
 from ..protocol.offset_reset import BY_DURATION, duration_ms
 from .config import GROUP_LIMITS, BrokerConfig, inherited_values
 from .options import Form, field_name, inherited, option, option_name

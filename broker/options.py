@@ -10,8 +10,9 @@ import functools
 import math
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from typing import Any, NamedTuple
+
+from ..protocol.lazy_dataclass import dataclass
 
 _TRUE_OR_FALSE = {"true": True, "false": False}
 _NUMBER = re.compile(r"[+-]?\d{1,19}", re.ASCII)

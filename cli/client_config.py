@@ -10,12 +10,13 @@ starts its own, `is_for` keeps the credentials away from a cluster that the file
 import os
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 from click.core import ParameterSource
 
+from ..protocol.lazy_dataclass import dataclass
 from . import text_encoding
 
 if TYPE_CHECKING:

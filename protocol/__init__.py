@@ -3,6 +3,7 @@
 primitives            integers, strings and arrays, with their size limits
 codec, schema         declare a message once: its fields, and the versions that have each field
 compiler              generates Python source for each version of a message
+lazy_dataclass        dataclasses that cost little at import
 header                request and response headers, and the frame around a message
 api/                  the messages, one module per API
 acls                  access control lists, and filters for them

@@ -18,10 +18,10 @@ binary format.
 
 import dataclasses
 from collections.abc import Callable
-from dataclasses import dataclass
 from struct import error as struct_error
-from typing import Any, TypeVar, cast, dataclass_transform
+from typing import Any, Literal, TypeVar, cast, dataclass_transform
 
+from .lazy_dataclass import dataclass
 from .primitives import Buffer, ProtocolError
 from .schema import (
     ZERO,
@@ -108,38 +108,38 @@ def decode(cls: type[T], view: memoryview, version: int, position: int = 0) -> t
 
 def encoder_of(cls: type, version: int) -> Encoder:
     """Return the compiled encoder `(message, append)` of this version."""
-    schema = schema_of(cls)
-    encoder = schema.encoders.get(version)
-    return encoder if encoder is not None else _compile(cls, version)[0]
+    encoders = schema_of(cls).encoders
+    if version not in encoders:
+        encoders[version] = _compile(cls, version, "encode")
+    return encoders[version]
 
 
 def decoder_of(cls: type, version: int) -> Decoder:
     """Return the compiled decoder `(view, position) -> (message, position)` of this version."""
-    schema = schema_of(cls)
-    decoder = schema.decoders.get(version)
-    return decoder if decoder is not None else _compile(cls, version)[1]
+    decoders = schema_of(cls).decoders
+    if version not in decoders:
+        decoders[version] = _compile(cls, version, "decode")
+    return decoders[version]
 
 
 def source(cls: type, version: int) -> str:
     """Return the generated Python source of the encoder and decoder."""
     from .compiler import generate
 
-    return generate(cls, version).text
+    return f"{generate(cls, version, 'encode').text}\n{generate(cls, version, 'decode').text}"
 
 
-def _compile(cls: type, version: int) -> tuple[Encoder, Decoder]:
+def _compile(cls: type, version: int, function: Literal["encode", "decode"]) -> Any:
     from .compiler import generate
 
     schema = schema_of(cls)
     if version not in schema.versions:
         raise ValueError(f"{schema.name} has no version {version}")
-    generated = generate(cls, version)
+    generated = generate(cls, version, function)
     namespace = dict(generated.names)
     # The source is safe to execute: its names come from the declarations, not from the network.
     exec(compile(generated.text, f"<{schema.name} v{version}>", "exec"), namespace)  # noqa: S102
-    encoder, decoder = namespace["encode"], namespace["decode"]
-    schema.encoders[version], schema.decoders[version] = encoder, decoder
-    return encoder, decoder
+    return namespace[function]
 
 
 def _declare(

@@ -22,12 +22,12 @@ For a response, both grow with its size.
 """
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from itertools import groupby
 from struct import Struct
-from typing import Any
+from typing import Any, Literal
 
 from . import primitives
+from .lazy_dataclass import dataclass
 from .primitives import BYTES, STRING, Fixed, Variable
 from .schema import Array, FieldDeclaration, FieldType, Schema, Versions, schema_of
 
@@ -42,16 +42,14 @@ class Generated:
     names: dict[str, Any]
 
 
-def generate(cls: type, version: int) -> Generated:
-    """Generate the encoder and decoder for one version of a message."""
+def generate(cls: type, version: int, function: Literal["encode", "decode"]) -> Generated:
+    """Generate the encoder or the decoder for one version of a message."""
     names = {name: value for name, value in vars(primitives).items() if name.islower()}
     names |= {"ProtocolError": primitives.ProtocolError, "cannot_carry": cannot_carry}
     names |= {"max_cost": primitives.MAX_COST, "max_plain_bytes": primitives.MAX_PLAIN_BYTES}
-    encoder = _Encoder(schema_of(cls), version, names)
-    encoder.function(cls)
-    decoder = _Decoder(schema_of(cls), version, names)
-    decoder.function(cls)
-    return Generated("\n".join([*encoder.lines, "", *decoder.lines, ""]), names)
+    source = (_Encoder if function == "encode" else _Decoder)(schema_of(cls), version, names)
+    source.function(cls)
+    return Generated("\n".join([*source.lines, ""]), names)
 
 
 def cannot_carry(message: str, field: str, version: int) -> ValueError:

@@ -20,9 +20,10 @@ large cluster has large responses.
 """
 
 from collections.abc import Sized
-from dataclasses import dataclass
 from struct import Struct
 from typing import Any
+
+from .lazy_dataclass import dataclass
 
 MAX_COST = 600_000
 """The budget of one request, equivalent to less than 32 MiB of objects.

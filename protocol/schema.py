@@ -9,9 +9,9 @@ them.
 import dataclasses
 import functools
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any, cast
 
+from .lazy_dataclass import dataclass
 from .primitives import Buffer, Fixed, Variable
 
 Encoder = Callable[[Any, Callable[[Buffer], None]], None]

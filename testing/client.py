@@ -20,7 +20,7 @@ from ..client.record import RecordMetadata
 from ..client.security import connector_of
 from ..protocol.api import api_versions, metadata, produce
 from ..protocol.api.create_topics import BROKER_DEFAULT
-from ..protocol.codec import encoder_of
+from ..protocol.codec import decoder_of, encoder_of
 from ..protocol.errors import ErrorCode
 from ..protocol.schema import schema_of
 
@@ -92,9 +92,11 @@ class Client:
 def prepare() -> None:
     """Do what the first record would wait for: start the thread, and compile the messages."""
     background_loop()
-    for message in (
-        *(api_versions.ApiVersionsRequest, api_versions.ApiVersionsResponse),
-        *(metadata.MetadataRequest, metadata.MetadataResponse),
-        *(produce.ProduceRequest, produce.ProduceResponse),
+    for request, response in (
+        (api_versions.ApiVersionsRequest, api_versions.ApiVersionsResponse),
+        (metadata.MetadataRequest, metadata.MetadataResponse),
+        (produce.ProduceRequest, produce.ProduceResponse),
     ):
-        encoder_of(message, schema_of(message).versions.last)
+        version = schema_of(request).versions.last
+        encoder_of(request, version)
+        decoder_of(response, version)

@@ -35,7 +35,6 @@ import asyncio
 import math
 from collections import deque
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from struct import Struct
 from typing import Any, Final, TypeVar
 
@@ -51,6 +50,7 @@ from ..protocol.header import (
     has_flexible_request_header,
     has_flexible_response_header,
 )
+from ..protocol.lazy_dataclass import dataclass
 from ..protocol.primitives import ProtocolError, skip_tags
 from ..protocol.schema import schema_of
 from .errors import CannotConnect, KafkaTimeout, NetworkException, UnsupportedByCluster

@@ -12,11 +12,11 @@ modules for TLS and SASL are imported on use.
 import asyncio
 import contextlib
 from collections.abc import Callable
-from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from ..protocol.errors import KafkaError
+from ..protocol.lazy_dataclass import dataclass
 from .connection import SOFTWARE_NAME, Connection
 from .control_connection import ControlConnection
 from .errors import (

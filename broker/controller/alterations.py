@@ -14,13 +14,14 @@ acknowledge records that they lack.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
 from ...protocol.api.describe_configs import ConfigResourceType
 from ...protocol.api.incremental_alter_configs import AlterConfigOperation
 from ...protocol.errors import ErrorCode
+from ...protocol.lazy_dataclass import dataclass
 from ..config import (
     BrokerConfig,
     BrokerFacts,

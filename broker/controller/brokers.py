@@ -34,12 +34,13 @@ Invariants:
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 from typing import Any
 
 from ...protocol.control import Heartbeat, HeartbeatAnswer, RegisterBroker
 from ...protocol.errors import ErrorCode
+from ...protocol.lazy_dataclass import dataclass
 from ..config import BrokerConfig
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord

@@ -6,10 +6,11 @@ arguments.
 """
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 from ...protocol.errors import ErrorCode
+from ...protocol.lazy_dataclass import dataclass
 from ..raft.records import ClusterCreated, MetadataRecord
 from .image import Image
 

@@ -7,8 +7,9 @@ A topic's options are deleted with it; a new topic with the same name starts wit
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import field, fields, replace
 
+from ...protocol.lazy_dataclass import dataclass
 from ..config import Address
 from ..raft.messages import NO_NODE, UnknownRecord
 from ..raft.records import (

@@ -34,9 +34,10 @@ an outdated one. There is no leader recovery state (KIP-704).
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import field, fields, replace
 from enum import Enum
 
+from ...protocol.lazy_dataclass import dataclass
 from ..config import BrokerConfig, TopicConfig
 from ..options import read_valid_options
 from ..raft.messages import NO_NODE, EpochAndOffset

@@ -7,10 +7,11 @@ Some of them may be unavailable; their replicas join the ISR later.
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
+from ...protocol.lazy_dataclass import dataclass
 from ..config import BrokerConfig, TopicConfig
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..options import ConfigError, canonical_texts

@@ -9,10 +9,10 @@ A row of `INTERNAL_TOPICS` is all that the rest of the broker knows of a coordin
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from ...protocol.errors import ErrorCode
+from ...protocol.lazy_dataclass import dataclass
 from ..config import BrokerConfig
 
 OFFSETS_TOPIC: Final = "__consumer_offsets"

@@ -2,9 +2,10 @@
 
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING
 
+from ...protocol.lazy_dataclass import dataclass
 from ..config import BrokerConfig
 from ..controller.configs import LiveConfig
 from ..controller.controller import Controller

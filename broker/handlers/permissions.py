@@ -10,11 +10,11 @@
 """
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
 from ...protocol.acls import CLUSTER_NAME, RESOURCE_OPERATIONS, AclOperation, ResourceType
 from ...protocol.errors import ErrorCode
+from ...protocol.lazy_dataclass import dataclass
 
 READ, WRITE = AclOperation.READ, AclOperation.WRITE
 CREATE, DELETE, ALTER = AclOperation.CREATE, AclOperation.DELETE, AclOperation.ALTER

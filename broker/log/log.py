@@ -33,10 +33,10 @@ as in Kafka, so a log without timestamps rolls by size only.
 
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 
 from ...protocol.batch import CONTROL_BIT, MAX_BATCH_OFFSETS, BatchHeader
+from ...protocol.lazy_dataclass import dataclass
 from ...protocol.markers import Marker
 from . import time_lookup
 from .aborted import AbortedTransaction, AbortedTransactions

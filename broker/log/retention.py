@@ -16,8 +16,9 @@ Not supported: retention in tiered storage.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Protocol
+
+from ...protocol.lazy_dataclass import dataclass
 
 UNLIMITED = -1
 

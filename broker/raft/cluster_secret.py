@@ -21,10 +21,10 @@ nor encrypted: an attacker who can change packets between two nodes does not nee
 import hmac
 import logging
 import stat
-from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ...protocol.lazy_dataclass import dataclass
 from ..options import ConfigError
 
 if TYPE_CHECKING:

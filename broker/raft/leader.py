@@ -18,9 +18,9 @@ These tables have only the other voters; the leader counts as one more.
 
 from collections import deque
 from collections.abc import Iterable
-from dataclasses import dataclass
 from typing import Any
 
+from ...protocol.lazy_dataclass import dataclass
 from .messages import (
     NO_NODE,
     Batch,

@@ -21,9 +21,10 @@ called, the state machine sends nothing. If the disk is full, call `Raft.write_f
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from enum import Enum
 from typing import Any, ClassVar, NamedTuple, TypeAlias
+
+from ...protocol.lazy_dataclass import dataclass
 
 METADATA_TOPIC = "__cluster_metadata"
 

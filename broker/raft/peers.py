@@ -11,12 +11,13 @@ others do not respond.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import partial
 from random import Random
 from typing import Any, Final, TypeVar
 
 from ...protocol.control import AlterPartition, Heartbeat, RegisterBroker, Voters, WhoVotes
+from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import ProtocolError
 from ...transport.connector import PLAINTEXT, Connector
 from ..config import Address, format_address

@@ -15,7 +15,9 @@ starting node finds the missing ones in the log.
 """
 
 from bisect import bisect_left, bisect_right
-from dataclasses import dataclass, field
+from dataclasses import field
+
+from ...protocol.lazy_dataclass import dataclass
 
 UNDEFINED = -1
 

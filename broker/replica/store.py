@@ -19,11 +19,11 @@ import asyncio
 import logging
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from types import MappingProxyType
 
 from ...protocol.batch import MAX_SEQUENCE
+from ...protocol.lazy_dataclass import dataclass
 from ..config import TopicConfig
 from ..log import checkpoints, last_run
 from ..log.checkpoints import (

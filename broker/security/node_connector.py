@@ -8,10 +8,10 @@ SASL   with a cluster secret, as NODE_USER; the control port has its own proof o
 import asyncio
 import contextlib
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Final
 
 from ...protocol.control import NODE_ANSWERS, WhoVotes
+from ...protocol.lazy_dataclass import dataclass
 from ...protocol.sasl import PLAIN, read_jaas
 from ...protocol.scram import HASHES
 from ...transport.connection import SOFTWARE_NAME, Connection
