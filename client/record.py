@@ -62,10 +62,12 @@ class ShareRecord(ConsumerRecord):
     """A record from a share group. `delivery_count` is 1 at its first delivery to any member."""
 
     delivery_count: int = 0
+    topic_id: bytes = b""
+    """A topic that is created again has another id, and other records at the same offsets."""
 
     @classmethod
-    def of(cls, fields: Iterable[Any], delivery_count: int) -> Self:
+    def of(cls, fields: Iterable[Any], delivery_count: int, topic_id: bytes) -> Self:
         """Create a record from the fields of a ConsumerRecord."""
         record = cls._make(fields)
-        record.delivery_count = delivery_count
+        record.delivery_count, record.topic_id = delivery_count, topic_id
         return record

@@ -309,10 +309,6 @@ class ShareConsumer(Client[_Parts]):
             await fetcher.updated.wait(until_ms)
         return self._from_buffer(fetcher, len(fetcher.buffer))
 
-    def topic_id(self, topic: str) -> bytes:
-        """For a Worker, return the id of a topic that it reads; 16 zero bytes if it is unknown."""
-        return self._require_running().network.metadata.topic_id(topic)
-
     def known_servers(self) -> list[str]:
         """For a Worker, return bootstrap servers and brokers: the first may have gone by now."""
         brokers = self._running.network.metadata.brokers.values() if self._running else ()
@@ -407,7 +403,8 @@ class ShareConsumer(Client[_Parts]):
                 self._deserializers, (record.key, record.value), strict=True
             )
         )
-        return ShareRecord.of(record._replace(key=key, value=value), record.delivery_count)
+        fields = record._replace(key=key, value=value)
+        return ShareRecord.of(fields, record.delivery_count, record.topic_id)
 
     def _raise_refusal(self, running: _Parts) -> None:
         """Raise the error if the cluster refuses the member or a topic; then ask again."""

@@ -37,10 +37,15 @@ class Acquired:
 
 
 def acquired_of(
-    topic: str, partition: ShareFetchResponsePartition, max_bytes: int, *, check_crcs: bool
+    topic: str,
+    topic_id: bytes,
+    partition: ShareFetchResponsePartition,
+    max_bytes: int,
+    *,
+    check_crcs: bool,
 ) -> Acquired:
     """Decode the acquired records; `max_bytes` limits the size of a decompressed batch."""
-    reader = _Reader(topic, partition, max_bytes, check_crcs)
+    reader = _Reader(topic, topic_id, partition, max_bytes, check_crcs)
     try:
         for view in iterate_batches(partition.records):
             reader.read(view)
@@ -54,10 +59,16 @@ class _Reader:
     """Moves through the offsets of one partition, and accounts for each acquired one."""
 
     def __init__(
-        self, topic: str, partition: ShareFetchResponsePartition, max_bytes: int, check_crcs: bool
+        self,
+        topic: str,
+        topic_id: bytes,
+        partition: ShareFetchResponsePartition,
+        max_bytes: int,
+        check_crcs: bool,
     ) -> None:
         self.acquired = Acquired()
         self._name = topic, partition.partition_index
+        self._topic_id = topic_id
         self._ranges = sorted(partition.acquired_records, key=lambda each: each.first_offset)
         self._max_bytes = max_bytes
         self._check_crcs = check_crcs
@@ -103,7 +114,8 @@ class _Reader:
                     self.skip_to(offset, GAP)
                     self._position = offset + 1
                     fields = (*self._name, offset, timestamp, timestamp_type, *data, epoch)
-                    self.acquired.records.append(ShareRecord.of(fields, delivery_count))
+                    record = ShareRecord.of(fields, delivery_count, self._topic_id)
+                    self.acquired.records.append(record)
             if self._position > self._ranges[-1].last_offset:
                 return
 

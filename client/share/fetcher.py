@@ -243,7 +243,11 @@ class ShareFetcher:
                 self._retry(name, self._error_in(leader, name, result, response))
                 continue
             acquired = acquired_of(
-                name.topic, result, settings.max_decompressed_bytes, check_crcs=settings.check_crcs
+                name.topic,
+                name.topic_id,
+                result,
+                settings.max_decompressed_bytes,
+                check_crcs=settings.check_crcs,
             )
             leader.session.lock(name, acquired, expires_ms)
             self.buffer += acquired.records

@@ -53,8 +53,13 @@ class SharePartition(NamedTuple):
 
 class _Lock(NamedTuple):
     partition: SharePartition
-    delivery_count: int
+    delivery: object
     expires_ms: int
+
+
+def _delivery_of(record: ShareRecord) -> object:
+    """Tell apart the deliveries of an offset: it may even have another record by now."""
+    return record.delivery_count, record.topic_id, record.leader_epoch
 
 
 @dataclass(slots=True)
@@ -135,7 +140,7 @@ class ShareSession:
         """Note the locks of fetched records, and acknowledge the offsets without a record."""
         for record in acquired.records:
             self._locks.pop(record[:3], None)
-            self._locks[record[:3]] = _Lock(partition, record.delivery_count, expires_ms)
+            self._locks[record[:3]] = _Lock(partition, _delivery_of(record), expires_ms)
         for first, last, kind in acquired.others:
             self._unsent.setdefault(partition, Acknowledgements()).ranges[first] = last, kind
 
@@ -144,7 +149,7 @@ class ShareSession:
         lock = self._locks.get(record[:3])
         if lock is None:
             return False
-        return lock.delivery_count == record.delivery_count and now_ms < lock.expires_ms
+        return lock.delivery == _delivery_of(record) and now_ms < lock.expires_ms
 
     def holds_any(self, now_ms: int) -> bool:
         """Forget the expired locks, and return whether others are left."""

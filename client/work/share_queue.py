@@ -31,10 +31,10 @@ class ShareWork(Work):
 
     __slots__ = ("delivery", "locked_s", "place")
 
-    def __init__(self, record: ShareRecord, topic_id: bytes, now_s: float) -> None:
+    def __init__(self, record: ShareRecord, now_s: float) -> None:
         """`now_s` is the time at which the record was admitted."""
         super().__init__(record, now_s)
-        self.place = topic_id, *record[:4], record.leader_epoch
+        self.place = record.topic_id, *record[:4], record.leader_epoch
         """The same in each delivery of a record, but not for a record that has replaced it."""
         self.delivery = record
         """The record from the latest delivery, with which it has to be acknowledged."""

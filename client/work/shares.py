@@ -109,8 +109,8 @@ class ShareSource:
         return 0 if pauses.is_requested else self._queue.wanted(is_outage=pauses.is_paused)
 
     def _admit(self, records: Iterable[ShareRecord]) -> None:
-        now_s, topic_id = monotonic_s(), self._consumer.topic_id
-        works = [ShareWork(record, topic_id(record.topic), now_s) for record in records]
+        now_s = monotonic_s()
+        works = [ShareWork(record, now_s) for record in records]
         for work in self._queue.admit(works):
             earlier = work.delivery.delivery_count - 1
             work.failures = earlier - 1

@@ -95,6 +95,19 @@ async def test_members_share_a_partition_and_get_only_what_they_ask_for(queue):
     assert await queue.rest() == [(4, 1)]
 
 
+async def test_a_record_of_a_deleted_topic_does_not_accept_its_successor(queue):
+    async with queue.member(acknowledgement_mode="explicit") as member:
+        (old,) = await take(member, 1)
+        async with AdminClient(bootstrap_servers=queue.servers) as admin:
+            await admin.delete_topics([queue.name])
+        await (await queue.create()).write(range(7, 8))
+        (new,) = await take(member, 1)
+        with pytest.raises(KafkaError):
+            await member.acknowledge(old)
+        assert (new.offset, member.holds(new)) == (old.offset, True)
+    assert await queue.rest() == [(7, 2)]
+
+
 async def test_records_are_acknowledged_one_by_one_in_any_order(queue):
     async with queue.member(acknowledgement_mode="explicit") as member:
         records = await take(member, 2) + await take(member, 3)

@@ -41,7 +41,7 @@ def fetched(*batches: bytes, acquired=(), **fields) -> ShareFetchResponsePartiti
 
 
 def decode(*batches: bytes, acquired, max_bytes: int = 1 << 20):
-    return acquired_of("t", fetched(*batches, acquired=acquired), max_bytes, check_crcs=True)
+    return acquired_of("t", b"id", fetched(*batches, acquired=acquired), max_bytes, check_crcs=True)
 
 
 @given(

@@ -7,8 +7,8 @@ from minikafka.client.work.share_queue import MAX_PROBE_RECORDS, ShareQueue, Sha
 
 
 def delivered(offset: int, count: int = 1, topic_id: bytes = b"id") -> ShareWork:
-    record = ShareRecord.of(("t", 0, offset, -1, 0, b"key", b"", (), 0), count)
-    return ShareWork(record, topic_id, 0.0)
+    record = ShareRecord.of(("t", 0, offset, -1, 0, b"key", b"", (), 0), count, topic_id)
+    return ShareWork(record, 0.0)
 
 
 def new_queue(slots: int, max_in_flight: int = 100) -> tuple[ShareQueue, list[ShareWork]]:
