@@ -41,6 +41,7 @@ from .resend_log import BLOCK_OFFSETS, Batch, Claim, ResendLog
 from .security import connector_of
 from .security_options import SecurityOptions
 from .work.results import COMPRESSION, MAX_RECORD_BYTES
+from .work.share_letters import BROKER_PREFIX
 
 log = logging.getLogger(__name__)
 
@@ -58,8 +59,7 @@ POLL_MS: Final = 50
 POLL_RECORDS: Final = 20
 """Few, because a small batch may decompress to large records."""
 _REASONS: Final = ("topic", "partition", "offset", "timestamp", "error", "attempts")
-_BROKER_PREFIX: Final = "__dlq.errors."
-_MARKS: Final = ("dead-letter.topic", f"{_BROKER_PREFIX}topic")
+_MARKS: Final = ("dead-letter.topic", f"{BROKER_PREFIX}topic")
 _UNREADABLE: Final = (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.INVALID_TOPIC_EXCEPTION)
 MAX_SKEW_MS: Final = 60_000
 """A record that is this much newer than a letter is not its original: the topic is a new one."""
@@ -103,7 +103,7 @@ def parse_letter(record: ConsumerRecord, is_resent: bool = False) -> DeadLetter 
     # The last header of each name counts: the original record may have had such headers too.
     last = {name: index for index, (name, _) in enumerate(record.headers)}
     names = (
-        [name for name in last if name.startswith(_BROKER_PREFIX)]
+        [name for name in last if name.startswith(BROKER_PREFIX)]
         if is_of_broker
         else [f"dead-letter.{name}" for name in _REASONS]
     )
@@ -138,7 +138,7 @@ def parse_letter(record: ConsumerRecord, is_resent: bool = False) -> DeadLetter 
 def _is_of_broker(record: ConsumerRecord) -> bool:
     """Return whether a broker has given up the record last: a letter may have failed again."""
     marks = [name for name, _ in record.headers if name in _MARKS]
-    return bool(marks) and marks[-1].startswith(_BROKER_PREFIX)
+    return bool(marks) and marks[-1].startswith(BROKER_PREFIX)
 
 
 class DeadLetterTopic:

@@ -287,14 +287,14 @@ class ShareConsumer(Client[_Parts]):
         return await self._commit(asyncio.current_task())
 
     def hand_over(self) -> None:
-        """For a Worker, acknowledge nothing implicitly, and fetch no more than it asks for."""
+        """For a Worker, return exactly the records that it asks for, as bytes, and accept none."""
         if self._running is not None:
             raise ValueError(
                 "this consumer was started before the Worker was created: "
                 "let the Worker start and close it"
             )
         self._is_implicit = False
-        self._settings = replace(self._settings, acquire_mode=RECORD_LIMIT)
+        self._settings = replace(self._settings, acquire_mode=RECORD_LIMIT, is_raw=True)
 
     def interrupt(self) -> None:
         """Let a waiting `getmany` return at once, because a Worker stops."""
@@ -308,6 +308,19 @@ class ShareConsumer(Client[_Parts]):
         while (until_ms := fetcher.fetching_until_ms()) > network.now_ms():
             await fetcher.updated.wait(until_ms)
         return self._from_buffer(fetcher, len(fetcher.buffer))
+
+    def deserialized(self, record: ShareRecord) -> ShareRecord:
+        """For a Worker, apply the deserializers to a record; raises their errors."""
+        if not any(self._deserializers):
+            return record
+        key, value = (
+            data if data is None or deserialize is None else deserialize(data)
+            for deserialize, data in zip(
+                self._deserializers, (record.key, record.value), strict=True
+            )
+        )
+        fields = record._replace(key=key, value=value)
+        return ShareRecord.of(fields, record.delivery_count, record.topic_id)
 
     def known_servers(self) -> list[str]:
         """For a Worker, return bootstrap servers and brokers: the first may have gone by now."""
@@ -383,7 +396,7 @@ class ShareConsumer(Client[_Parts]):
             if not fetcher.holds(record):
                 continue
             try:
-                records.append(self._deserialized(record))
+                records.append(record if self._settings.is_raw else self.deserialized(record))
             except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
                 fetcher.acknowledge(record, RELEASE, None)
                 where = f"{record.topic}-{record.partition} offset {record.offset}"
@@ -393,18 +406,6 @@ class ShareConsumer(Client[_Parts]):
                 error.__cause__ = cause
                 fetcher.errors.append(error)
         return records
-
-    def _deserialized(self, record: ShareRecord) -> ShareRecord:
-        if not any(self._deserializers):
-            return record
-        key, value = (
-            data if data is None or deserialize is None else deserialize(data)
-            for deserialize, data in zip(
-                self._deserializers, (record.key, record.value), strict=True
-            )
-        )
-        fields = record._replace(key=key, value=value)
-        return ShareRecord.of(fields, record.delivery_count, record.topic_id)
 
     def _raise_refusal(self, running: _Parts) -> None:
         """Raise the error if the cluster refuses the member or a topic; then ask again."""

@@ -99,9 +99,10 @@ class Worker:
         Delayed jobs and backoff follow `clock`, which a test can take from its broker and advance.
 
         Records with the same key run in order, unless `order_by_key` is False. A ShareConsumer has
-        no order, so it refuses True, and also `exactly_once`. Its `dead_letter_topic` is
-        "dlq.GROUP" by default. `start` sets the configs of its group that the user has not set: the
-        start at the oldest record, the broker's dead letters, and `isolation_level`, if given.
+        no order, so it refuses True, and also `exactly_once` and `producer`. Its
+        `dead_letter_topic` is "dlq.GROUP" by default. `start` sets the configs of its group that
+        the user has not set: the start at the oldest record, the broker's dead letters, and
+        `isolation_level`, if given.
         """
         if not inspect.iscoroutinefunction(consumer.start):
             raise TypeError("a Worker needs a consumer from minikafka, not from minikafka.sync")

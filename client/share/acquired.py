@@ -26,6 +26,12 @@ from ...protocol.records import iterate_columns
 from ..record import CREATE_TIME, LOG_APPEND_TIME, ShareRecord
 
 
+class UnreadableRecord(ShareRecord):
+    """Stands for an acquired offset whose batch cannot be decoded. Only a Worker gets it."""
+
+    error: KafkaError
+
+
 @dataclass(slots=True)
 class Acquired:
     """The result for the acquired offsets of one partition."""
@@ -43,8 +49,12 @@ def acquired_of(
     max_bytes: int,
     *,
     check_crcs: bool,
+    keeps_unreadable: bool = False,
 ) -> Acquired:
-    """Decode the acquired records; `max_bytes` limits the size of a decompressed batch."""
+    """Decode the acquired records; `max_bytes` limits the size of a decompressed batch.
+
+    With `keeps_unreadable`, each offset that an error would release becomes an UnreadableRecord.
+    """
     reader = _Reader(topic, topic_id, partition, max_bytes, check_crcs)
     try:
         for view in iterate_batches(partition.records):
@@ -52,6 +62,8 @@ def acquired_of(
     except ProtocolError as error:
         reader.fail(error)
     reader.skip_to(2**63, RELEASE)
+    if keeps_unreadable and reader.acquired.errors:
+        reader.keep_released()
     return reader.acquired
 
 
@@ -102,6 +114,20 @@ class _Reader:
         if isinstance(error, TooLarge):
             code, message = ErrorCode.MESSAGE_TOO_LARGE, f"{message}; raise max_decompressed_bytes"
         self.acquired.errors.append(KafkaError.of(code, message))
+
+    def keep_released(self) -> None:
+        """Replace the errors, and the releases that they have caused, with records."""
+        acquired = self.acquired
+        for first, last in [each[:2] for each in acquired.others if each[2] == RELEASE]:
+            self._position = first
+            _, _, delivery_count = next(self._ranges_before(last + 1))
+            for offset in range(first, last + 1):
+                fields = (*self._name, offset, -1, CREATE_TIME, None, None, (), -1)
+                record = UnreadableRecord.of(fields, delivery_count, self._topic_id)
+                record.error = acquired.errors[0]
+                acquired.records.append(record)
+        acquired.others = [each for each in acquired.others if each[2] != RELEASE]
+        acquired.errors = []
 
     def _decode(self, view: memoryview, header: BatchHeader) -> None:
         timestamp_type = LOG_APPEND_TIME if header.is_log_append_time else CREATE_TIME

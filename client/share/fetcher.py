@@ -53,6 +53,8 @@ class FetcherSettings:
     fetch_max_wait_ms: int
     max_decompressed_bytes: int
     check_crcs: bool
+    is_raw: bool = False
+    """For a Worker: whether records stay bytes, and unreadable ones are not released."""
 
 
 @dataclass(slots=True)
@@ -248,6 +250,7 @@ class ShareFetcher:
                 result,
                 settings.max_decompressed_bytes,
                 check_crcs=settings.check_crcs,
+                keeps_unreadable=settings.is_raw,
             )
             leader.session.lock(name, acquired, expires_ms)
             self.buffer += acquired.records

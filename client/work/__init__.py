@@ -6,6 +6,7 @@ partitions        the source of records in a consumer group
 ledger            its queue: the order of records, and which offsets can be committed
 shares            the source of records in a share group
 share_queue       its queue: how many records to take, and which to give up
+share_letters     its dead letters
 share_group       sets the configs of a share group
 finished          which records beyond the committed offset are done, in a commit's metadata
 handler           the user's function, and the ways in which it fails

@@ -109,6 +109,7 @@ class Dispatcher(Generic[W]):
         queue: WorkQueue[W],
         on_ended: Callable[[W], None],
         keep: Callable[[W, list[ProducerRecord], bool], object] | None = None,
+        letters: type[DeadLetters] = DeadLetters,
     ) -> None:
         """`on_ended` is called after each call of the handler and each dead letter.
 
@@ -129,9 +130,7 @@ class Dispatcher(Generic[W]):
         if settings.dead_letter_topic is not None:
             self.dead_letter_topic = DeadLetterSetup(settings.dead_letter_topic, consumer)
             if keep is None:
-                self._dead_letters = DeadLetters(
-                    self.dead_letter_topic, consumer, settings.producer
-                )
+                self._dead_letters = letters(self.dead_letter_topic, consumer, settings.producer)
         self._dead_letter_tasks: set[asyncio.Task[None]] = set()
         self._settings = settings
         self._consumer = consumer
@@ -333,8 +332,7 @@ class Dispatcher(Generic[W]):
         """Make a record a dead letter, or stop the worker if it has no topic for them."""
         if self._dead_letters is not None:
             self._queue.leave_slot(work)
-            sending = self._dead_letters.send(work.record, describe(error), work.failures + 1)
-            task = asyncio.create_task(sending)
+            task = asyncio.create_task(self._dead_letters.send(work, describe(error)))
             self._dead_letter_tasks.add(task)
             task.add_done_callback(partial(self._dead_letter_sent, work, error))
         elif self._keep is not None and (letter := self.letter_of(work, error)) is not None:

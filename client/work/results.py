@@ -52,6 +52,7 @@ from ..record import ConsumerRecord, ProducerRecord
 from .dead_letter_topic import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
 from .finished import encode
 from .ledger import WorkLedger
+from .queue import Work
 
 log = logging.getLogger(__name__)
 
@@ -217,7 +218,7 @@ class DeadLetters:
             with contextlib.suppress(KafkaError):  # Their records are not committed.
                 await self._producer.close(timeout=0)
 
-    async def send(self, record: ConsumerRecord, error: str, attempts: int) -> None:
+    async def send(self, work: Work, error: str) -> None:
         """Write a record, and wait until it is written.
 
         Raises KafkaError, TypeError if the consumer deserialized the record and the producer has no
@@ -225,7 +226,8 @@ class DeadLetters:
         """
         while not await self._has_topic():
             await asyncio.sleep(CREATE_AGAIN_S)
-        await self._producer.send_and_wait(*dead_letter(self._topic.name, record, error, attempts))
+        letter = dead_letter(self._topic.name, work.record, error, work.failures + 1)
+        await self._producer.send_and_wait(*letter)
 
     async def _has_topic(self) -> bool:
         try:

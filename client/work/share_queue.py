@@ -29,7 +29,7 @@ MAX_PROBE_RECORDS: Final = 10
 class ShareWork(Work):
     """A record that is locked for this worker."""
 
-    __slots__ = ("delivery", "locked_s", "place")
+    __slots__ = ("delivery", "locked_s", "place", "problem")
 
     def __init__(self, record: ShareRecord, now_s: float) -> None:
         """`now_s` is the time at which the record was admitted."""
@@ -37,7 +37,9 @@ class ShareWork(Work):
         self.place = record.topic_id, *record[:4], record.leader_epoch
         """The same in each delivery of a record, but not for a record that has replaced it."""
         self.delivery = record
-        """The record from the latest delivery, with which it has to be acknowledged."""
+        """The record from the latest delivery, as bytes; it has to be acknowledged with this."""
+        self.problem: Exception | None = None
+        """Why the record is given up without a call."""
         self.locked_s = now_s
         """When the lock has started, or was last renewed."""
 
@@ -69,11 +71,11 @@ class ShareQueue(WorkQueue[ShareWork]):
         return int(are_all_tried and len(self._ready) < self.slots + MAX_PROBE_RECORDS)
 
     def admit(self, works: Iterable[ShareWork]) -> list[ShareWork]:
-        """Add delivered records, and return those that are spent and have to be given up."""
+        """Add delivered records, and return those to give up: spent, or with a `problem`."""
         spent: list[ShareWork] = []
         suspects: list[ShareWork] = []
         for work in works:
-            left = self.last_delivery - work.delivery.delivery_count
+            left = 0 if work.problem else self.last_delivery - work.delivery.delivery_count
             if (earlier := self._places.get(work.place)) is not None:
                 if left > 0:  # Its call, or its attempts and backoff, go on under the new lock.
                     earlier.delivery, earlier.locked_s = work.delivery, work.locked_s

@@ -4,7 +4,7 @@
                 │  ^
                 └──┘ renew, after a third of the lock's time: also in a backoff or a pause
 
-The worker never rejects a record: it writes the dead letter itself, with the error and the headers.
+The worker never rejects a record: it writes the dead letter itself (work/share_letters).
 It releases records only when it stops, and none that is spent (work/share_queue). So the broker's
 limit of deliveries is reached only if the worker dies while it writes such a dead letter; for this
 case, see work/share_group.
@@ -16,15 +16,17 @@ import asyncio
 from collections.abc import Iterable
 from dataclasses import replace
 from itertools import chain
-from typing import Final
+from typing import Final, cast
 
 from ..record import ShareRecord
+from ..share.acquired import UnreadableRecord
 from ..share_consumer import ShareConsumer
 from .dispatcher import LAST_COMMIT_S, TURN_MS, Dispatcher, WorkSettings, log
 from .handler import TooManyDeliveries
 from .real_time import monotonic_s
 from .runners import slots_of
 from .share_group import default_dead_letter_topic, prepare_group
+from .share_letters import ShareLetters
 from .share_queue import ShareQueue, ShareWork
 
 RENEW_AFTER: Final = 1 / 3
@@ -42,6 +44,11 @@ class ShareSource:
                 f"{option} is not available in a share group, which gives each record to any "
                 "worker: use a Consumer instead of a ShareConsumer"
             )
+        if settings.producer is not None:
+            raise ValueError(
+                "leave out the option producer: in a share group, the worker writes its dead "
+                "letters itself, with the original bytes"
+            )
         self._dead_letter_topic = settings.dead_letter_topic or default_dead_letter_topic(
             consumer.group_id
         )
@@ -52,7 +59,7 @@ class ShareSource:
             slots_of(settings.concurrency), settings.max_in_flight, self._accept
         )
         self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
-            settings, consumer, self._queue, self._queue.survived
+            settings, consumer, self._queue, self._queue.survived, letters=ShareLetters
         )
         self._timer: asyncio.TimerHandle | None = None
         consumer.hand_over()
@@ -109,14 +116,23 @@ class ShareSource:
         return 0 if pauses.is_requested else self._queue.wanted(is_outage=pauses.is_paused)
 
     def _admit(self, records: Iterable[ShareRecord]) -> None:
-        now_s = monotonic_s()
-        works = [ShareWork(record, now_s) for record in records]
-        for work in self._queue.admit(works):
-            earlier = work.delivery.delivery_count - 1
-            work.failures = earlier - 1
-            text = f"no worker has finished it in {earlier} deliveries: they crashed or stopped"
-            self.dispatcher.give_up(work, TooManyDeliveries(text))
+        for work in self._queue.admit(map(self._work_of, records)):
+            self.dispatcher.give_up(work, cast(Exception, work.problem))
         self.dispatcher.dispatch()
+
+    def _work_of(self, record: ShareRecord) -> ShareWork:
+        work, earlier = ShareWork(record, monotonic_s()), record.delivery_count - 1
+        if record.delivery_count >= self._queue.last_delivery:
+            text = f"no worker has finished it in {earlier} deliveries: they crashed or stopped"
+            work.failures, work.problem = earlier - 1, TooManyDeliveries(text)
+        elif isinstance(record, UnreadableRecord):
+            work.problem = record.error
+        else:
+            try:
+                work.record = self._consumer.deserialized(record)
+            except Exception as error:  # noqa: BLE001 - a user's function may raise anything
+                work.problem = error
+        return work
 
     def _accept(self, work: ShareWork) -> None:
         self._consumer.acknowledge(work.delivery, "accept").add_done_callback(self._confirmed)

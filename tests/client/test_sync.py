@@ -40,6 +40,7 @@ FOR_THE_WORKER = {
     "hand_over",
     "group_protocol",
     "take_fetched",
+    "deserialized",
     "known_servers",
     "connector",
     "leaving",

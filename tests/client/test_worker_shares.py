@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from typing import Any
@@ -164,19 +165,62 @@ async def test_a_job_that_each_stop_releases_becomes_a_dead_letter_before_it_is_
     assert letter.error.startswith("TooManyDeliveries")
 
 
-async def test_if_the_worker_cannot_write_the_last_dead_letter_the_broker_does(jobs):
+async def test_if_the_worker_cannot_write_the_last_dead_letter_the_broker_does(jobs, monkeypatch):
+    async def crash(*_) -> None:
+        raise MemoryError
+
     await jobs.configure({LIMIT: "2"})
     await jobs.send(b"job", headers=[("trace", b"1")])
-    for _ in range(2):  # The producer of dead letters cannot serialize a str.
-        worker = Worker(jobs.consumer(value_deserializer=bytes.decode), int, max_attempts=1)
-        with pytest.raises(TypeError):
-            await finish(worker, 2)
+    monkeypatch.setattr(Producer, "send_and_wait", crash)
+    for _ in range(2):
+        with pytest.raises(MemoryError):
+            await finish(jobs.worker(int, max_attempts=1), 2)
     async with asyncio.timeout(DEADLINE_S):
         while not (letters := await jobs.letters()):
             pass
     assert [(each.value, each.headers, each.attempts) for each in letters] == [
         (b"job", (("trace", b"1"),), 2)
     ]
+
+
+async def test_dead_letters_have_the_original_bytes_also_if_the_deserializer_fails(jobs):
+    await jobs.send(b"007", b"seven")
+    seen = []
+
+    def handle(record) -> None:
+        seen.append((record.value, record.delivery_count))
+        raise Reject
+
+    await finish(Worker(jobs.consumer(value_deserializer=int), handle), 2)
+    letters = {each.value: each.error.partition(":")[0] for each in await jobs.letters()}
+    assert (seen, letters) == ([(7, 1)], {b"007": "Reject", b"seven": "ValueError"})
+    assert await jobs.left() == []
+
+
+async def test_a_dead_letter_waits_for_its_topic_and_points_to_a_record_that_is_too_large(
+    jobs, caplog, monkeypatch
+):
+    monkeypatch.setattr("minikafka.client.work.share_letters.RETRY_S", 0.01)
+    topic, value = ConfigResource.topic(f"dlq.{jobs.name}"), os.urandom(5000)
+    await jobs.admin.create_topics([NewTopic(topic.name, 1, 1, {"max.message.bytes": "100"})])
+    await jobs.send(value)
+    async with working(jobs.worker(int, max_attempts=1)) as worker:
+        await until(lambda: topic.name in caplog.text)
+        larger = ConfigChange("max.message.bytes", "1000")
+        await jobs.admin.incremental_alter_configs({topic: [larger]})
+        await until(lambda: worker.statistics.failed)
+    (letter,) = await jobs.letters()
+    assert (letter.value, letter.attempts, letter.error[:9]) == (value, 1, "TypeError")
+    assert await jobs.left() == []
+
+
+async def test_a_record_that_cannot_be_decompressed_gets_a_letter_that_points_to_it(jobs):
+    async with Producer(bootstrap_servers=jobs.servers, compression_type="gzip") as producer:
+        await producer.send(jobs.name, bytes(5000))
+    await finish(Worker(jobs.consumer(max_decompressed_bytes=1000), print), 1)
+    (letter,) = await jobs.letters()
+    assert (letter.value, "max_decompressed_bytes" in letter.error) == (bytes(5000), True)
+    assert await jobs.left() == []
 
 
 async def test_a_stop_finishes_running_jobs_and_releases_the_others_at_once(jobs):
@@ -232,8 +276,8 @@ async def test_a_paused_worker_takes_no_records(jobs):
     assert seen[0].delivery_count == 1
 
 
-@pytest.mark.parametrize("option", ["exactly_once", "order_by_key"])
-def test_what_needs_partitions_is_refused(option):
+@pytest.mark.parametrize("option", ["exactly_once", "order_by_key", "producer"])
+def test_the_options_for_consumer_groups_are_refused(option):
     with pytest.raises(ValueError, match=option):
         Worker(ShareConsumer("t", group_id="g"), print, **{option: True})
 
