@@ -43,7 +43,7 @@ validation:
 nav:
   - minikafka: index.md
   - Learn:
-      - Twelve chapters: tutorials/index.md
+      - Thirteen chapters: tutorials/index.md
       - 1 A log is a file: tutorials/01_a_log_is_a_file.md
       - 2 Segments and indexes: tutorials/02_segments_and_indexes.md
       - 3 A record batch, byte by byte: tutorials/03_a_batch_byte_by_byte.md
@@ -56,6 +56,7 @@ nav:
       - 10 Failover: tutorials/10_failover.md
       - 11 Queues and thread pools: tutorials/11_two_labs.md
       - 12 Transactions: tutorials/12_transactions.md
+      - 13 Share groups: tutorials/13_share_groups.md
       - The small broker: tutorials/small_broker.md
       - From the small broker to the full one: small-to-full.md
       - Which value to choose: tutorials/choosing_values.md
@@ -98,7 +99,7 @@ nav:
       - Changes: changes.md
   - 한국어:
       - 소개: index.ko.md
-      - 열두 개 장: tutorials/ko/index.md
+      - 열세 개 장: tutorials/ko/index.md
       - 1 로그는 파일이다: tutorials/ko/01_a_log_is_a_file.md
       - 2 세그먼트와 인덱스: tutorials/ko/02_segments_and_indexes.md
       - 3 레코드 배치를 바이트 단위로 읽기: tutorials/ko/03_a_batch_byte_by_byte.md
@@ -111,6 +112,7 @@ nav:
       - 10 페일오버: tutorials/ko/10_failover.md
       - 11 큐와 스레드 풀: tutorials/ko/11_two_labs.md
       - 12 트랜잭션: tutorials/ko/12_transactions.md
+      - 13 공유 그룹: tutorials/ko/13_share_groups.md
       - 어떤 값을 고를까: tutorials/ko/choosing_values.md
       - 실습 1, 부하 평준화: labs/load-levelling.ko.md
       - 실습 2, 워커: labs/workers.ko.md

@@ -271,7 +271,7 @@ class BrokerConfig:
         10,
         "serve only the APIs that the tutorials cover up to this chapter; from 10 on, all of them",
         minimum=1,
-        maximum=12,
+        maximum=13,
     )
     log_format: str = option("text", "format of log lines", choices=("text", "json"))
     log_level: str = option(

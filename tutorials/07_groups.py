@@ -14,7 +14,8 @@ try:
 
     from minikafka.tutorials.classroom import Broker, live_picture
     from minikafka.tutorials.group_members import GroupMembers
-    from minikafka.tutorials.pictures import show_sequence, show_system
+    from minikafka.tutorials.joining import watch_join
+    from minikafka.tutorials.pictures import show_sequence, show_system, show_timelines
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
@@ -25,6 +26,7 @@ try:
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
+import asyncio
 import time
 
 show_system("group")
@@ -62,6 +64,7 @@ group at a time. This has three consequences:
 - A producer computes the partition from the key of a record (chapter 3). So records with the same
   key are in the same partition, and are processed in order.
 - A topic with two partitions keeps at most two members busy. A third has nothing to do.
+  (Chapter 13 shows a kind of group without this limit.)
 
 When a member joins, leaves or fails, the partitions have to be distributed again. This is a
 [rebalance](../docs/glossary.md#consumer).
@@ -112,8 +115,8 @@ of its successor.
 
 In this protocol, a client assigns the partitions, and the broker only forwards the result. (The
 group leader is a client. Do not confuse it with the leader of a partition, which is a broker:
-[easily confused terms](../docs/glossary.md#easily-confused).) Kafka 4 also has a newer protocol, in
-which the coordinator assigns the partitions.
+[easily confused terms](../docs/glossary.md#easily-confused).) In a newer protocol, the coordinator
+assigns the partitions. You will compare the two below.
 
 ## Your broker: committed offsets and groups
 """
@@ -400,10 +403,6 @@ The full broker stores committed offsets in the topic `__consumer_offsets`. It r
 with the same key, which is called [compaction](../docs/glossary.md#log). Yours keeps them all, and
 reads them all for each OffsetFetch request.
 
-Clients can also reduce the gaps. With the strategy `cooperative-sticky`, members give up only the
-partitions that move to another member. [Consumer groups](../docs/groups.md#assignment-strategies)
-compares the strategies.
-
 You can watch a group in the web UI. This cell starts a full broker, and the group `kitchen` reads
 three of five records there:
 """
@@ -424,11 +423,56 @@ Open this address beside the notebook. The [live picture](../docs/ui.md#live-pic
 records of `orders-0`, and the page *Groups* shows the committed offset of `kitchen`. Run `read(2)`
 in a new cell, and watch it move.
 
+## How long does a join pause the others?
+
+So far, all members have given up all partitions in each rebalance. This is called **eager**
+rebalancing. There are two other ways: **cooperative** rebalancing, and the newer **consumer
+protocol** (KIP-848).
+
+Compare them on the full broker. ann and ben read three partitions each, and cat joins. ben is
+busy: he needs 1 s to finish his work before he gives up a partition. Predict: how many partitions
+have to move, and does ann have to wait for ben? The code is in `tutorials/joining.py::watch_join`.
+"""
+
+# %%
+ways = {
+    "classic, eager": {"partition_assignment_strategy": "sticky"},
+    "classic, cooperative": {"partition_assignment_strategy": "cooperative-sticky"},
+    "consumer protocol": {"group_protocol": "consumer"},
+}
+joins = await asyncio.gather(
+    *(watch_join(full_broker.bootstrap_servers, **way) for way in ways.values())
+)
+bars = {}
+for name, join in zip(ways, joins, strict=True):
+    print(f"{name + ':':22}{join}")
+    bars[name] = join.bars()
+show_timelines(bars, "partition", rows=6)
+
+# %% [markdown]
+"""
+ann is blue, ben orange and cat green; cat starts at 0 s. Only two partitions move, but the white
+gaps differ:
+
+- **Eager.** All six partitions pause. The next generation starts when *all* members have joined
+  again, so ann reads nothing until ben is ready.
+- **Cooperative.** Members keep their partitions while they join again, and then give up only those
+  that move. A second rebalance gives these to cat. It also waits for all members, so ben can still
+  delay the partition that ann has given up.
+- **Consumer protocol.** There is no JoinGroup, and no moment at which all members have to meet. The
+  coordinator computes the assignment, and tells each member its part in the response to a
+  heartbeat. When ann reports that she has given up a partition, cat gets it with its next
+  heartbeat, whatever ben does. minikafka asks cat for one every 50 ms, Apache Kafka every 5 s.
+
+So the larger a group is, and the slower its slowest member, the more the newer ways help.
+[Consumer groups](../docs/groups.md#the-consumer-protocol) has the details.
+
 ## What to remember
 
 - A committed offset is the offset of the next record that a group will read. It is stored in a log.
 - A group distributes partitions. Each has one member at a time, and additional members are idle.
-- In a rebalance, all members join again, and then one of them assigns the partitions.
+- In a classic rebalance, all members join again, and then one of them assigns the partitions. With
+  the consumer protocol, the coordinator assigns them, and only those that move pause.
 - A member that leaves is replaced immediately. A member that fails is replaced after its session
   timeout.
 
@@ -490,7 +534,7 @@ check("7.2", records_per_second)
 
 More partitions would help, but then existing keys move to other partitions. So create more
 partitions than you need at first. A consumer can also process records in several threads
-(chapter 11).
+(chapter 11), and in a share group all ten would be busy (chapter 13).
 </details>
 
 **3.** ann reads a partition, and the committed offset is 5. She processes the records 5 and 6, but

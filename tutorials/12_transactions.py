@@ -368,11 +368,6 @@ This holds for records only. If the function also sends an e-mail, the e-mail ma
 
 [Transactions](../docs/transactions.md) has the details and the limits.
 
-You now know all parts of a broker, from a file to a cluster with transactions. [Which value to
-choose](choosing_values.md) lists the settings of all chapters with a recommendation, and [From the
-small broker to the full one](../docs/small-to-full.md) leads from each function of your broker into
-the source code of minikafka.
-
 ## Exercises
 
 **1.** Up to which offset can a consumer with `read_committed` read? Complete the function. `log` is

@@ -5,7 +5,8 @@ workshop      what readers do in a chapter: continue their broker, check it, sol
 exercises     tests of their solutions
 classroom     brokers and colours for the notebooks
 group_members consumers in processes of their own, for chapter 7
-pictures      the system with "you are here", and sequence diagrams
+joining       measures the pauses when a member joins, for chapter 7
+pictures      the system with "you are here", sequence diagrams and timelines
 labs          experiments that `minikafka lab` runs
 demos         small programs to read and run
 demo_command  gives them --help, and one line for an error

@@ -3,12 +3,15 @@
 show_system("log")                the parts of a cluster, with one of them highlighted
 show_sequence(["client", "broker"], [(0, 1, "Fetch"), (1, 0, "records")])
 show_offsets([("apples", BLUE), ("figs", GREY)], {"high watermark": 1})
+show_timelines({"first run": [Bar(0, 0.0, 1.5, BLUE)]}, "worker", rows=1)
+show_window([Bar(0, 0.0, 1.5, RED), Bar(1, 0.0, 0.1, BLUE)], 100)
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from itertools import accumulate
+from typing import Any, Final, NamedTuple
 
-from .classroom import BLUE, GREY, ORANGE
+from .classroom import BLUE, GREY, ORANGE, RED
 
 Axes = Any
 Figure = Any
@@ -28,8 +31,20 @@ PARTS: Final = {
     "failover": "chapter 10",
     "workers": "chapter 11",
     "transactions": "chapter 12",
+    "sharing": "chapter 13",
 }
 """The parts that can be highlighted."""
+MARGIN_S: Final = 0.3
+"""The time that a timeline shows before its first change and after its last."""
+
+
+class Bar(NamedTuple):
+    """A span of time in one row of a picture; without an end, it reaches the right edge."""
+
+    row: int
+    start_s: float
+    end_s: float | None
+    color: str
 
 
 def show_system(part: str = "") -> Figure:
@@ -93,18 +108,65 @@ def show_offsets(entries: Sequence[tuple[str, str]], marks: Mapping[str, int]) -
     return _finished(axes)
 
 
+def show_timelines(runs: Mapping[str, Sequence[Bar]], row_name: str, rows: int) -> Figure:
+    """Return a timeline for each title in `runs`, one below the other and with the same scale."""
+    import matplotlib.pyplot as plt
+
+    bars = [bar for run in runs.values() for bar in run]
+    left_s = min(0.0, *(bar.start_s for bar in bars))
+    right_s = max(bar.end_s or bar.start_s for bar in bars) + MARGIN_S
+    size = 9, 0.4 + len(runs) * (0.9 + 0.07 * rows)
+    _, panels = plt.subplots(len(runs), figsize=size, sharex=True, squeeze=False)
+    for (axes,), (title, run) in zip(panels, runs.items(), strict=True):
+        _draw_bars(axes, run, right_s, height=0.85, edgecolor="white", linewidth=0.5)
+        axes.set(xlim=(left_s, right_s), ylim=(-0.6, rows - 0.4), ylabel=row_name)
+        axes.set_yticks(range(0, rows, 1 if rows < 10 else 5))
+        axes.set_title(title, loc="left", fontsize=10)
+    panels[-1][0].set_xlabel("seconds")
+    return _finished(panels[-1][0])
+
+
+def show_window(jobs: Sequence[Bar], size: int) -> Figure:
+    """Return a picture of a share group's window, from a finished job for each offset from 0 on."""
+    # The start offset passes a record when this one and all before it are finished.
+    times = [0.0, *accumulate((job.end_s or 0.0 for job in sorted(jobs)), max)]
+    starts = range(len(times))
+    axes = _new_axes(9, 3.8, (0, times[-1]), (0, len(jobs) + 10))
+    axes.set_axis_on()
+    ends = [start + size for start in starts]
+    axes.fill_between(times, starts, ends, step="post", color=PALE, label="window")
+    axes.step(times, starts, where="post", color="black", linewidth=0.8, label="start offset")
+    _draw_bars(axes, [job for job in jobs if job.color != RED], times[-1], height=1, align="edge")
+    _draw_bars(axes, [job for job in jobs if job.color == RED], times[-1], height=3, align="edge")
+    axes.set(xlabel="seconds", ylabel="offset")
+    axes.legend(loc="upper left", frameon=False)
+    return _finished(axes)
+
+
+def _draw_bars(axes: Axes, bars: Sequence[Bar], right_s: float, **style: Any) -> None:
+    axes.barh(
+        [bar.row for bar in bars],
+        [(bar.end_s or right_s) - bar.start_s for bar in bars],
+        left=[bar.start_s for bar in bars],
+        color=[bar.color for bar in bars],
+        **style,
+    )
+    axes.spines[["right", "top"]].set_visible(False)
+
+
 def _draw_programs(axes: Axes, part: str) -> None:
     for number in range(3):
         is_on = part == "producers" or (part, number) == ("transactions", 0)
         _draw_box(axes, (2, 31 - 6 * number, 11, 4), "producer", is_on=is_on)
         _draw_arrow(axes, (13.5, 33 - 6 * number), (21.5, 27), _color(is_on))
     _draw_box(axes, (78, 14.5, 15.5, 25), "", is_on=part == "group")
-    axes.text(85.7, 37, "consumer group", ha="center", fontsize=8, color=_ink(part == "group"))
+    kind = "share group" if part == "sharing" else "consumer group"
+    axes.text(85.7, 37, kind, ha="center", fontsize=8, color=_ink(part == "group"))
     for number in range(3):
-        is_on = part in {"consumers", "group"}
+        is_on = part in {"consumers", "group", "sharing"}
         _draw_arrow(axes, (70, 27), (79.5, 33 - 6.5 * number), _color(is_on))
         name = "consumer" if number < 2 else "workers"
-        is_on = part == "consumers" if number < 2 else part == "workers"
+        is_on = part in {"sharing", "consumers" if number < 2 else "workers"}
         _draw_box(axes, (80.2, 31 - 6.5 * number, 11, 4), name, is_on=is_on)
 
 

@@ -163,36 +163,36 @@ _ROWS = (
         needs(DESCRIBE_CONFIGS, CLUSTER)),
     Api("describe_topic_partitions",       (0, 0),  IN_TURN,   LOCAL,      4,
         in_handler(DESCRIBE, TOPIC)),
-    Api("share_group_heartbeat",           (1, 1),  IN_TURN,   LOCAL,     12,
+    Api("share_group_heartbeat",           (1, 1),  IN_TURN,   LOCAL,     13,
         needs(READ, GROUP, "group_id") + in_handler(DESCRIBE, TOPIC)),
-    Api("share_group_describe",            (1, 1),  IN_TURN,   LOCAL,     12,
+    Api("share_group_describe",            (1, 1),  IN_TURN,   LOCAL,     13,
         needs(DESCRIBE, GROUP, "group_ids") + in_handler(DESCRIBE, TOPIC)),
-    Api("share_fetch",                     (1, 2),  AT_ONCE,   LOCAL,     12,
+    Api("share_fetch",                     (1, 2),  AT_ONCE,   LOCAL,     13,
         needs(READ, GROUP, "group_id") + in_handler(READ, TOPIC)),
-    Api("share_acknowledge",               (1, 2),  AT_ONCE,   LOCAL,     12,
+    Api("share_acknowledge",               (1, 2),  AT_ONCE,   LOCAL,     13,
         needs(READ, GROUP, "group_id") + in_handler(READ, TOPIC)),
-    Api("initialize_share_group_state",    (0, 0),  PIPELINED, LOCAL,     12,
+    Api("initialize_share_group_state",    (0, 0),  PIPELINED, LOCAL,     13,
         needs(CLUSTER_ACTION, CLUSTER)),
-    Api("read_share_group_state",          (0, 0),  PIPELINED, LOCAL,     12,
+    Api("read_share_group_state",          (0, 0),  PIPELINED, LOCAL,     13,
         needs(CLUSTER_ACTION, CLUSTER)),
-    Api("write_share_group_state",         (0, 1),  PIPELINED, LOCAL,     12,
+    Api("write_share_group_state",         (0, 1),  PIPELINED, LOCAL,     13,
         needs(CLUSTER_ACTION, CLUSTER)),
-    Api("delete_share_group_state",        (0, 0),  PIPELINED, LOCAL,     12,
+    Api("delete_share_group_state",        (0, 0),  PIPELINED, LOCAL,     13,
         needs(CLUSTER_ACTION, CLUSTER)),
-    Api("read_share_group_state_summary",  (0, 1),  PIPELINED, LOCAL,     12,
+    Api("read_share_group_state_summary",  (0, 1),  PIPELINED, LOCAL,     13,
         needs(CLUSTER_ACTION, CLUSTER)),
-    Api("describe_share_group_offsets",    (0, 1),  IN_TURN,   LOCAL,     12,
+    Api("describe_share_group_offsets",    (0, 1),  IN_TURN,   LOCAL,     13,
         needs(DESCRIBE, GROUP, "groups") + in_handler(DESCRIBE, TOPIC)),
-    Api("alter_share_group_offsets",       (0, 0),  IN_TURN,   LOCAL,     12,
+    Api("alter_share_group_offsets",       (0, 0),  IN_TURN,   LOCAL,     13,
         needs(READ, GROUP, "group_id") + needs(READ, TOPIC, "topics")),
-    Api("delete_share_group_offsets",      (0, 0),  IN_TURN,   LOCAL,     12,
+    Api("delete_share_group_offsets",      (0, 0),  IN_TURN,   LOCAL,     13,
         needs(DELETE, GROUP, "group_id") + needs(READ, TOPIC, "topics")),
 )
 # fmt: on
 APIS: dict[int, Api] = {int(api.key): api for api in _ROWS}
 """The rows by API key."""
 LAST_CHAPTER = 10
-"""The default of the option `chapter`, with which a broker also serves the APIs of chapter 12."""
+"""The default of the option `chapter`, with which a broker serves the APIs of all chapters."""
 MAX_ROUTES = 1024
 """Maximum number of routes in the cache; larger than the number of APIs and versions, because
 clients may also ask for versions that do not exist."""

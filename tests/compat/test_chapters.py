@@ -150,7 +150,7 @@ def test_what_a_later_chapter_builds_is_not_served(chapter):
             assert closes_on(("127.0.0.1", node.port), key, last), api_name(key)
 
 
-@pytest.mark.parametrize("chapter", ["0", "13", "ten"])
+@pytest.mark.parametrize("chapter", ["0", "14", "ten"])
 def test_a_chapter_that_does_not_exist_is_one_sentence(chapter, tmp_path):
     node = Broker("--chapter", chapter, data_dir=tmp_path / "node-1")
     node.launch()

@@ -20,6 +20,7 @@ from minikafka.tutorials.workshop import check
         ("6.2", range(20, 28)),
         ("6.2", [*range(20, 28)]),
         ("7.3", (9, (5, 6))),
+        ("13.2", 3.0),
     ],
 )
 def test_the_form_of_a_right_answer_is_free(

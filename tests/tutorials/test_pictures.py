@@ -2,7 +2,15 @@
 
 import pytest
 
-from minikafka.tutorials.pictures import PARTS, show_offsets, show_sequence, show_system
+from minikafka.tutorials.pictures import (
+    PARTS,
+    Bar,
+    show_offsets,
+    show_sequence,
+    show_system,
+    show_timelines,
+    show_window,
+)
 
 from .. import effort
 
@@ -21,7 +29,7 @@ def test_each_part_of_the_system_can_be_highlighted():
     plain = show_system()
     for part in effort.sample(list(PARTS)):
         highlighted = show_system(part)
-        assert texts(highlighted) == texts(plain), part
+        assert texts(highlighted) ^ texts(plain) <= {"consumer group", "share group"}, part
         assert colors(highlighted) != colors(plain), part
 
 
@@ -41,3 +49,16 @@ def test_a_mark_stands_before_its_offset():
     (axes,) = figure.axes
     apples, figs = (box.get_bbox() for box in axes.patches)
     assert apples.x1 < axes.lines[0].get_xdata()[0] < figs.x0
+
+
+def test_a_bar_without_an_end_reaches_the_right_edge():
+    runs = {"first": [Bar(0, 0.0, None, "blue")], "second": [Bar(1, 1.0, 2.0, "blue")]}
+    first, second = show_timelines(runs, "partition", rows=2).axes
+    assert first.patches[0].get_bbox().x1 == pytest.approx(second.get_xlim()[1])
+    assert second.patches[0].get_bbox().x1 == 2.0
+
+
+def test_the_start_offset_waits_for_the_oldest_record():
+    jobs = [Bar(0, 0.0, 1.0, "blue"), Bar(2, 0.0, 2.0, "blue"), Bar(1, 0.0, 5.0, "blue")]
+    (start_offset,) = show_window(jobs, 2).axes[0].lines
+    assert start_offset.get_xydata().tolist() == [[0, 0], [1, 1], [5, 2], [5, 3]]
