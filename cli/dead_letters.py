@@ -1,6 +1,6 @@
 """`minikafka dead-letters`: list, show and resend the records that were given up on.
 
-The output is printed while the topic is read, so memory does not grow with the number of letters.
+The output is printed while the topic is read, so only a digest of each letter stays in memory.
 Errors and contents are text of strangers: control characters are escaped.
 """
 

@@ -14,6 +14,9 @@ this search, and of a batch whose process was suspended for CLAIM_S just before 
 
 A broker's dead letter (KIP-1191) lacks the timestamp of its record, and by default its contents.
 Kafka never copies headers. So the record is read from its topic, as long as it is there.
+
+A record may have several letters: from a worker and a broker, or repeated after a crash. Only the
+first selected one is listed or resent, and it counts as resent if any of them is.
 """
 
 import asyncio
@@ -21,6 +24,7 @@ import contextlib
 import logging
 from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Coroutine, Sequence
 from contextlib import AsyncExitStack, aclosing
+from hashlib import blake2b
 from typing import Final, NamedTuple, Unpack
 
 from ..protocol.errors import ErrorCode, KafkaError
@@ -60,7 +64,12 @@ POLL_RECORDS: Final = 20
 """Few, because a small batch may decompress to large records."""
 _REASONS: Final = ("topic", "partition", "offset", "timestamp", "error", "attempts")
 _MARKS: Final = ("dead-letter.topic", f"{BROKER_PREFIX}topic")
-_UNREADABLE: Final = (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.INVALID_TOPIC_EXCEPTION)
+_UNREADABLE: Final = (
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    ErrorCode.INVALID_TOPIC_EXCEPTION,
+    ErrorCode.CORRUPT_MESSAGE,
+    ErrorCode.MESSAGE_TOO_LARGE,
+)
 MAX_SKEW_MS: Final = 60_000
 """A record that is this much newer than a letter is not its original: the topic is a new one."""
 
@@ -141,6 +150,30 @@ def _is_of_broker(record: ConsumerRecord) -> bool:
     return bool(marks) and marks[-1].startswith(BROKER_PREFIX)
 
 
+class _Records:
+    """A set of the original records of letters, without their contents."""
+
+    def __init__(self) -> None:
+        self._timestamps: dict[bytes, tuple[int, ...]] = {}
+        """A topic that was created again may repeat a record, at another time. -1 is unknown."""
+
+    def __contains__(self, letter: DeadLetter) -> bool:
+        known, timestamp = self._timestamps.get(_digest(letter), ()), letter.original_timestamp
+        return any(each == timestamp or min(each, timestamp) < 0 for each in known)
+
+    def add(self, letter: DeadLetter) -> None:
+        """Add the record of a letter."""
+        digest = _digest(letter)
+        self._timestamps[digest] = (*self._timestamps.get(digest, ()), letter.original_timestamp)
+
+
+def _digest(letter: DeadLetter) -> bytes:
+    place = letter.original_topic, letter.original_partition, letter.original_offset
+    digest = blake2b(repr((place, letter.key)).encode(), digest_size=16)
+    digest.update(letter.value or b"")
+    return digest.digest()
+
+
 class DeadLetterTopic:
     """The dead letters in one topic. Each call opens its own connections, and closes them."""
 
@@ -174,7 +207,7 @@ class DeadLetterTopic:
 
         `offset` needs a `partition` if the topic has several. The time of the failure is at or
         after `since_ms` and before `until_ms`, in ms since 1970. `error` is a part of the error,
-        in any case.
+        in any case. Of several letters for one record, this yields the first.
 
         Other records are left out, with a warning. Raises ValueError if there are only such
         records or if a condition is invalid, and KafkaError.
@@ -359,6 +392,9 @@ class _Run:
         self._original_reader = clients.consumer()
         self._originals: dict[tuple[TopicPartition, int], ConsumerRecord] = {}
         """The records that were read last: the next letters are often for those."""
+        self._resent_records = _Records()
+        self._noted = ResendLog(topic.id)
+        """The resent letters that `_resent_records` has taken into account."""
         self._producer: Producer | None = None
         self._partition_counts: dict[str, int] = {}
 
@@ -378,6 +414,40 @@ class _Run:
         self, selection: _Selection, *, needs_contents: bool = False
     ) -> AsyncGenerator[DeadLetter]:
         """Yield the selected letters, but none that arrive later: resent ones may fail again."""
+        seen, is_noted = _Records(), False
+        async with aclosing(self._selected(selection, needs_contents)) as letters:
+            async for letter in letters:
+                if letter in seen:
+                    continue
+                seen.add(letter)
+                if not (letter.is_resent or is_noted):
+                    await self._note_resent_records()
+                    is_noted = True
+                yield letter._replace(is_resent=self._is_resent(letter))
+
+    async def _note_resent_records(self) -> None:
+        """Read the resent letters, to recognize other letters for the same records."""
+        if not (batches := self.resent.beyond(self._noted)):
+            return
+        async with self._clients.consumer() as consumer:
+            for batch in batches:
+                name, offsets = TopicPartition(self._topic.name, batch.partition), batch.offsets
+                end = min(offsets[-1] + 1, await self._admin.high_watermark(name))
+                async for record in self._read(consumer, name, range(offsets[0], end)):
+                    if (name.partition, record.offset) in self.resent:
+                        letter = parse_letter(record, is_resent=True)
+                        if letter is not None and _is_of_broker(record):
+                            letter = await self._completed(letter, needs_contents=False)
+                        if letter is not None:
+                            self._resent_records.add(letter)
+                self._noted.add(batch)
+
+    def _is_resent(self, letter: DeadLetter) -> bool:
+        return (letter.partition, letter.offset) in self.resent or letter in self._resent_records
+
+    async def _selected(
+        self, selection: _Selection, needs_contents: bool
+    ) -> AsyncGenerator[DeadLetter]:
         names = selection.partitions_of(self._topic)
         letter_count = other_count = 0
         # A worker with `exactly_once` writes its letters in transactions.
@@ -439,7 +509,9 @@ class _Run:
                     return None
                 offsets = range(offset, min(offset + POLL_RECORDS, kept.stop))
                 records = self._read(await self._original_reader.start(), name, offsets)
-                self._originals = {(name, each.offset): each async for each in records}
+                self._originals = {}
+                async for record in records:  # A later batch may be unreadable.
+                    self._originals[name, record.offset] = record
             except KafkaError as error:
                 if error.code not in _UNREADABLE:
                     raise
@@ -447,7 +519,9 @@ class _Run:
 
     async def rehearse(self, letters: list[DeadLetter]) -> list[DeadLetter]:
         """Return the letters that `resend` would write; raises its error for a missing topic."""
-        letters = self._not_resent(letters)
+        if not all(map(self._is_resent, letters)):
+            await self._note_resent_records()  # Another run may have resent some.
+        letters = [each for each in letters if not self._is_resent(each)]
         for letter in letters:
             await self._destination(letter)
         return letters
@@ -461,9 +535,6 @@ class _Run:
             elif await _to_the_end(self._claim_and_write(producer, letters)):
                 return [each._replace(is_resent=True) for each in letters]
         return []
-
-    def _not_resent(self, letters: list[DeadLetter]) -> list[DeadLetter]:
-        return [each for each in letters if (each.partition, each.offset) not in self.resent]
 
     async def _claim_and_write(self, producer: Producer, letters: list[DeadLetter]) -> bool:
         """Return False if another run has written to the log first."""
@@ -484,6 +555,7 @@ class _Run:
                 f"dead letters were not written within {WRITE_S:.0f} s: resend them again"
             ) from error
         await self._append(producer, self.resent.result(claim, batch))
+        self._noted.add(batch)  # This run selects no other letter for these records.
         return True
 
     async def _end_claim(self, producer: Producer, claim: Claim) -> None:

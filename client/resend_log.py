@@ -71,6 +71,11 @@ class ResendLog:
         key = batch.partition, batch.block
         self._blocks[key] = self._blocks.get(key, 0) | batch.bits
 
+    def beyond(self, other: "ResendLog") -> list[Batch]:
+        """Return the letters that the other log lacks."""
+        new = {key: bits & ~other._blocks.get(key, 0) for key, bits in self._blocks.items()}
+        return [Batch(*key, bits) for key, bits in new.items() if bits]
+
     def claim(self, batch: Batch, ends: list[tuple[str, int, int]]) -> bytes:
         """Return the entry that claims a batch, if it becomes the next one of the log."""
         return self._encode(batch, claim=self.next_offset, ends=ends)

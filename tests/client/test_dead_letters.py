@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import os
 import time
+from functools import partial
 from typing import NamedTuple
 
 import pytest
@@ -50,7 +51,8 @@ class Shop(NamedTuple):
         """Write dead letters as a worker does, for records of partition 1."""
         with sync.Producer(bootstrap_servers=self.servers) as producer:
             for value in values:
-                record = ConsumerRecord(self.topic, 1, 5, NOW_MS, 0, key, value, HEADERS, 0)
+                offset = next(NUMBERS)
+                record = ConsumerRecord(self.topic, 1, offset, NOW_MS, 0, key, value, HEADERS, 0)
                 producer.send(*dead_letter(self.dead, record, error, 3)[:4], partition, at_ms)
 
     def records(self) -> list[ConsumerRecord]:
@@ -295,17 +297,19 @@ def test_the_blocking_version(shop):
     assert [(each.key, each.value) for each in shop.records()] == [(None, None)]
 
 
-async def test_a_letter_of_a_broker_gets_its_contents_from_the_original_topic(shop, caplog):
-    def reasons(offset: int) -> list[tuple[str, bytes]]:
-        texts = {"topic": shop.topic, "partition": 1, "offset": offset, "group": "g"}
-        texts |= {"delivery.count": 5, "message": "too often"}
-        return [(f"__dlq.errors.{name}", str(text).encode()) for name, text in texts.items()]
+def reasons(shop: Shop, offset: int) -> list[tuple[str, bytes]]:
+    """Return the headers of a broker's letter for a record of partition 1."""
+    texts = {"topic": shop.topic, "partition": 1, "offset": offset, "group": "g"}
+    texts |= {"delivery.count": 5, "message": "too often"}
+    return [(f"__dlq.errors.{name}", str(text).encode()) for name, text in texts.items()]
 
+
+async def test_a_letter_of_a_broker_gets_its_contents_from_the_original_topic(shop, caplog):
     async with Producer(bootstrap_servers=shop.servers) as producer:
         for number in range(4):
             await producer.send_and_wait(shop.topic, b"%d" % number, b"key", HEADERS, 1, NOW_MS)
         for offset, copy in [(0, None), (1, b"1"), (2, None), (3, b"3"), (2, b"other"), (9, None)]:
-            await producer.send_and_wait(shop.dead, copy, copy and b"key", reasons(offset))
+            await producer.send_and_wait(shop.dead, copy, copy and b"key", reasons(shop, offset))
     async with shop.admin() as admin:
         await admin.delete_records({TopicPartition(shop.topic, 1): 2})
 
@@ -324,3 +328,38 @@ async def test_a_letter_of_a_broker_gets_its_contents_from_the_original_topic(sh
     assert [each.value for each in resent] == [b"1", b"2", b"3", b"other"]
     assert len(caplog.records) == 4
     assert await shop.letters.resend() == (0, 4)
+
+
+async def test_a_record_that_cannot_be_decoded_hides_no_letter(shop, monkeypatch):
+    monkeypatch.setattr(dead_letters, "Consumer", partial(Consumer, max_decompressed_bytes=1000))
+    async with Producer(bootstrap_servers=shop.servers, compression_type="gzip") as producer:
+        for offset, value in enumerate([b"small", bytes(5000)]):
+            await producer.send_and_wait(shop.topic, value, partition=1)
+            await producer.send_and_wait(shop.dead, headers=reasons(shop, offset))
+    assert await listed(shop) == [(b"small", False), (None, False)]
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_a_record_with_several_letters_is_listed_and_resent_once(shop, is_deleted):
+    job = ConsumerRecord(shop.topic, 1, 0, NOW_MS, 0, None, b"job", (), 0)
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        await producer.send(shop.topic, b"job", None, None, 1, NOW_MS)
+        await producer.send(shop.dead, b"job" if is_deleted else None, None, reasons(shop, 0))
+        for record in (job, job):
+            await producer.send(*dead_letter(shop.dead, record, "ValueError", 1))
+    if is_deleted:
+        async with shop.admin() as admin:
+            await admin.delete_records({TopicPartition(shop.topic, 1): 1})
+    assert await listed(shop) == [(b"job", False)]
+    results = await asyncio.gather(*(shop.letters.resend(offset=each) for each in (1, 2)))
+    assert sorted(results) == [(0, 1), (1, 0)]
+    assert await listed(shop) == await listed(shop, offset=0) == [(b"job", True)]
+    assert await shop.letters.resend() == await shop.letters.resend(dry_run=True) == (0, 1)
+
+
+async def test_a_record_of_a_topic_that_was_created_again_is_another_one(shop):
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        for timestamp in (NOW_MS, NOW_MS + 1):
+            record = ConsumerRecord(shop.topic, 1, 0, timestamp, 0, None, b"job", (), 0)
+            await producer.send(*dead_letter(shop.dead, record, "ValueError", 1))
+    assert await shop.letters.resend() == (2, 0)
