@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from minikafka import Consumer, KafkaError, Producer, RebalanceListener, TopicPartition
+from minikafka import Consumer, KafkaError, Producer, RebalanceListener, TopicPartition, Worker
 from minikafka.protocol.api.consumer_group_heartbeat import ConsumerGroupHeartbeatResponse
 from minikafka.protocol.api.offset_fetch import OffsetFetchResponse, OffsetFetchResponseGroup
 from minikafka.protocol.errors import ErrorCode
@@ -38,6 +38,16 @@ async def test_a_partition_is_given_up_after_the_commit_and_the_listener(scripte
         assert seen == [({T1}, 10, {0, 1})]
         assert consumer.positions() == {T0: 10}
         assert len(scripted.requests_of(OFFSET_FETCH)) == 1
+
+
+@pytest.mark.parametrize(("stop_s", "timeout_ms"), [(20, 45_000), (float("inf"), 2**31 - 1)])
+async def test_a_worker_adds_its_two_waits_to_the_rebalance_timeout(
+    scripted, group, stop_s, timeout_ms
+):
+    consumer = member_at(scripted, max_poll_interval_ms=5000)
+    async with Worker(consumer, id, stop_timeout_s=stop_s):
+        await until(lambda: scripted.requests_of(CONSUMER_GROUP_HEARTBEAT))
+    assert scripted.requests_of(CONSUMER_GROUP_HEARTBEAT)[0].rebalance_timeout_ms == timeout_ms
 
 
 async def test_a_commit_with_a_stale_epoch_is_repeated_for_owned_partitions(scripted, group):

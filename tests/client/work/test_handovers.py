@@ -9,7 +9,7 @@ from minikafka import ConsumerRecord, NewTopic, Producer, Tasks, TopicPartition,
 from minikafka.client.work.handovers import Handovers
 from minikafka.client.work.ledger import WorkLedger
 
-from ...waiting import until
+from ...waiting import DEADLINE_S, until
 from ..test_worker import consumer_of
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
@@ -96,3 +96,14 @@ async def test_a_worker_serves_all_its_partitions_until_the_long_jobs_end(
             may_end.set()
             await asyncio.gather(*(worker.close() for worker in workers), *runs)
     assert sorted(calls) == [(partition, offset) for partition in range(3) for offset in range(4)]
+
+
+async def test_a_delayed_job_arrives_with_the_consumer_protocol(shared_broker, admin):
+    topic, seen = str(uuid.uuid4()), []
+    await admin.create_topics([NewTopic(topic, 1, 1)])
+    async with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        await producer.send_later(topic, b"later", delay_s=0.01)
+    consumer = consumer_of(shared_broker, topic, group_protocol="consumer")
+    async with asyncio.timeout(DEADLINE_S), Worker(consumer, seen.append) as worker:
+        await worker.run(until=lambda statistics: statistics.done == 1)
+    assert [each.value for each in seen] == [b"later"]
