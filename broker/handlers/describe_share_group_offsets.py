@@ -7,7 +7,7 @@ Only the lag is -1 while the leader is unavailable.
 """
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Sequence
 from functools import partial
 
 from ...protocol.api.describe_share_group_offsets import (
@@ -45,7 +45,9 @@ async def handle(
 ) -> DescribeShareGroupOffsetsResponse:
     """Return the requested partitions of each group; without a list, all that have a state."""
     access = exchange.session.access
-    groups = [await _describe_group(each, access, context) for each in request.groups]
+    # A short request could ask for all partitions of a group thousands of times.
+    wanted = {each.group_id if each.topics is None else id(each): each for each in request.groups}
+    groups = [await _describe_group(each, access, context) for each in wanted.values()]
     return DescribeShareGroupOffsetsResponse(groups=groups)
 
 
@@ -81,18 +83,18 @@ async def _describe_topic(
     groups: ShareGroups,
     group_id: str,
     name: str,
-    indexes: Iterable[int],
+    indexes: Sequence[int],
     access: Access,
     context: Context,
 ) -> DescribeShareGroupOffsetsResponseTopic:
-    denial = access.refuse(DESCRIBE, TOPIC, name)
-    topic_id = ZERO_UUID if denial else topic_id_of(name, context.controller.image)
-    if topic_id == ZERO_UUID:
-        partitions = [_result(index, denial) for index in indexes]
-    else:
-        partitions = await asyncio.gather(
-            *(_describe_partition(groups, group_id, (topic_id, each), context) for each in indexes)
-        )
+    denial, image = access.refuse(DESCRIBE, TOPIC, name), context.controller.image
+    topic_id = ZERO_UUID if denial else topic_id_of(name, image)
+    existing = [each for each in dict.fromkeys(indexes) if image.has_partition(topic_id, each)]
+    results = await asyncio.gather(
+        *(_describe_partition(groups, group_id, (topic_id, each), context) for each in existing)
+    )
+    found = dict(zip(existing, results, strict=True))
+    partitions = [found.get(each) or _result(each, denial) for each in indexes]
     return DescribeShareGroupOffsetsResponseTopic(
         topic_name=name, topic_id=topic_id, partitions=partitions
     )

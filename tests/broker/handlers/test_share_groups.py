@@ -15,6 +15,10 @@ from minikafka.protocol.api.create_partitions import (
 )
 from minikafka.protocol.api.create_topics import CreateTopicsRequest, CreateTopicsRequestTopic
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
+from minikafka.protocol.api.describe_share_group_offsets import (
+    DescribeShareGroupOffsetsRequest,
+    DescribeShareGroupOffsetsRequestGroup,
+)
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.errors import ErrorCode
@@ -196,6 +200,21 @@ async def test_offsets_are_altered_and_deleted_only_without_members(node: Served
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
     ]
     assert (await offsets(node), stored_states(node)) == ({}, [])
+
+
+async def test_repeated_names_do_not_multiply_the_work_of_a_description(node, monkeypatch) -> None:
+    async def counted(groups, group_id, partition):
+        asked.append(partition[1])
+        return await summarize(groups, group_id, partition)
+
+    asked, summarize = [], share_groups.ShareGroups.summarize
+    await node.create("jobs")
+    await alter_offsets(node, jobs={0: 0})
+    monkeypatch.setattr(share_groups.ShareGroups, "summarize", counted)
+    assert await offsets(node, jobs=[0, 7, 0]) == {"jobs": [(0, 0), NOT_STARTED, (0, 0)]}
+    everything = DescribeShareGroupOffsetsRequestGroup(group_id=GROUP, topics=None)
+    response = await node.call(DescribeShareGroupOffsetsRequest(groups=[everything] * 3))
+    assert (len(response.groups), asked) == (1, [0, 0])
 
 
 async def test_a_deleted_group_leaves_nothing_behind(node: ServedNode) -> None:
