@@ -94,7 +94,7 @@ class ModernGroups(ABC, Generic[GroupT]):
         if changes := group.take_records(self._parts.clock.now_ms()):
             shard.save(state, [*((key, None) for key in deleted_keys), *changes])
         if line := group.take_log_line():
-            extra = {DECIDED_BY: type(group).heartbeat}
+            extra = {DECIDED_BY: group.decided_by}
             log.info("group %s: %s", loggable(group.group_id), line, extra=extra)
         tick = partial(self._tick, shard, state, group)
         self._timers.schedule(shard, state, group.deadline_ms(), tick)

@@ -252,6 +252,11 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
         line, self._log_line = self._log_line, ""
         return line
 
+    @property
+    def decided_by(self) -> Callable[..., object]:
+        """The function that the log line names as its source; each kind of group has its own."""
+        return type(self)._assign
+
     def names_of(self, partitions: Collection[PartitionId]) -> str:
         """Return the first few of these partitions, for the log."""
         named = sorted(

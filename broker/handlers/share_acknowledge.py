@@ -17,7 +17,7 @@ def handle(
     exchange: Exchange, request: ShareAcknowledgeRequest, context: Context
 ) -> ShareAcknowledgeResponse | None:
     """Return an error of the whole request, or None if the response follows."""
-    session = find_session(request, context)
+    session = find_session(request, exchange.client_id, context)
     if isinstance(session, Refusal):
         return ShareAcknowledgeResponse(
             error_code=session.error_code, error_message=session.message, responses=[]

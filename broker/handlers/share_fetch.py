@@ -53,7 +53,7 @@ def handle(
     exchange: Exchange, request: ShareFetchRequest, context: Context
 ) -> ShareFetchResponse | None:
     """Return an error of the whole request, or None if the response follows."""
-    session = _refuse(request) or find_session(request, context)
+    session = _refuse(request) or find_session(request, exchange.client_id, context)
     if isinstance(session, ShareSession):
         named = sum(len(topic.partitions) for topic in request.topics)
         if len(session.partitions) + named <= MAX_PARTITIONS:

@@ -7,22 +7,27 @@ A group gets one line of level "info" for each cause within INTERVAL_S. The othe
 import logging
 from collections.abc import Callable, Hashable
 
+from ..events import DECIDED_BY
 from ..options import shown
 from ..refusal_log import INTERVAL_S, MAX_KINDS
-from .window import Cause, Returned
+from .sessions import ShareSessions
+from .window import Cause, Returned, Window
 
 _BECAUSE = {
-    Cause.RELEASED: "member {} has released them",
-    Cause.REJECTED: "member {} has rejected them",
-    Cause.LOCK_EXPIRED: "the lock of member {} has expired",
-    Cause.SESSION_CLOSED: "the share session of member {} has ended",
+    Cause.RELEASED: ("member {} has released {}", Window.acknowledge),
+    Cause.REJECTED: ("member {} has rejected {}", Window.acknowledge),
+    Cause.LOCK_EXPIRED: ("the lock of member {} has expired", Window.expire),
+    Cause.SESSION_CLOSED: ("the share session of member {} has ended", Window.release_all),
 }
-_BACK = "share group %s: offsets %d to %d of %s come back after delivery %d, because %s"
-_GIVEN_UP = "share group %s: offsets %d to %d of %s are given up after delivery %d, because %s"
+"""The reason for each cause, and the function that decides."""
+_BACK = "share group %s: %s of %s came back after delivery %d, because %s"
+_REJECTED = "share group %s: gave up %s of %s after delivery %d, because %s"
+_AT_LIMIT = "share group %s: gave up %s of %s, because delivery %d has reached the limit, and %s"
 _DELETED = "share group %s: %d unfinished offsets of %s are deleted; the log starts at offset %d"
+_STARTED = "share group %s: starts at offset %d of %s, because share.auto.offset.reset is %s"
 _LOADED = (
-    "share group %s: this broker delivers %s from offset %d in leader epoch %d; locks of an "
-    "earlier leader have ended"
+    "share group %s: this broker delivers %s from offset %d in leader epoch %d; any records that "
+    "an earlier leader had locked come back"
 )
 
 log = logging.getLogger("minikafka.share")
@@ -31,19 +36,30 @@ log = logging.getLogger("minikafka.share")
 class ShareEvents:
     """Writes the log lines of all share partitions; `now` is a monotonic clock in seconds."""
 
-    def __init__(self, now: Callable[[], float]) -> None:
+    def __init__(self, now: Callable[[], float], sessions: ShareSessions) -> None:
         self._now = now
+        self._sessions = sessions
         self._logged_s: dict[Hashable, float] = {}
 
     def returned(self, group_id: str, partition: object, returned: list[Returned]) -> None:
         """Log why records come back or are given up."""
         for run, cause, is_given_up in returned:
             level = self._level((group_id, cause, is_given_up))
-            if log.isEnabledFor(level):
-                text, status = _GIVEN_UP if is_given_up else _BACK, run.status
-                because = _BECAUSE[cause].format(shown(status.member_id))
-                values = run.first_offset, run.end_offset - 1, partition, status.delivery_count
-                log.log(level, text, shown(group_id), *values, because)
+            if not log.isEnabledFor(level):
+                continue
+            text = _REJECTED if cause is Cause.REJECTED else _AT_LIMIT if is_given_up else _BACK
+            first, last, status = run.first_offset, run.end_offset - 1, run.status
+            offsets = f"offset {first}" if first == last else f"offsets {first} to {last}"
+            reason, function = _BECAUSE[cause]
+            member = shown(self._sessions.member_name(group_id, status.member_id))
+            because = reason.format(member, "it" if first == last else "them")
+            values = shown(group_id), offsets, partition, status.delivery_count, because
+            log.log(level, text, *values, extra={DECIDED_BY: function})
+
+    def started(self, group_id: str, partition: object, offset: int, strategy: str) -> None:
+        """Log where a group starts in a partition in which it had no start offset."""
+        level = self._level((group_id, _STARTED))
+        log.log(level, _STARTED, shown(group_id), offset, partition, strategy)
 
     def deleted(self, group_id: str, partition: object, count: int, log_start_offset: int) -> None:
         """Log that retention or DeleteRecords was faster than the group."""

@@ -37,7 +37,7 @@ class ShareLeader:
             parts,
             Persister(parts),
             DeadLetters(parts, live, create_topic),
-            ShareEvents(parts.group_loop.time),
+            ShareEvents(parts.group_loop.time, self.sessions),
             self.take_ticket,
             self._start,
             self._close_if_unused,
@@ -78,9 +78,12 @@ class ShareLeader:
 
     def close_session(self, session: ShareSession) -> None:
         """End a session, and release the records that its member has on this node."""
-        self.sessions.close(session)
-        for share in list(self._groups.get(session.group_id, {}).values()):
+        session.end_request()
+        shares = list(self._groups.get(session.group_id, {}).values())
+        for share in shares:  # While the session is open, the log knows the member's name.
             share.release_all(session.member_id)
+        self.sessions.close(session)
+        for share in shares:
             self._close_if_unused(share)
 
     def _close_if_unused(self, share: SharePartition) -> None:

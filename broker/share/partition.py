@@ -377,7 +377,11 @@ class SharePartition:
         if is_new and (error := await self._write(window)):
             return error
         self.window = window
-        self._host.events.loaded(self.key.group_id, partition, start_offset, self._leader_epoch)
+        events, group_id = self._host.events, self.key.group_id
+        if is_new:
+            events.started(group_id, partition, start_offset, self._config.share_auto_offset_reset)
+        else:
+            events.loaded(group_id, partition, start_offset, self._leader_epoch)
         return ErrorCode.NONE
 
     async def _read(self) -> ShareState | ErrorCode:

@@ -25,6 +25,7 @@ class ShareSession:
 
     group_id: str
     member_id: str
+    client_id: str = ""
     next_epoch: int = 1
     partitions: dict[SharePartitionKey, int] = field(default_factory=dict[SharePartitionKey, int])
     """The ticket of the request that added each partition. The next fetch begins with the first."""
@@ -56,13 +57,18 @@ class ShareSessions:
         """Return whether a member of the group has a session."""
         return group_id in self._groups
 
-    def open(self, group_id: str, member_id: str) -> ShareSession | ErrorCode:
+    def member_name(self, group_id: str, member_id: str) -> str:
+        """Return the name that the group coordinator's log lines have for a member, if known."""
+        session = self._groups.get(group_id, {}).get(member_id)
+        return member_id if session is None else f"{session.client_id}-{member_id[:8]}"
+
+    def open(self, group_id: str, member_id: str, client_id: str = "") -> ShareSession | ErrorCode:
         """Return a new session. The member keeps its locks if it had one before."""
         if (earlier := self._groups.get(group_id, {}).get(member_id)) is not None:
             self.close(earlier)
         if self._count >= self._max_sessions:
             return ErrorCode.SHARE_SESSION_LIMIT_REACHED
-        session = ShareSession(group_id, member_id)
+        session = ShareSession(group_id, member_id, client_id)
         self._groups.setdefault(group_id, {})[member_id] = session
         self._count += 1
         return session

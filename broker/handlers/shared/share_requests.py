@@ -73,7 +73,7 @@ async def _create_topic(context: Context, name: str, configs: Mapping[str, str])
     )
 
 
-def find_session(request: Request, context: Context) -> ShareSession | Refusal:
+def find_session(request: Request, client_id: str, context: Context) -> ShareSession | Refusal:
     """Open or continue the share session of a request."""
     group_id, member_id = request.group_id, request.member_id
     if not group_id or not member_id or len(member_id) > MAX_MEMBER_ID_CHARACTERS:
@@ -91,7 +91,7 @@ def find_session(request: Request, context: Context) -> ShareSession | Refusal:
     elif any(each.acknowledgement_batches for topic in request.topics for each in topic.partitions):
         return Refusal(ErrorCode.INVALID_REQUEST, "session epoch 0 allows no acknowledgements")
     else:
-        session = sessions.open(group_id, member_id)
+        session = sessions.open(group_id, member_id, client_id)
     return Refusal(session) if isinstance(session, ErrorCode) else session
 
 

@@ -60,7 +60,7 @@ async def test_members_share_the_batches_of_a_partition(queue, caplog):
     assert (await queue.stored())[2:] == (4, 1)
     counters = ShareCounters(acquired=16, accepted=4, released=5, rejected=1, given_up=1)
     assert queue.shares.counters == {queue.key: counters}
-    assert [each.args[1:3] for each in caplog.records][1:] == [(3, 3), (4, 4)]
+    assert [each.args[1] for each in caplog.records][1:] == ["offset 3", "offset 4"]
 
 
 async def test_a_session_counts_its_requests(queue):

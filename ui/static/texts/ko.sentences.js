@@ -12,6 +12,7 @@ export default {
   // Several phrases
   "{}: {text}": "{1}: {2}",
   "{text}, and {text}": "{1}. {2}",
+  "{text}; {text}": "{1}. {2}",
   "{text}; in-sync replicas: {}": "{1}. 동기화된 복제본: {2}",
   "{text}; options: {list}": "{1}. 설정: {2}",
 
@@ -114,18 +115,26 @@ export default {
   "compacted the log up to offset {}, which freed {} bytes": "오프셋 {1}까지 로그를 컴팩션하여 {2}바이트를 확보했습니다",
 
   // Share partitions
-  "share group {}: offsets {} to {} of {} come back after delivery {}, because {text}":
-    "공유 그룹 {1}: {6}. 그래서 {5}번 전달된 {4}의 오프셋 {2}~{3}을/를 다시 전달합니다",
-  "share group {}: offsets {} to {} of {} are given up after delivery {}, because {text}":
-    "공유 그룹 {1}: {6}. 그래서 {5}번 전달된 {4}의 오프셋 {2}~{3}을/를 더 이상 전달하지 않습니다",
+  "share group {}: {text} of {} came back after delivery {}, because {text}":
+    "공유 그룹 {1}: {5}. 그래서 {4}번 전달한 {3}의 {2}을/를 다시 전달합니다",
+  "share group {}: gave up {text} of {} after delivery {}, because {text}":
+    "공유 그룹 {1}: {5}. 그래서 {4}번 전달한 {3}의 {2}을/를 더 이상 전달하지 않습니다",
+  "share group {}: gave up {text} of {}, because delivery {} has reached the limit, and {text}":
+    "공유 그룹 {1}: {5}. 전달 횟수가 한도인 {4}번에 이르러 {3}의 {2}을/를 더 이상 전달하지 않습니다",
+  "offset {}": "오프셋 {1}",
+  "offsets {} to {}": "오프셋 {1}~{2}",
+  "member {} has released it": "{1} 멤버가 레코드를 반환했습니다",
   "member {} has released them": "{1} 멤버가 레코드를 반환했습니다",
+  "member {} has rejected it": "{1} 멤버가 레코드를 거부했습니다",
   "member {} has rejected them": "{1} 멤버가 레코드를 거부했습니다",
   "the lock of member {} has expired": "{1} 멤버의 잠금이 만료되었습니다",
   "the share session of member {} has ended": "{1} 멤버의 공유 세션이 끝났습니다",
   "share group {}: {} unfinished offsets of {} are deleted; the log starts at offset {}":
     "공유 그룹 {1}: {3}에서 처리가 끝나지 않은 오프셋 {2}개가 삭제되었습니다. 로그는 오프셋 {4}에서 시작합니다",
-  "share group {}: this broker delivers {} from offset {} in leader epoch {}; locks of an earlier leader have ended":
-    "공유 그룹 {1}: 이 브로커가 리더 에포크 {4}에서 {2}의 레코드를 오프셋 {3}부터 전달합니다. 이전 리더의 잠금은 해제되었습니다",
+  "share group {}: starts at offset {} of {}, because share.auto.offset.reset is {}":
+    "공유 그룹 {1}: share.auto.offset.reset={4} 설정에 따라 {3}의 오프셋 {2}부터 읽기 시작합니다",
+  "share group {}: this broker delivers {} from offset {} in leader epoch {}; any records that an earlier leader had locked come back":
+    "공유 그룹 {1}: 이 브로커가 리더 에포크 {4}에서 {2}의 레코드를 오프셋 {3}부터 전달합니다. 이전 리더가 잠가 둔 레코드가 있으면 다시 전달합니다",
 
   // Groups and transactions
   "group {}: {text}": "그룹 {1}: {2}",
@@ -133,7 +142,8 @@ export default {
   "rebalance to generation {} with {text}, because {text}": "{3}. 그래서 리밸런싱으로 세대 {1}이/가 시작되었습니다. {2}",
   "assignment for epoch {} with {text}": "에포크 {1}의 할당을 계산했습니다. {2}",
   "assignment for epoch {} with {text}, because {text}": "{3}. 그래서 에포크 {1}의 할당을 계산했습니다. {2}",
-  "{text}; member {} gets {list}": "{1}. {2} 멤버가 받는 파티션: {3}",
+  "assignment for epoch {} with {text}, because {text}; {text}": "{3}. 그래서 에포크 {1}의 할당을 계산했습니다. {2}. {4}",
+  "member {} gets {}": "{1} 멤버가 받는 파티션: {2}",
   "{text}; ...": "{1} 등",
   "changes to the consumer protocol": "컨슈머 프로토콜로 바뀝니다",
   "changes to the classic protocol": "클래식 프로토콜로 바뀝니다",
@@ -164,10 +174,12 @@ export default {
   "default config": "기본값",
   "static broker config": "노드의 시작 옵션",
   "dynamic topic config": "토픽에서 변경됨",
+  "dynamic group config": "그룹에서 변경됨",
   "dynamic broker config": "노드에서 변경됨",
   "dynamic default broker config": "모든 노드에서 변경됨",
 
   // Problems of the cluster
+  "the cluster has no group '{}'": "클러스터에 {1} 그룹이 없습니다",
   "the cluster has no topic '{}'": "클러스터에 {1} 토픽이 없습니다",
   "reading topic '{}' timed out after {} s": "{1} 토픽을 {2}초 안에 읽지 못했습니다",
   "cannot read topic '{}': no leader of the selected partitions responds":
