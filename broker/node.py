@@ -355,6 +355,7 @@ class Node:
             self._secret,
             self._control_security,
             self._problems,
+            self._coordinators.describe_windows,
         )
 
     def _secure_connectors(self) -> None:

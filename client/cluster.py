@@ -22,6 +22,7 @@ from ..protocol.control import (
     MAX_ELEMENTS,
     CheckSecurity,
     DescribeSegments,
+    DescribeWindows,
     Event,
     Events,
     Movements,
@@ -31,7 +32,9 @@ from ..protocol.control import (
     SecurityReport,
     Segment,
     Segments,
+    ShareWindow,
     WatchPartition,
+    Windows,
 )
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.primitives import ProtocolError
@@ -217,6 +220,14 @@ class Cluster(Client[Running]):
         return await running.control.ask(
             node_id, request, NodeEvents, timeout_ms or running.timeout_ms
         )
+
+    async def share_windows(self, node_id: int, group_id: str) -> tuple[ShareWindow, ...]:
+        """Return the records in flight of a share group, in the partitions that a node leads.
+
+        Raises UnsupportedByCluster unless the node runs minikafka 0.3.0 or later.
+        """
+        _, control, timeout_ms = self._require_running()
+        return (await control.ask(node_id, DescribeWindows(group_id), Windows, timeout_ms)).windows
 
     async def security_report(self, node_id: int) -> SecurityReport:
         """Return what is wrong with the security between one node and the others, in sentences.

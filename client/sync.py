@@ -773,6 +773,7 @@ class Cluster:
     offsets = blocking(cluster.Cluster.offsets)
     groups = blocking(cluster.Cluster.groups)
     node_events = blocking(cluster.Cluster.node_events)
+    share_windows = blocking(cluster.Cluster.share_windows)
     security_report = blocking(cluster.Cluster.security_report)
     events = iterating(cluster.Cluster.events)
 

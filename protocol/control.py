@@ -4,6 +4,7 @@
     ReadEvents          ->  Events               records of the metadata log: the cluster's history
     ReadNodeEvents      ->  NodeEvents           recent log lines of the node
     WatchPartition      ->  Movements            recent changes of a partition's offsets
+    DescribeWindows     ->  Windows              the records in flight of a share group
     CheckSecurity       ->  SecurityReport       what is wrong with the security between nodes
     Authenticate        ->  Authenticated        one step of SASL
     any request         ->  Refused              an error: name of a Kafka error code, and a message
@@ -24,7 +25,7 @@ Nodes also send these requests; those below the line only to the active controll
     AutoCreateTopics    ->  Done                 the same for topics that clients name
     Forward             ->  Forwarded            a client's request that changes the cluster
 
-`control_frame` defines their encoding. Clients may send only the first six, which change nothing.
+`control_frame` defines their encoding. Clients may send only the first seven, which change nothing.
 The voters exchange their Raft messages in the same frames.
 """
 
@@ -193,6 +194,51 @@ class Movements:
     leader_epoch: int
     in_sync_replicas: tuple[int, ...]
     movements: tuple[Movement, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class DescribeWindows:
+    """Return the windows of a share group in the partitions that this node delivers to it."""
+
+    group_id: str
+
+
+class WindowRun(NamedTuple):
+    """Offsets of a window, up to but without `end_offset`, that have the same status.
+
+    `state` is "available", "acquired", "acknowledged", "archiving" or "archived" (KIP-932).
+    `member_id` is that of the member with the lock, or "".
+    """
+
+    first_offset: int
+    end_offset: int
+    state: str
+    delivery_count: int
+    member_id: str
+
+
+@dataclass(frozen=True, slots=True)
+class ShareWindow:
+    """The offsets from the oldest unfinished record up to the first one that was never delivered.
+
+    No new records are delivered while these are `max_size` or more. `in_flight` is the number of
+    locked records. `runs` begin at the start offset, and may end before the window does.
+    """
+
+    topic: str
+    partition: int
+    start_offset: int
+    end_offset: int
+    max_size: int
+    in_flight: int
+    runs: tuple[WindowRun, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Windows:
+    """At most MAX_ELEMENTS windows. A node has none of a group without a share session."""
+
+    windows: tuple[ShareWindow, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -497,12 +543,15 @@ REQUESTS: Final[Known] = {
     each.__name__: each
     for each in (
         *(DescribeSegments, ReadEvents, ReadNodeEvents, WatchPartition),
-        *(CheckSecurity, Authenticate),
+        *(DescribeWindows, CheckSecurity, Authenticate),
     )
 }
 ANSWERS: Final[Known] = {
     each.__name__: each
-    for each in (Segments, Events, NodeEvents, Movements, SecurityReport, Authenticated, Refused)
+    for each in (
+        *(Segments, Events, NodeEvents, Movements, Windows),
+        *(SecurityReport, Authenticated, Refused),
+    )
 }
 NODE_REQUESTS: Final[Known] = {
     each.__name__: each

@@ -7,6 +7,7 @@ or receives a request for it. So a node that needs none starts faster.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from ...protocol.control import Windows
 from ..replica.partition import Partition
 from .node_parts import NodeParts
 from .registry import INTERNAL_TOPICS
@@ -62,6 +63,10 @@ class Coordinators:
                 coordinator.forget_deleted_topics()
             else:  # Clients cannot delete an internal topic; the test kit's `reset` does.
                 coordinator.resign()
+
+    def describe_windows(self, group_id: str) -> Windows:
+        """Return the windows of a share group on this node."""
+        return Windows(()) if self.shares is None else self.shares.describe(group_id)
 
     async def stop(self) -> None:
         """Stop coordinating, answer the waiting requests, and drop those to other brokers."""

@@ -23,7 +23,7 @@ line in the log.
 import asyncio
 import logging
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -36,6 +36,7 @@ from ...protocol.control import (
     Authenticate,
     CheckSecurity,
     DescribeSegments,
+    DescribeWindows,
     Event,
     Events,
     Hello,
@@ -48,6 +49,7 @@ from ...protocol.control import (
     Voters,
     WatchPartition,
     WhoVotes,
+    Windows,
 )
 from ...protocol.control_frame import (
     MAX_NODE_REQUEST_BYTES,
@@ -117,6 +119,7 @@ class ControlContext:
     security: "ControlSecurity | None" = None
     """None if the node has neither TLS nor SASL nor ACLs."""
     problems: SecurityProblems = field(default_factory=SecurityProblems)
+    describe_windows: Callable[[str], Windows] = lambda group_id: Windows(())
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while a client's request is handled, so that there is one at a time."""
 
@@ -335,6 +338,8 @@ async def _handle_client_request(request: Any, context: ControlContext) -> Any:
             return read_events(request, context)
         case ReadNodeEvents(from_sequence, is_detailed):
             return context.events.read(from_sequence, is_detailed=is_detailed)
+        case DescribeWindows(group_id):
+            return context.describe_windows(group_id)
         case CheckSecurity():
             return context.problems.report()
         case WatchPartition(topic, index, from_sequence):

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Coroutine, Iterator
 from typing import TYPE_CHECKING, Any
 
+from ...protocol.control import MAX_ELEMENTS, Windows
 from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
 from ..replica.partition import Partition
@@ -20,6 +21,8 @@ if TYPE_CHECKING:
 
 MAX_COUNTERS = 10_000
 """Number of share partitions whose counters are kept; the least recently loaded are dropped."""
+MAX_DESCRIBED_RUNS = 1000
+"""Number of runs in the description of a group, which its windows share evenly."""
 
 
 class ShareLeader:
@@ -75,6 +78,12 @@ class ShareLeader:
             share = SharePartition(key, partition, counters, self._host)
             self._groups.setdefault(key.group_id, {})[key] = share
         return share
+
+    def describe(self, group_id: str) -> Windows:
+        """Return the windows of a group that are in memory."""
+        shares = list(self._groups.get(group_id, {}).values())[:MAX_ELEMENTS]
+        found = (share.describe(MAX_DESCRIBED_RUNS // len(shares)) for share in shares)
+        return Windows(tuple(filter(None, found)))
 
     def close_session(self, session: ShareSession) -> None:
         """End a session, and release the records that its member has on this node."""

@@ -23,6 +23,7 @@ import logging
 from collections.abc import Callable, Coroutine, Hashable
 from typing import Any, NamedTuple
 
+from ...protocol.control import ShareWindow, WindowRun
 from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
@@ -38,6 +39,7 @@ from .events import ShareEvents
 from .persister import Persister
 from .state import NO_OFFSET, SharePartitionKey, ShareState
 from .window import (
+    ACQUIRED,
     ARCHIVING,
     Acknowledgement,
     Limits,
@@ -211,6 +213,25 @@ class SharePartition:
         window = self._current_window()
         if window is not None and (returned := window.release_all(member_id)):
             self._changed(returned)
+
+    def describe(self, max_runs: int) -> ShareWindow | None:
+        """Return the window with its oldest runs; None while it loads, or after its epoch."""
+        window = self.window
+        if window is None or not self.is_current:
+            return None
+        runs = [(run, run.status) for run in window.runs[:max_runs]]
+        return ShareWindow(
+            self.partition.topic,
+            self.key.partition,
+            window.start_offset,
+            window.end_offset,
+            window.limits.max_record_locks,
+            window.count(ACQUIRED),
+            tuple(
+                WindowRun(run.first_offset, run.end_offset, state.name.lower(), count, member_id)
+                for run, (state, count, member_id, _, _) in runs
+            ),
+        )
 
     def _current_window(self) -> Window | None:
         """Return the window, after it has followed the group's configs and the log's start."""

@@ -430,6 +430,7 @@ scenes(
         "groups": lambda cluster: cluster.groups(),
         "events": first_event,
         "node_events": lambda cluster: cluster.node_events(cluster.brokers[0].id),
+        "share_windows": lambda cluster: cluster.share_windows(cluster.brokers[0].id, "g"),
         "security_report": lambda cluster: cluster.security_report(cluster.brokers[0].id),
     },
 )(inspect_running)

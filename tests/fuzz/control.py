@@ -65,6 +65,21 @@ SOUND: tuple[dict[str, Any], ...] = (
             {"offset": 0, "timestamp_ms": 1, "epoch": 1, "record": {"type": "TopicDeleted"}}
         ],
     },
+    {"type": "DescribeWindows", "group_id": "workers"},
+    {
+        "type": "Windows",
+        "windows": [
+            {
+                "topic": TOPIC,
+                "partition": 0,
+                "start_offset": 0,
+                "end_offset": 2,
+                "max_size": 100,
+                "in_flight": 2,
+                "runs": [[0, 2, "acquired", 1, "a"]],
+            }
+        ],
+    },
     {"type": "CheckSecurity"},
     {"type": "SecurityReport", "warnings": ["a"], "failures": []},
     {"type": "Authenticate", "mechanism": "PLAIN", "message": b"\0user\0password"},
