@@ -5,7 +5,8 @@ process     runs the server beside a node or a cluster
 listener    the address of the page, and the token for changes
 guard       refuses requests from other websites, and changes without the token
 reading     describes the cluster: nodes, topics, groups and configs
-changing    creates topics, writes and resends records, resets offsets and changes configs
+group_rows  groups of all types as JSON: members, positions and lag
+changing    creates topics, writes and resends records, resets and deletes groups, changes configs
 records     reads records: page by page, or as they arrive
 nodes       controls the nodes of a cluster on this machine, and the links between them
 metrics     merges the metrics of these nodes into one page

@@ -10,13 +10,14 @@ from collections.abc import Mapping
 from typing import Any, Final, NamedTuple, cast
 
 from ..client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
+from ..client.administration.groups import SHARE
 from ..client.dead_letters import DeadLetterTopic
 from ..client.network.requests import EARLIEST, LATEST
 from ..client.producer import Acks, Producer
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition
-from .reading import CLIENT_ID, ClusterReader, Fields
+from .reading import CLIENT_ID, ClusterReader, Fields, find_group, find_positions
 
 REQUEST_TIMEOUT_MS: Final = 10_000
 DELIVERY_TIMEOUT_MS: Final = 30_000
@@ -97,7 +98,7 @@ class ClusterChanger:
         return result._asdict()
 
     async def reset_offsets(self, group: str, body: Fields) -> Fields:
-        """Reset committed offsets of a group without members.
+        """Reset the committed offsets or the start offsets of a group without members.
 
         `to` is "beginning", "end", "offset" or "timestamp"; the last two need a number as `value`.
         `topic` and `partition` restrict the change. With `dry_run`, only return the new offsets.
@@ -105,7 +106,9 @@ class ClusterChanger:
         position = _position(body)
         topic, partition = _optional(body, "topic", str), _optional(body, "partition", int)
         async with await self._admin() as admin:
-            before = await admin.list_group_offsets(group)
+            described = await find_group(admin, group)
+            is_share = described is not None and described.type == SHARE
+            before = await find_positions(admin, group, is_share)
             names = [*before]
             if topic is not None:
                 (found,) = await admin.describe_topics([topic])
@@ -114,12 +117,13 @@ class ClusterChanger:
                 names = [each for each in names if each.partition == partition]
             if not names:
                 raise ValueError(
-                    f"found no committed offsets of group {group!r} to reset: to set new ones, run "
+                    f"found no offsets of group {group!r} to reset: to set new ones, run "
                     "`minikafka group reset-offsets` with --topic"
                 )
             after = await _find_offsets(admin, names, position)
             if not _optional(body, "dry_run", bool):
-                await admin.alter_group_offsets(group, after)
+                alter = admin.alter_share_group_offsets if is_share else admin.alter_group_offsets
+                await alter(group, after)
         rows = [
             {
                 "topic": name.topic,
@@ -130,6 +134,12 @@ class ClusterChanger:
             for name, offset in sorted(after.items())
         ]
         return {"partitions": rows}
+
+    async def delete_group(self, group: str) -> Fields:
+        """Delete a group without members, with its offsets."""
+        async with await self._admin() as admin:
+            await admin.delete_groups([group])
+        return {"group_id": group}
 
     async def change_configs(self, resource: ConfigResource, body: Fields) -> Fields:
         """Set the configs in the body; null restores the default."""

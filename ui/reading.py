@@ -3,7 +3,7 @@
     describe_cluster   nodes, controller, and problems
     list_topics        all topics with their sizes
     describe_topic     partitions, segments and configs of one topic
-    list_groups, describe_group, describe_configs
+    list_groups, describe_group, describe_readers, describe_configs
 
 A page shows a cluster even while some of its nodes are down. So each node gets its own requests,
 with a short time limit, and values that no node reports are None. The number of requests depends on
@@ -13,34 +13,29 @@ the number of nodes, not on that of topics. For a short time, all pages share on
 import asyncio
 import contextlib
 from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from functools import partial
 from math import inf
 from typing import Any, Final, TypeAlias, TypeVar
 
-from ..client.admin import (
-    AdminClient,
-    ConfigEntry,
-    ConfigResource,
-    GroupDescription,
-    GroupListing,
-    GroupMember,
-    OffsetAndMetadata,
-)
+from ..client.admin import AdminClient, ConfigEntry, ConfigResource, GroupDescription, GroupListing
+from ..client.administration.groups import SHARE
 from ..client.cluster import Broker, Cluster, Partition, PartitionOffsets, Topic
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
 from ..client.group.offsets import CommittedOffsets
 from ..protocol.api.describe_configs import ConfigSource
+from ..protocol.control import ShareWindow
 from ..protocol.control_frame import CONTROL_LISTENER
 from ..protocol.errors import ErrorCode
 from ..protocol.topic_partition import TopicPartition
 from ..transport.connector import PLAINTEXT, Connector
+from .group_rows import Position, Positions, described_group, listed_group, partitions_of
 
 T = TypeVar("T")
 Fields: TypeAlias = dict[str, Any]
 """A JSON object."""
-Groups: TypeAlias = dict[str, tuple[GroupListing, CommittedOffsets]]
-"""Groups with their committed offsets, by group id."""
+Groups: TypeAlias = dict[str, tuple[GroupListing, Positions]]
+"""Groups with their positions, by group id."""
 
 CLIENT_ID: Final = "minikafka-ui"
 REQUEST_TIMEOUT_MS: Final = 3000
@@ -59,6 +54,8 @@ AGE_PER_DURATION: Final = 500
 MAX_SEGMENTS: Final = 100
 """The most segments shown of a partition: the newest ones."""
 MAX_PARTITIONS_WITH_SEGMENTS: Final = 100
+MAX_READERS: Final = 5
+EMPTY: Final = "Empty"
 RUNNING: Final = "running"
 UNAVAILABLE: Final = "unavailable"
 
@@ -232,52 +229,60 @@ class ClusterReader:
         return {index: offsets for (_, index), offsets in found.items()}
 
     async def describe_configs(self, resource: ConfigResource) -> list[Fields]:
-        """Return the configs of a topic or a broker, in order of name."""
+        """Return the configs of a topic, a broker or a group, in order of name."""
         _, admin = await self.connect()
         found = await admin.describe_configs([resource], include_documentation=True)
         return [_config_row(each) for _, each in sorted(found[resource].items())]
 
     async def list_groups(self, topic: str | None = None) -> list[Fields]:
-        """Return all consumer groups with their lag, in order of name.
+        """Return all groups with their lag, in order of name.
 
-        With a topic, return the groups that have committed offsets in it, with their lag there. If
+        With a topic, return the groups that have offsets in it, with their lag there. If
         a coordinator does not answer, its groups keep their last state and offsets.
         """
         groups, ends = await self._shared("groups", self._find_groups)
         if topic is not None:
             ends = {name: each for name, each in ends.items() if name.topic == topic}
         return [
-            _group_row(group, committed, ends)
-            for _, (group, committed) in sorted(groups.items())
-            if topic is None or any(name in ends for name in committed)
+            listed_group(group, positions, ends)
+            for _, (group, positions) in sorted(groups.items())
+            if topic is None or any(name in ends for name in positions)
         ]
 
     async def describe_group(self, group_id: str) -> Fields:
-        """Return the members of a group, and its lag in each partition."""
-        cluster, admin = await self.connect()
-        group, committed = await asyncio.gather(
-            _find_group(admin, group_id), admin.list_group_offsets(group_id)
-        )
-        if group is None and not committed:
+        """Return the members of a group, and its position and lag in each partition."""
+        _, admin = await self.connect()
+        group = await find_group(admin, group_id)
+        is_share = group is not None and group.type == SHARE
+        reading = find_positions(admin, group_id, is_share)
+        # The start offsets come from other nodes than the members.
+        positions = await (_or_nothing(reading, PART_TIMEOUT_S) if is_share else reading) or {}
+        if group is None and not positions:
             message = f"the cluster has no group {group_id!r}"
             raise KafkaError.of(ErrorCode.GROUP_ID_NOT_FOUND, message)
-        members = () if group is None else group.members
-        owners = {each: member.member_id for member in members for each in member.assignment}
-        await self._fresh()
-        names = sorted({*committed, *owners})
-        offsets = await self._offsets_of(_existing(cluster, names))
-        return {
-            "group_id": group_id,
-            "state": group and group.state,
-            "protocol_type": group and group.protocol_type,
-            "assignor": group and group.protocol,
-            "coordinator_id": group and group.coordinator and group.coordinator.id,
-            "members": [_member_row(each) for each in members],
-            "partitions": [
-                _lag_row(each, committed.get(each), offsets.get(each), owners.get(each))
-                for each in names
-            ],
-        }
+        partitions = _existing(await self._fresh(), partitions_of(group, positions))
+        ends, windows = await asyncio.gather(
+            self._offsets_of(partitions),
+            self._windows_of(group_id, partitions if is_share else ()),
+        )
+        return described_group(group_id, group, positions, ends, windows)
+
+    async def describe_readers(self, topic: str, index: int) -> list[Fields]:
+        """Return at most MAX_READERS groups of a partition, with only this partition.
+
+        Groups with members come first. Omits the groups whose coordinator does not answer.
+        """
+        groups, _ = await self._shared("groups", self._find_groups)
+        listed = [group for group, positions in groups.values() if (topic, index) in positions]
+        listed.sort(key=lambda group: (group.state == EMPTY, group.group_id))
+        requests = (self.describe_group(each.group_id) for each in listed[:MAX_READERS])
+        found = await asyncio.gather(*(_or_nothing(each, 2 * PART_TIMEOUT_S) for each in requests))
+        return [
+            group | {"partitions": [row]}
+            for group in filter(None, found)
+            for row in group["partitions"]
+            if (row["topic"], row["partition"]) == (topic, index)
+        ]
 
     async def find_partition(self, topic: str, index: int) -> Partition:
         """Return a partition with recent metadata; raises UNKNOWN_TOPIC_OR_PARTITION."""
@@ -432,7 +437,7 @@ class ClusterReader:
     async def _find_groups(self) -> tuple[Groups, dict[TopicPartition, PartitionOffsets | None]]:
         """Return the groups and the offsets of their partitions.
 
-        This takes two requests to each node, and two to each partition leader.
+        This takes two requests to each node, to each partition leader, and for each share group.
         """
         cluster = await self._fresh()
         node_ids = [each.id for each in cluster.brokers]
@@ -446,6 +451,14 @@ class ClusterReader:
             for node_id, answer in zip(node_ids, answers, strict=True)
             if answer is not None
         }
+        await asyncio.gather(
+            *(
+                self._update_share_group(groups, group)
+                for groups in found.values()
+                for group, _ in groups.values()
+                if group.type == SHARE
+            )
+        )
         self._last_groups |= found
         groups: Groups = {}
         # New answers come last, because a group may have moved away from a silent node.
@@ -458,11 +471,38 @@ class ClusterReader:
         return groups, ends
 
     async def _groups_of(self, node_id: int) -> Groups:
-        """Return the groups that a node coordinates, with their committed offsets."""
+        """Return the groups that a node coordinates; share groups with their last positions."""
         _, admin = await self.connect()
         groups = await admin.list_groups(brokers=[node_id])
-        offsets = await admin.list_offsets_of_groups([each.group_id for each in groups], node_id)
-        return {each.group_id: (each, offsets.get(each.group_id, {})) for each in groups}
+        names = [each.group_id for each in groups if each.type != SHARE]
+        committed = await admin.list_offsets_of_groups(names, node_id)
+        last = self._last_groups.get(node_id, {})
+        positions = {name: each for name, (group, each) in last.items() if group.type == SHARE}
+        positions |= {name: _committed(each) for name, each in committed.items()}
+        return {each.group_id: (each, positions.get(each.group_id, {})) for each in groups}
+
+    async def _update_share_group(self, groups: Groups, group: GroupListing) -> None:
+        """Replace the positions of a share group in `groups`, if they arrive in time."""
+        _, admin = await self.connect()
+        found = await _or_nothing(find_positions(admin, group.group_id, True), PART_TIMEOUT_S)
+        if found is not None:
+            groups[group.group_id] = group, found
+
+    async def _windows_of(
+        self, group_id: str, partitions: Iterable[Partition]
+    ) -> list[ShareWindow]:
+        """Return the windows of a share group that the leaders of these partitions report."""
+        cluster, _ = await self.connect()
+        leaders = {each.leader for each in partitions if each.leader is not None}
+        if not leaders or not await self._detect_minikafka():
+            return []
+        answers = await asyncio.gather(
+            *(
+                _or_nothing(cluster.share_windows(each, group_id), PART_TIMEOUT_S)
+                for each in leaders
+            )
+        )
+        return [window for answer in answers for window in answer or ()]
 
     async def _ask(self, node_id: int, request: Awaitable[T]) -> T | None:
         """Return the answer of a node, or None if it does not answer in time.
@@ -538,7 +578,7 @@ async def _or_nothing(request: Awaitable[T], timeout_s: float) -> T | None:
         return None
 
 
-async def _find_group(admin: AdminClient, group_id: str) -> GroupDescription | None:
+async def find_group(admin: AdminClient, group_id: str) -> GroupDescription | None:
     """Return the group; None if the cluster cannot describe it."""
     try:
         return (await admin.describe_groups([group_id]))[group_id]
@@ -546,6 +586,18 @@ async def _find_group(admin: AdminClient, group_id: str) -> GroupDescription | N
         if error.code is not ErrorCode.GROUP_ID_NOT_FOUND:
             raise
         return None
+
+
+async def find_positions(admin: AdminClient, group_id: str, is_share: bool) -> Positions:
+    """Return the committed offsets of a group, or the start offsets of a share group."""
+    if not is_share:
+        return _committed(await admin.list_group_offsets(group_id))
+    found = await admin.list_share_group_offsets(group_id)
+    return {name: Position(*each) for name, each in found.items()}
+
+
+def _committed(offsets: CommittedOffsets) -> Positions:
+    return {name: Position(each.offset) for name, each in offsets.items()}
 
 
 async def _has_control_plane(cluster: Cluster, admin: AdminClient, node_id: int) -> bool:
@@ -672,60 +724,6 @@ def _partition_row(
         "start_offset": None if found is None else found.start,
         "end_offset": None if found is None else found.high_watermark,
         "size_bytes": sizes.get(name),
-    }
-
-
-def _group_row(
-    group: GroupListing,
-    committed: CommittedOffsets,
-    ends: Mapping[TopicPartition, PartitionOffsets | None],
-) -> Fields:
-    """Return a group; its lag is None if it has no committed offsets, or if an end is unknown.
-
-    `ends` has all partitions that exist.
-    """
-    lags = [_lag(each.offset, ends[name]) for name, each in committed.items() if name in ends]
-    return {
-        "group_id": group.group_id,
-        "state": group.state,
-        "protocol_type": group.protocol_type,
-        "type": group.type,
-        "lag": _total(lags) if lags else None,
-    }
-
-
-def _lag(committed: int | None, offsets: PartitionOffsets | None) -> int | None:
-    """Return how many records come after the committed offset; None if that is unknown."""
-    if committed is None or offsets is None:
-        return None
-    return max(offsets.high_watermark - committed, 0)
-
-
-def _member_row(member: GroupMember) -> Fields:
-    return {
-        "member_id": member.member_id,
-        "instance_id": member.instance_id,
-        "client_id": member.client_id,
-        "host": member.host,
-        "topics": member.topics,
-        "assignment": [[topic, partition] for topic, partition in member.assignment],
-    }
-
-
-def _lag_row(
-    name: TopicPartition,
-    committed: OffsetAndMetadata | None,
-    offsets: PartitionOffsets | None,
-    member_id: str | None,
-) -> Fields:
-    offset = None if committed is None else committed.offset
-    return {
-        "topic": name.topic,
-        "partition": name.partition,
-        "committed": offset,
-        "end": None if offsets is None else offsets.high_watermark,
-        "lag": _lag(offset, offsets),
-        "member_id": member_id,
     }
 
 

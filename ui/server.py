@@ -5,14 +5,15 @@
     GET  /api/topics                all topics
     GET  /api/topics/NAME           partitions, segments and configs
     GET  /api/topics/NAME/messages  records; `records.parse_query` lists the parameters
-    GET  /api/topics/NAME/groups    the groups with committed offsets in it, and their lag there
+    GET  /api/topics/NAME/groups    the groups with offsets in it, and their lag there
     GET  /api/topics/NAME/tail      new records, as Server-Sent Events with the name `messages`;
                                     `?from=` continues after an event, with the value of its `next`
     GET  /api/topics/NAME/partitions/N/live   the movements of a partition, as events `state`
+    GET  /api/topics/NAME/partitions/N/groups the first groups that read it, with their members
     GET  /api/events                decisions of all nodes, as Server-Sent Events `events`
-    GET  /api/groups                all consumer groups with their lag
+    GET  /api/groups                all groups with their lag
     GET  /api/groups/ID             members, assignment, offsets and lag
-    GET  /api/configs/KIND/NAME     configs of a `topic` or a `broker`
+    GET  /api/configs/KIND/NAME     configs of a `topic`, a `broker` or a `group`
 
     GET  /tutorials/N               a chapter of the tutorials (see `chapters`)
     GET  /metrics                   the metrics of the node that started the UI, or of all nodes of
@@ -22,7 +23,8 @@
     DELETE /api/topics/NAME             delete it
     POST   /api/topics/NAME/messages    write a record
     POST   /api/topics/NAME/resend      resend dead letters
-    POST   /api/groups/ID/offsets       reset committed offsets
+    POST   /api/groups/ID/offsets       reset the offsets of a group
+    DELETE /api/groups/ID               delete it
     PATCH  /api/configs/KIND/NAME       change configs
 
 For clusters that `minikafka cluster --ui` or the test kit has started:
@@ -132,6 +134,9 @@ class UiServer:
         application.router.add_get(
             r"/api/topics/{name}/partitions/{index:\d+}/live", self._movements
         )
+        application.router.add_get(
+            r"/api/topics/{name}/partitions/{index:\d+}/groups", self._readers
+        )
         application.router.add_get("/api/events", self._events)
         application.router.add_get("/source/{file:.+}", self._source)
         application.router.add_get(r"/tutorials/{number:\d+}", self._chapter)
@@ -140,14 +145,15 @@ class UiServer:
         )
         application.router.add_get("/api/groups", self._groups)
         application.router.add_get("/api/groups/{id}", self._group)
-        application.router.add_get("/api/configs/{kind:topic|broker}/{name}", self._configs)
+        application.router.add_get("/api/configs/{kind:topic|broker|group}/{name}", self._configs)
         application.router.add_post("/api/topics", self._create_topic)
         application.router.add_delete("/api/topics/{name}", self._delete_topic)
         application.router.add_post("/api/topics/{name}/messages", self._produce)
         application.router.add_post("/api/topics/{name}/resend", self._resend)
         application.router.add_post("/api/groups/{id}/offsets", self._reset_offsets)
+        application.router.add_delete("/api/groups/{id}", self._delete_group)
         application.router.add_patch(
-            "/api/configs/{kind:topic|broker}/{name}", self._change_configs
+            "/api/configs/{kind:topic|broker|group}/{name}", self._change_configs
         )
         application.router.add_post("/api/nodes", self._add_node)
         application.router.add_post("/api/links", self._change_link)
@@ -222,6 +228,10 @@ class UiServer:
         name, index = request.match_info["name"], int(request.match_info["index"])
         return await self._streams.send(request, "state", self._live.movements(name, index))
 
+    async def _readers(self, request: web.Request) -> web.StreamResponse:
+        name, index = request.match_info["name"], int(request.match_info["index"])
+        return success(await self._reader.describe_readers(name, index))
+
     async def _events(self, request: web.Request) -> web.StreamResponse:
         return await self._streams.send(request, "events", self._live.events())
 
@@ -273,6 +283,9 @@ class UiServer:
         body = await body_of(request)
         return await self._change(self._changer.reset_offsets(request.match_info["id"], body))
 
+    async def _delete_group(self, request: web.Request) -> web.StreamResponse:
+        return await self._change(self._changer.delete_group(request.match_info["id"]))
+
     async def _change_configs(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
         return await self._change(self._changer.change_configs(resource_of(request), body))
@@ -307,10 +320,12 @@ async def _read_metrics(session: ClientSession, address: str) -> str | None:
 
 
 def resource_of(request: web.Request) -> ConfigResource:
-    """Return the topic or the broker in the path; raises ValueError."""
+    """Return the topic, the group or the broker in the path; raises ValueError."""
     name = request.match_info["name"]
     if request.match_info["kind"] == "topic":
         return ConfigResource.topic(name)
+    if request.match_info["kind"] == "group":
+        return ConfigResource.group(name)
     if not name.isdecimal():
         raise ValueError(f"the id of a broker is a number, not {name!r}")
     return ConfigResource.broker(int(name))

@@ -4,13 +4,14 @@ The cluster is real. One picture shows the moment at which a follower has replac
 """
 
 import json
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 from playwright.sync_api import Locator, Page, expect
 
-from minikafka import NewTopic
-from minikafka.sync import AdminClient, Producer
+from minikafka import NewTopic, TopicPartition
+from minikafka.sync import AdminClient, Producer, ShareConsumer
 
 from ..agreement import Cluster
 from ..waiting import DEADLINE_MS
@@ -30,6 +31,7 @@ def main() -> None:
         fill(cluster)
         with start_ui(cluster) as ui:
             show_records(ui)
+            show_share_group(ui, cluster.bootstrap_servers)
             show_failover(ui)
 
 
@@ -57,6 +59,31 @@ def show_records(ui: Ui) -> None:
     record.locator("summary").click()
     expect(record.locator("pre").last).to_be_visible()
     save("ui-records", page)
+
+
+def show_share_group(ui: Ui, servers: str) -> None:
+    """Write a picture of three members that hold records of one partition."""
+    with AdminClient(bootstrap_servers=servers) as admin:
+        admin.alter_share_group_offsets("receipts", {TopicPartition("payments", 0): 0})
+    with ExitStack() as stack:
+        slow, fast, other = (
+            stack.enter_context(
+                ShareConsumer(
+                    "payments",
+                    group_id="receipts",
+                    bootstrap_servers=servers,
+                    client_id="worker",
+                    max_poll_records=1,
+                )
+            )
+            for _ in range(3)
+        )
+        for member in (fast, slow, fast, fast, fast, other):  # Each call accepts the last record.
+            member.getone()
+        size = {"width": 1120, "height": 1040}
+        page = ui.open("groups/receipts", viewport=size, color_scheme="light")
+        expect(page.locator(".runs .locked")).to_have_count(3)
+        save("ui-share-group", page)
 
 
 def show_failover(ui: Ui) -> None:

@@ -52,7 +52,7 @@ async def test_offsets_of_a_group_are_reset(page, shared_broker):
         group = await page.get("/api/groups/readers")
         (member,) = group["members"]
         assert member["assignment"] == [["read", 0]]
-        assert group["partitions"][0]["member_id"] == member["member_id"]
+        assert group["partitions"][0]["member_ids"] == [member["member_id"]]
         status, value = await page.request(
             "POST", "/api/groups/readers/offsets", {"to": "beginning"}
         )
@@ -68,7 +68,7 @@ async def test_offsets_of_a_group_are_reset(page, shared_broker):
     assert await reset(to="offset", value=2) == (1, 2)
     assert await reset(to="timestamp", value=0, topic="read", partition=0) == (2, 0)
     (row,) = (await page.get("/api/groups/readers"))["partitions"]
-    assert (row["committed"], row["end"], row["lag"]) == (0, 3, 3)
+    assert (row["offset"], row["end"], row["lag"]) == (0, 3, 3)
     states = {each["group_id"]: each["state"] for each in await page.get("/api/groups")}
     assert states["readers"] == "Empty"
 

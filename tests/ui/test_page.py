@@ -7,7 +7,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from minikafka import NewTopic
-from minikafka.sync import AdminClient, Consumer, Producer
+from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer
 from minikafka.ui.content import MAX_HEADERS, describe_record
 
 from ..agreement import Cluster, create_topics
@@ -39,6 +39,7 @@ VIEWS = {
     "topics/orders/configs": "orders",
     "groups": "Groups",
     "groups/billing": "billing",
+    "groups/billing/configs": "billing",
     "events": "Events",
     "nodes/1": "Node 1",
 }
@@ -375,6 +376,8 @@ def test_decisions_and_problems_are_korean_too(ui):
                 + "heartbeat for 9.0 s; in-sync replicas: 2, 3",
                 "partitions with replicas that are not in sync: 1 (orders-0)",
                 "orders-0: there is no leader; it needs broker 1 or 2 with its data",
+                "group g: assignment for epoch 4 with 2 members, because member c has left; "
+                + "member a gets t-0, t-1; member b gets t-2",
                 "broker 1 hums a tune",
             ].map(translate);
         }"""
@@ -384,6 +387,8 @@ def test_decisions_and_problems_are_korean_too(ui):
         "에포크 5의 새 리더가 되었습니다. 동기화된 복제본: 2, 3",
         "동기화되지 않은 복제본이 있는 파티션 1개(orders-0)",
         "orders-0: 리더가 없습니다. 데이터를 가진 브로커 1 또는 2를 기다립니다",
+        "그룹 g: c 멤버가 나갔습니다. 그래서 에포크 4의 할당을 계산했습니다. 멤버 2개. "
+        "a 멤버가 받는 파티션: t-0, t-1. b 멤버가 받는 파티션: t-2",
         "broker 1 hums a tune",
     ]
 
@@ -602,12 +607,36 @@ def test_groups_have_their_lag(ui):
     expect(page.get_by_role("row", name="billing")).to_contain_text("no members1")
 
 
+def test_a_share_group_shows_the_member_with_each_record(ui, cluster):
+    page = ui.open("groups/packers/configs")
+    errors = watch_errors(page)
+    page.get_by_role("button", name="Change: share.auto.offset.reset").click()
+    page.get_by_role("dialog").get_by_label("Value").fill("earliest")
+    page.get_by_role("dialog").get_by_role("button", name="Change").click()
+    expect(page.get_by_role("row", name="share.auto.offset.reset")).to_contain_text("dynamic")
+    options = {"bootstrap_servers": cluster.bootstrap_servers, "max_poll_records": 1}
+    with (
+        ShareConsumer("orders", group_id="packers", client_id="first", **options) as first,
+        ShareConsumer("orders", group_id="packers", client_id=HTML, **options) as second,
+    ):
+        first.getone(), second.getone()
+        for view in ("groups/packers", "live/orders/0"):
+            ui.go(page, view)
+            expect(page.locator(".runs .locked")).to_contain_text(["first", HTML])
+    ui.go(page, "groups/packers")
+    page.get_by_role("button", name="Delete").click()
+    page.get_by_role("dialog").get_by_role("button", name="Delete").click()
+    expect(page.get_by_role("row", name="billing")).to_contain_text("classic")
+    expect(page.get_by_role("row", name="packers")).to_have_count(0)
+    assert errors == []
+
+
 def test_a_group_whose_members_are_unknown_has_its_lag(ui):
     page = ui.open()
 
     def answer(route):
-        """Describe the group like one with the newer protocol (KIP-848)."""
-        route.fulfill(json=route.fetch().json() | {"state": None, "members": []})
+        """Describe the group like a Streams group (KIP-1071)."""
+        route.fulfill(json=route.fetch().json() | {"type": None, "state": None, "members": []})
 
     page.route("**/api/groups/billing", answer)
     ui.go(page, "groups/billing")

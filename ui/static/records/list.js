@@ -43,7 +43,7 @@ export class RecordList {
         row.key && h("b", { class: "key" }, preview(row.key)),
         letter && h("span", { class: "failure" }, letter.error),
         h("span", { class: `${row.value ? "value" : "quiet"}${letter ? " minor" : ""}` },
-          row.value ? preview(row.value) : t("tombstone")),
+          row.value ? preview(row.value) : t(letter ? "noCopy" : "tombstone")),
         row.is_cut && h("small", { class: "quiet" }, t("recordIsCut")),
         letter?.is_resent && h("span", { class: "badge" }, t("wasResent"))),
       forms && letter && !letter.is_resent && h("p", null, this.#resender.button(row)),

@@ -155,6 +155,7 @@ export default {
   skipped: (skipped) => (
     `Too fast to show everything: ${count(skipped, "record")} left out. Lists of records have them all.`
   ),
+  noCopy: "no value",
   tombstone: "no value: deletes the key",
 
   // Dead letters
@@ -164,7 +165,7 @@ export default {
   errorContains: "Error contains",
   errorHint: "Leave it empty for all dead letters of this topic, also those on other pages.",
   resendQuestion: (letters) => (
-    `Resend ${count(letters, "dead letter")}? Every consumer group of the original topic reads `
+    `Resend ${count(letters, "dead letter")}? Every group of the original topic reads `
     + `${letters === 1 ? "it" : "them"} again.`
   ),
   counting: "Counting dead letters …",
@@ -175,8 +176,48 @@ export default {
   ),
 
   // Groups
-  topicGroupsLead: "The groups that have committed offsets in this topic, with their lag in this topic.",
-  groupsLead: "Consumers with the same group id share the partitions of their topics.",
+  topicGroupsLead: "The groups that have offsets in this topic, with their lag in this topic.",
+  groupsLead: "Consumers with the same group id divide the records of their topics.",
+  type: "Type",
+  "type.classic": "classic",
+  "type.consumer": "consumer",
+  "type.share": "share",
+  "typeMeaning.classic": "Each partition has one member. One of the members assigns the partitions, in a rebalance of the whole group.",
+  "typeMeaning.consumer": "Each partition has one member. The coordinator moves partitions one by one, and the others do not pause.",
+  "typeMeaning.share": "Several members take records from the same partition, and acknowledge each one.",
+  groupEpoch: "Group epoch",
+  assignmentEpoch: "Assignment epoch",
+  memberEpoch: (epoch) => `epoch ${format(epoch)}`,
+  memberIsBehind: "has not confirmed its new assignment yet",
+  classicMember: "classic protocol",
+  pattern: (pattern) => `subscribes to ${pattern}`,
+  givesUp: (partition) => `gives up ${partition}`,
+  willGet: (partition) => `will get ${partition}`,
+  startOffset: "Start offset",
+  inFlight: "In flight",
+  window: "Window",
+  windows: "Records in flight",
+  windowsLead:
+    "The broker locks a record for one member at a time. The window begins at the oldest unfinished record, and limits "
+    + "how far the other members get ahead of it.",
+  windowIsFull: (offset) => `The window is full: new records wait until record ${format(offset)} is finished.`,
+  "run.committed": "committed",
+  "run.uncommitted": "not committed",
+  "run.finished": "finished",
+  "run.open": "from the oldest unfinished record on",
+  "run.acquired": (member, delivery) => `locked by ${member}${delivery > 1 ? `, delivery ${delivery}` : ""}`,
+  "run.back": (deliveries) => `came back after delivery ${deliveries}`,
+  "run.acknowledged": "accepted",
+  "run.archiving": "waits for its dead letter",
+  "run.archived": "given up or skipped",
+  "run.more": "rest of the window",
+  "run.new": "not delivered yet",
+  readers: "Groups that read this partition now",
+  readBy: (members, names) => (members > 1 ? `${format(members)} members: ${names}` : `Member: ${names}`),
+  noReader: "No member reads it at present.",
+  groupConfigsLead: "The configs of a group stay when it is deleted.",
+  classicConfigsLead: "A classic group takes its timeouts from its members. These configs apply with group.protocol=consumer.",
+  deleteGroupQuestion: (group) => `Delete the group ${group} with its offsets? This cannot be undone.`,
   member: "Member",
   members: "Members",
   noMembers: "No consumer of this group runs at present.",
@@ -193,8 +234,11 @@ export default {
   "group.dead": "deleted",
   "group.preparingrebalance": "rebalancing",
   "group.completingrebalance": "rebalancing",
+  "group.assigning": "assigning",
+  "group.reconciling": "moving partitions",
   resetOffsets: "Reset offsets",
   resetQuestion: (group) => `Change the committed offsets of ${group}?`,
+  resetShareQuestion: (group) => `Change the start offsets of ${group}? It also forgets its acknowledgements and delivery counts.`,
   newPosition: "Continue to read at",
   onlyForOffset: "Only for the choice “Offset”.",
 

@@ -151,6 +151,7 @@ export default {
   skipped: (skipped) => (
     `너무 빨라서 모두 표시할 수 없습니다. 레코드 ${format(skipped)}개를 건너뛰었습니다. 다른 위치를 고르면 모두 볼 수 있습니다.`
   ),
+  noCopy: "값 없음",
   tombstone: "값 없음: 키를 삭제합니다",
 
   // Dead letters
@@ -160,7 +161,7 @@ export default {
   errorContains: "오류에 포함된 텍스트",
   errorHint: "비워 두면 다른 페이지에 있는 것까지 이 토픽의 모든 데드 레터를 선택합니다.",
   resendQuestion: (letters) => (
-    `데드 레터 ${format(letters)}개를 다시 보낼까요? 원래 토픽의 모든 컨슈머 그룹이 다시 읽게 됩니다.`
+    `데드 레터 ${format(letters)}개를 다시 보낼까요? 원래 토픽의 모든 그룹이 다시 읽게 됩니다.`
   ),
   counting: "데드 레터를 세는 중 …",
   resending: "다시 보내는 중 …",
@@ -170,8 +171,48 @@ export default {
   ),
 
   // Groups
-  topicGroupsLead: "이 토픽에 오프셋을 커밋한 그룹과, 각 그룹의 이 토픽에 대한 랙입니다.",
-  groupsLead: "그룹 ID가 같은 컨슈머는 토픽의 파티션을 나누어 읽습니다.",
+  topicGroupsLead: "이 토픽에 오프셋이 있는 그룹과, 각 그룹의 이 토픽에 대한 랙입니다.",
+  groupsLead: "그룹 ID가 같은 컨슈머는 토픽의 레코드를 나누어 읽습니다.",
+  type: "유형",
+  "type.classic": "클래식",
+  "type.consumer": "컨슈머",
+  "type.share": "공유",
+  "typeMeaning.classic": "파티션 하나는 멤버 하나가 읽습니다. 그룹 전체가 리밸런싱할 때 멤버 중 하나가 파티션을 할당합니다.",
+  "typeMeaning.consumer": "파티션 하나는 멤버 하나가 읽습니다. 코디네이터가 파티션을 하나씩 옮기며, 나머지 파티션은 멈추지 않습니다.",
+  "typeMeaning.share": "여러 멤버가 같은 파티션에서 레코드를 가져가고, 레코드마다 확인 응답을 보냅니다.",
+  groupEpoch: "그룹 에포크",
+  assignmentEpoch: "할당 에포크",
+  memberEpoch: (epoch) => `에포크 ${format(epoch)}`,
+  memberIsBehind: "새 할당을 아직 확인하지 않음",
+  classicMember: "클래식 프로토콜",
+  pattern: (pattern) => `구독 패턴 ${pattern}`,
+  givesUp: (partition) => `${partition} 반납 중`,
+  willGet: (partition) => `${partition} 받을 예정`,
+  startOffset: "시작 오프셋",
+  inFlight: "처리 중",
+  window: "윈도우",
+  windows: "처리 중인 레코드",
+  windowsLead:
+    "브로커는 레코드를 한 번에 한 멤버에게만 잠가 줍니다. 윈도우는 처리가 끝나지 않은 가장 오래된 레코드에서 시작하며, "
+    + "다른 멤버가 그보다 얼마나 앞서갈 수 있는지를 제한합니다.",
+  windowIsFull: (offset) => `윈도우가 가득 찼습니다. ${format(offset)}번 레코드의 처리가 끝나야 새 레코드를 전달합니다.`,
+  "run.committed": "커밋됨",
+  "run.uncommitted": "커밋 전",
+  "run.finished": "처리 끝남",
+  "run.open": "처리가 끝나지 않은 첫 레코드부터",
+  "run.acquired": (member, delivery) => `${member} 처리 중${delivery > 1 ? `, ${delivery}번째 전달` : ""}`,
+  "run.back": (deliveries) => `${deliveries}번 전달 후 돌아옴`,
+  "run.acknowledged": "수락됨",
+  "run.archiving": "데드 레터 기록 대기 중",
+  "run.archived": "포기했거나 건너뜀",
+  "run.more": "윈도우의 나머지",
+  "run.new": "전달 전",
+  readers: "지금 이 파티션을 읽는 그룹",
+  readBy: (members, names) => (members > 1 ? `멤버 ${format(members)}개: ${names}` : `멤버: ${names}`),
+  noReader: "지금은 읽는 멤버가 없습니다.",
+  groupConfigsLead: "그룹을 삭제해도 설정은 남습니다.",
+  classicConfigsLead: "클래식 그룹의 타임아웃은 멤버가 정합니다. 이 설정은 group.protocol=consumer일 때 적용됩니다.",
+  deleteGroupQuestion: (group) => `${group} 그룹과 그 오프셋을 삭제할까요? 되돌릴 수 없습니다.`,
   member: "멤버",
   members: "멤버",
   noMembers: "지금 실행 중인 컨슈머가 없습니다.",
@@ -188,8 +229,11 @@ export default {
   "group.dead": "삭제됨",
   "group.preparingrebalance": "리밸런싱 중",
   "group.completingrebalance": "리밸런싱 중",
+  "group.assigning": "할당 계산 중",
+  "group.reconciling": "파티션 이동 중",
   resetOffsets: "오프셋 재설정",
   resetQuestion: (group) => `그룹 ${group}의 커밋된 오프셋을 변경할까요?`,
+  resetShareQuestion: (group) => `그룹 ${group}의 시작 오프셋을 변경할까요? 확인 응답과 전달 횟수도 지워집니다.`,
   newPosition: "이어서 읽을 위치",
   onlyForOffset: "“오프셋”을 고른 경우에만 입력하세요.",
 

@@ -1,4 +1,4 @@
-// The configs of a topic or a node, with their sources and meanings.
+// The configs of a topic, a node or a group, with their sources and meanings.
 
 import { path, send } from "../api.js";
 import { h } from "../dom.js";

@@ -7,6 +7,7 @@ import { Guide } from "../live/guide.js";
 import { Ledger } from "../live/ledger.js";
 import { Layout, picture } from "../live/picture.js";
 import { Player } from "../live/player.js";
+import { Readers } from "../live/readers.js";
 import { report, select, sentence, state as sign } from "../parts.js";
 import { canControl, countVoters, nodeActions } from "./nodes.js";
 
@@ -41,6 +42,7 @@ export class LiveView {
   #error = null;
   #ledger;
   #guide;
+  #readers = null;
   #latest = null;
   #cluster = null;
   #returned = [];
@@ -69,6 +71,7 @@ export class LiveView {
   }
 
   async load() {
+    this.#readers?.update(); // Without waiting: a frozen coordinator must not delay the states of the nodes.
     if (this.#topics?.length) return; // Read the list only once: /api/topics also reads all sizes.
     const address = location.hash;
     const topics = await get("/api/topics");
@@ -89,6 +92,7 @@ export class LiveView {
       step && h("div", { class: "live" },
         h("section", { class: "stage", onkeydown: (event) => this.#onKey(event) }, this.#stage(step)),
         h("section", { class: "guide" }, this.#guide.render(step.state, this.#canKill))),
+      step && this.#readers.render(),
     ];
   }
 
@@ -208,6 +212,7 @@ export class LiveView {
 
   #watch() {
     const name = path`/api/topics/${this.#topic}`;
+    this.#readers = new Readers(this.#topic, this.#partition, this.#app.redraw);
     this.#recall();
     this.#source = listen(() => `${name}/partitions/${this.#partition}/live`, {
       state: (found) => this.#add(found),
