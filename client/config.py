@@ -60,11 +60,19 @@ def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
             if name not in defaults:
                 close = get_close_matches(name, known, n=1, cutoff=0.5)
                 hint = f"did you mean {close[0]}?" if close else f"options are {', '.join(known)}"
+                hint = _group_config_hint(class_name, name) or hint
                 raise TypeError(f"{class_name} has no option {name!r}: {hint}")
             _check_number(class_name, name, value, defaults[name])
         return function(*args, **kwargs)
 
     return checked
+
+
+def _group_config_hint(class_name: str, name: str) -> str | None:
+    """Return a hint for an option of `Consumer` that a share group has as a config."""
+    if class_name.endswith("ShareConsumer") and name in ("auto_offset_reset", "isolation_level"):
+        return f"set the group's config share.{name.replace('_', '.')} (minikafka group config)"
+    return None
 
 
 def _check_number(class_name: str, name: str, value: object, default: object) -> None:
@@ -126,7 +134,8 @@ def options_of(client_class: Callable[..., Any], config: Mapping[str, object]) -
         if name not in known:
             if _is_fixed(java_name, value):
                 continue
-            raise ValueError(f"{class_name} has no option {java_name!r}: remove it")
+            hint = _group_config_hint(class_name, name) or "remove it"
+            raise ValueError(f"{class_name} has no option {java_name!r}: {hint}")
         if name in options:
             names = f"{java_names[name]} and {java_name}"
             raise ValueError(f"{names} are two names of one option: remove one")

@@ -4,7 +4,7 @@ import inspect
 
 import pytest
 
-from minikafka import AdminClient, Cluster, Consumer, Producer, sync
+from minikafka import AdminClient, Cluster, Consumer, Producer, ShareConsumer, sync
 from minikafka.client.config import (
     FIXED_VALUES,
     OPTIONS,
@@ -228,3 +228,14 @@ def test_servers_are_converted_to_pairs(text, expected):
 def test_an_invalid_address_is_refused(text):
     with pytest.raises(ValueError, match="is not HOST:PORT"):
         parse_servers(text)
+
+
+@pytest.mark.parametrize("share_consumer", [ShareConsumer, sync.ShareConsumer])
+@pytest.mark.parametrize(
+    ("option", "value"), [("auto.offset.reset", "earliest"), ("isolation.level", "read_committed")]
+)
+def test_a_share_consumer_names_the_group_config_for_an_option(share_consumer, option, value):
+    with pytest.raises(TypeError, match=f"share.{option}"):
+        share_consumer(group_id="g", **{option.replace(".", "_"): value})
+    with pytest.raises(ValueError, match=f"share.{option}"):
+        share_consumer.from_config({"group.id": "g", option: value})
