@@ -46,7 +46,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help check format run demo test test-quick kills chaos streams churn fuzz crash sequences sim mutants hostile clients labs \
-	notebooks notebooks-slow readme lowest docs screenshots bench bench-transactions bench-queues clean \
+	notebooks notebooks-slow readme lowest docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers
 
 help: ## list the targets
@@ -143,16 +143,10 @@ screenshots: $(VENV)/.dev ## make the pictures of the web UI for the documentati
 	@$(PROGRAMS) require chromium
 	$(BIN)/python -m tests.ui.screenshots
 
-bench: $(VENV)/.dev ## compare the speed of minikafka with other brokers (ARGS are options of the benchmarks)
-	$(BIN)/python -m benchmarks $(ARGS)
-
-bench-transactions: $(VENV)/.dev kafka ## compare the speed of transactions with Apache Kafka (ARGS="--rounds 1")
-	$(BIN)/python -m benchmarks.transactions $(ARGS)
-
-bench-queues: $(VENV)/.dev ## compare the work queue with Celery and Dramatiq on Redis (ARGS="--rounds 1")
-	@$(PROGRAMS) require redis-server
+bench: $(VENV)/.dev kafka ## measure minikafka beside Apache Kafka and others (the suites: ARGS="--list")
+	@$(PROGRAMS) list redis-server
 	$(INSTALL) '.[bench]'
-	$(BIN)/python -m benchmarks.queues $(ARGS)
+	$(BIN)/python -m benchmarks $(ARGS)
 
 clean: ## remove the virtual environment and all generated files
 	rm -rf $(VENV) build dist *.egg-info .pytest_cache .ruff_cache .import_linter_cache .hypothesis

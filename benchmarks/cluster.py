@@ -1,176 +1,160 @@
-"""`python -m benchmarks.cluster`: failover, replication and many partitions on three nodes.
+"""The running nodes of one target: processes on free ports of 127.0.0.1, with temporary data."""
 
-    start        `minikafka cluster --nodes 3` until all nodes are ready
-    failover     kill -9 of a leader, and of one that is also the controller (see failover)
-    streams      kill -9 of the controller, and SIGTERM to a node, while clients work (see streams)
-    replication  replication factors 3 and 1 in turn: latency and throughput (see replication)
-    partitions   1,000 partitions: creation, CPU use of an idle node, failover
-
-All nodes and clients share one machine, so replication is slower than on separate machines. The
-tables show medians over the rounds, next to the goals.
-"""
-
-import argparse
-import asyncio
-import statistics
-import sys
+import subprocess
+import tempfile
 import time
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+import uuid
+from collections.abc import Generator
+from contextlib import AbstractContextManager, closing, contextmanager
+from itertools import count
+from pathlib import Path
+from typing import Final
 
-from . import process
-from .failover import measure_failover
-from .replication import compare
-from .report import Report
-from .streams import measure_interruption
-from .three_nodes import ThreeNodes, three_nodes
+from minikafka.testing.ports import HOST, ReservedPorts
 
-MANY = 1_000
-IDLE_S = 10.0
-TOPIC = "bench-cluster"
-PARTITIONS = 6
+from . import process, wire
+from .process import Meter
+from .targets import Node, Setup, Target
+from .wire import Address, BrokerError, Connection
 
-
-@dataclass(slots=True)
-class Figures:
-    """The measurements by row, and the goal of each row."""
-
-    rows: dict[str, list[float]] = field(default_factory=dict[str, list[float]])
-    goals: dict[str, str] = field(default_factory=dict[str, str])
-
-    def add(self, row: str, value: float | None, goal: str = "") -> None:
-        """Add the value of one round; None adds nothing."""
-        if value is not None:
-            self.rows.setdefault(row, []).append(value)
-            self.goals[row] = goal
-
-    def markdown(self) -> str:
-        """Return the measurements as a table."""
-        lines = ["| | median | slowest | goal |", "|---|---:|---:|---|"]
-        for row, values in self.rows.items():
-            median, worst = statistics.median(values), max(values)
-            lines.append(f"| {row} | {median:,.4g} | {worst:,.4g} | {self.goals[row]} |")
-        return "\n".join(lines)
+START_S: Final = 180.0
+CHECK_EVERY_S: Final = 0.05
 
 
-Part = Callable[[Figures, int], Awaitable[None]]
+class Cluster:
+    """The nodes 1, 2, ... of a target; `close` kills them and removes their data."""
 
+    def __init__(self, target: Target, setup: Setup) -> None:
+        self.target = target
+        self.setup = setup
+        self._directory = tempfile.TemporaryDirectory(prefix="benchmarks-")
+        self._ports = ReservedPorts(3 * setup.nodes)
+        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self.nodes: dict[int, Node] = {}
+        addresses = (Address(HOST, port) for port in self._ports.numbers)
+        for node_id, *three in zip(count(1), addresses, addresses, addresses):
+            directory = Path(self._directory.name, f"node-{node_id}")
+            directory.mkdir()
+            self.nodes[node_id] = Node(node_id, directory, *three)
+        self.launched_s = 0.0
+        """The `time.perf_counter` at which the last process was started."""
 
-async def start(figures: Figures, rounds: int) -> None:
-    """Measure the start of three new nodes until all are ready."""
-    for _ in range(rounds):
-        async with three_nodes() as cluster:
-            figures.add("start of three nodes, s", cluster.ready_s, "< 3")
+    @property
+    def address(self) -> Address:
+        """The address of the first node."""
+        return self.nodes[1].address
 
+    @property
+    def bootstrap(self) -> str:
+        """The addresses of all nodes, for clients."""
+        return ",".join(str(node.address) for node in self.nodes.values())
 
-async def failover(figures: Figures, rounds: int) -> None:
-    """Kill a leader, then one that is also the controller."""
-    async with three_nodes() as cluster:
-        await cluster.create(TOPIC, PARTITIONS)
-        for _ in range(rounds):
-            await _measure_failover(cluster, TOPIC, figures, "leader killed")
-            await _measure_failover(
-                cluster, TOPIC, figures, "leader and controller killed", is_both=True
-            )
+    @property
+    def pids(self) -> list[int]:
+        """The process ids of the running nodes."""
+        return [each.pid for each in self._processes.values()]
 
+    def launch(self) -> None:
+        """Start the nodes that do not run."""
+        if self.target.command is None:
+            return
+        nodes = list(self.nodes.values())
+        commands = {
+            node: self.target.command(self.target, self.setup, node, nodes)
+            for node in nodes
+            if node.id not in self._processes
+        }
+        for node, command in commands.items():
+            with (node.directory / "output.txt").open("ab") as output:
+                self.launched_s = time.perf_counter()
+                self._processes[node.id] = subprocess.Popen(
+                    command,
+                    cwd=node.directory,
+                    env=self.target.python.environment,
+                    stdout=output,
+                    stderr=output,
+                )
 
-async def _measure_failover(
-    cluster: ThreeNodes, topic: str, figures: Figures, what: str, *, is_both: bool = False
-) -> None:
-    controller = await cluster.controller()
-    victim = controller if is_both else next(each for each in cluster.nodes if each != controller)
-    measured = await measure_failover(cluster, victim, topic)
-    figures.add(f"{what}: new controller, ms", measured.new_controller_ms)
-    figures.add(f"{what}: fenced, new leaders elected, ms", measured.elected_ms)
-    figures.add(f"{what}: other brokers report the new leaders, ms", measured.known_ms)
-    goal = "< 5,000" if str(MANY) in topic else "< 3,000, preferably 1,500"
-    figures.add(f"{what}: all partitions accept writes, ms", measured.accepted_ms, goal)
+    def start(self) -> None:
+        """Start the nodes that do not run, and wait until each knows all; raises BrokerError."""
+        self.launch()
+        for node_id in self._processes:
+            deadline_s = time.monotonic() + START_S
+            while not self._is_ready(node_id):
+                self.check_running(deadline_s)
+                time.sleep(CHECK_EVERY_S)
 
+    def check_running(self, deadline_s: float) -> None:
+        """Raise BrokerError, with the end of its output, if a node has exited or starts late."""
+        for node_id, running in self._processes.items():
+            if running.poll() is not None or time.monotonic() > deadline_s:
+                output = (self.nodes[node_id].directory / "output.txt").read_text(errors="replace")
+                raise BrokerError(f"node {node_id} did not start: {output[-500:].strip()}")
 
-async def streams(figures: Figures, rounds: int) -> None:
-    """Kill the controller, and shut down a node, while clients write and read."""
-    async with three_nodes() as cluster:
-        await cluster.create(TOPIC, PARTITIONS)
-        for _ in range(rounds):
-            victim = await cluster.controller()
-            await _measure_interruption(
-                cluster, figures, "controller killed", cluster.nodes[victim].kill
-            )
-            await cluster.restart_node(victim)
-            controller = await cluster.controller()
-            victim = next(each for each in cluster.nodes if each != controller)
-            await _measure_interruption(
-                cluster, figures, "node stopped", cluster.nodes[victim].stop
-            )
-            await cluster.restart_node(victim)
+    def _is_ready(self, node_id: int) -> bool:
+        address = self.nodes[node_id].address
+        try:
+            if not self.target.is_kafka_compatible:
+                wire.open_socket(address).close()
+                return True
+            with closing(Connection(address)) as connection:
+                return len(connection.metadata([]).brokers) == len(self.nodes)
+        except OSError:
+            return False
 
+    def stop(self, node_id: int, signal_number: int) -> None:
+        """Send a signal to a node, and wait until it has exited."""
+        self._processes[node_id].send_signal(signal_number)
+        self._processes[node_id].wait(START_S)
+        del self._processes[node_id]
 
-async def _measure_interruption(
-    cluster: ThreeNodes, figures: Figures, what: str, event: Callable[[], object]
-) -> None:
-    measured = await measure_interruption(cluster, TOPIC, asyncio.to_thread(event))
-    acknowledged_ms, read_ms = measured.acknowledged.longest_ms(), measured.read.longest_ms()
-    figures.add(f"{what}: longest time without an acknowledgement, ms", acknowledged_ms)
-    figures.add(f"{what}: longest time without a consumed record, ms", read_ms)
-    figures.add(f"{what}: errors", len(measured.errors), "0")
-    for error in measured.errors[:3]:
-        say(f"  {what}: {error}")
+    def close(self) -> None:
+        """Kill all nodes, and remove their data."""
+        for running in self._processes.values():
+            running.kill()
+        while self._processes:
+            self._processes.popitem()[1].wait()
+        self._directory.cleanup()
 
+    def meter(self) -> Meter:
+        """Return a meter for the CPU time of all nodes."""
+        return Meter(self.pids)
 
-async def partitions(figures: Figures, rounds: int) -> None:
-    """Measure 1,000 partitions with three replicas each."""
-    topic = f"bench-{MANY}"
-    async with three_nodes() as cluster:
-        began_s = time.monotonic()
-        await cluster.create(topic, MANY)
-        created_s = time.monotonic() - began_s
-        figures.add(
-            f"{MANY:,} partitions: creation until all replicas are in sync, s", created_s, "< 10"
-        )
-        before_s = {each: process.cpu_seconds(node.pid) for each, node in cluster.nodes.items()}
-        await asyncio.sleep(IDLE_S)
-        for each, node in cluster.nodes.items():
-            used = (process.cpu_seconds(node.pid) - before_s[each]) / IDLE_S * 100
-            figures.add(f"{MANY:,} partitions: CPU use of an idle node, % of a core", used, "< 5")
-        for _ in range(rounds):
-            await _measure_failover(cluster, topic, figures, f"{MANY:,} partitions, leader killed")
+    def cpu_seconds(self) -> float:
+        """Return the CPU time of all nodes since their start."""
+        return sum(map(process.cpu_seconds, self.pids))
 
+    def memory_bytes(self) -> int:
+        """Return the resident memory of all nodes."""
+        return sum(map(process.memory_bytes, self.pids))
 
-async def replication(figures: Figures, rounds: int) -> None:
-    """Compare the replication factors 3 and 1; prints its own tables."""
-    del figures
-    for flush in ("os", "fsync"):
-        report = Report(["factor 1", "factor 3"])
-        async with three_nodes("--flush", flush) as cluster:
-            for _ in range(rounds):
-                await compare(cluster, report, flush)
-        print(report.markdown(), end="\n\n")
+    def connect(self) -> AbstractContextManager[Connection]:
+        """Connect to the first node."""
+        return closing(Connection(self.address))
 
+    def create_topic(self, partitions: int = 1) -> str:
+        """Create a topic with a replica on each node, and return its name when it is ready."""
+        name = f"bench-{uuid.uuid4().hex[:12]}"
+        with self.connect() as connection:
+            connection.create_topic(name, partitions, len(self.nodes))
+        return name
 
-PARTS: dict[str, Part] = {
-    each.__name__: each for each in (start, failover, streams, partitions, replication)
-}
+    @contextmanager
+    def topic(self, partitions: int = 1) -> Generator[str]:
+        """Create a topic for the `with` block."""
+        name = self.create_topic(partitions)
+        try:
+            yield name
+        finally:
+            with self.connect() as connection:
+                connection.delete_topic(name)
 
-
-def main() -> int:
-    """Measure, print the tables, and return the exit status."""
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.cluster")
-    parser.add_argument("parts", nargs="*", choices=[*PARTS, []], help=", ".join(PARTS))
-    parser.add_argument("--rounds", type=int, default=3)
-    options = parser.parse_args()
-    process.exit_on_sigterm()
-    figures = Figures()
-    for name in options.parts or PARTS:
-        say(name)
-        asyncio.run(PARTS[name](figures, options.rounds))
-    print(figures.markdown())
-    return 0
-
-
-def say(line: str) -> None:
-    """Print the progress to stderr."""
-    print(line, file=sys.stderr, flush=True)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    def fill(self, topic: str, batch: bytes, times: int = 1) -> None:
+        """Write a batch to each partition of a topic, with acks=all."""
+        with self.connect() as connection:
+            leaders = connection.leaders(topic)
+        for address, partitions in leaders.items():
+            request = wire.produce_request(topic, batch, partitions, acks=-1)
+            with closing(Connection(address)) as leader:
+                for _ in range(times):
+                    leader.produce(request)

@@ -1,114 +1,133 @@
-"""CPU time, memory and CPU affinity of a process; Linux only.
+"""The CPU time and memory of processes, and functions that run in a process of their own.
 
 The CPU time is read from the kernel's clock for the process, the one that clock_getcpuclockid(3)
 returns: user and system time of all its threads, including ended ones, in ns. /proc/PID/stat has
 the same sum, but only in steps of 10 ms, which is too coarse for a run of 200 ms.
+
+This module imports nothing of minikafka, because children may have another version of it.
 """
 
-import contextlib
-import mmap
 import os
-import resource
 import signal
+import subprocess
 import sys
-import threading
 import time
-from collections.abc import Generator
+from collections.abc import Callable, Generator, Sequence
+from contextlib import contextmanager
+from multiprocessing import Pipe
+from multiprocessing.connection import Connection
 from pathlib import Path
-from types import FrameType
+from typing import Any, Final, NamedTuple
 
-BROKER_CPU = 0
-CLIENT_CPU = 1
-"""With `--pin`, brokers run on the first CPU and clients on the second."""
-
-STOPPED_S = 0.09
-RUNNING_S = 0.01
-
-TOUCHED_BYTES = 8 << 30
-"""More than the files and brokers of one round need in total."""
-
-_PROCESS_CPU_CLOCK = 2  # CPUCLOCK_SCHED of the kernel's posix-timers
+ROOT: Final = Path(__file__).parent.parent
+DEADLINE_S: Final = 120.0
+_PROCESS_CPU_CLOCK: Final = 2  # CPUCLOCK_SCHED of the kernel's posix-timers
 
 
 def cpu_seconds(pid: int) -> float:
-    """Return the user and system time that process `pid` has used so far."""
+    """Return the user and system time that a process has used so far."""
     return time.clock_gettime((~pid << 3) | _PROCESS_CPU_CLOCK)
 
 
-def memory_bytes(pid: int) -> int:
-    """Return the resident memory of process `pid`, without files in the page cache."""
-    return _memory_bytes(pid, "VmRSS:")
+def memory_bytes(pid: int, *, is_peak: bool = False) -> int:
+    """Return the resident memory of a process, or its peak."""
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(status.partition("VmHWM:" if is_peak else "VmRSS:")[2].split()[0]) * 1024
 
 
-def reset_peak_memory() -> None:
-    """Reset the peak memory of this process to its current memory."""
-    Path("/proc/self/clear_refs").write_text("5")
-
-
-def peak_memory_bytes(pid: int) -> int:
-    """Return the peak of the resident memory of process `pid` since the last reset.
-
-    getrusage(2) is unsuitable: a child process inherits the peak of its parent.
-    """
-    return _memory_bytes(pid, "VmHWM:")
-
-
-def _memory_bytes(pid: int, name: str) -> int:
-    for line in Path(f"/proc/{pid}/status").read_text().splitlines():
-        if line.startswith(name):
-            return int(line.split()[1]) * 1024
-    raise ProcessLookupError(f"process {pid} has ended")
-
-
-@contextlib.contextmanager
-def mostly_stopped(pid: int) -> Generator[None]:
-    """Pause process `pid` for 90 % of the time, in periods of 100 ms."""
-    is_over = threading.Event()
-
-    def pause_repeatedly() -> None:
-        while not is_over.is_set():
-            os.kill(pid, signal.SIGSTOP)
-            is_over.wait(STOPPED_S)
-            os.kill(pid, signal.SIGCONT)
-            is_over.wait(RUNNING_S)
-
-    thread = threading.Thread(target=pause_repeatedly)
-    thread.start()
+@contextmanager
+def paused(pids: Sequence[int]) -> Generator[None]:
+    """Keep processes from running during the block."""
     try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
         yield
     finally:
-        is_over.set()
-        thread.join()
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
 
 
-def pin(pid: int, cpu: int | None) -> None:
-    """Run process `pid` (0: this one) and its new threads only on `cpu`; None changes nothing."""
-    if cpu is not None:
-        os.sched_setaffinity(pid, {cpu})
+class Meter:
+    """Measures the duration of a `with` block, and the CPU time of some processes during it."""
+
+    def __init__(self, pids: Sequence[int]) -> None:
+        self._pids = pids
+        self.seconds = self.cpu_s = 0.0
+
+    def __enter__(self) -> "Meter":
+        self._cpu_before_s = sum(map(cpu_seconds, self._pids))
+        self._began_s = time.perf_counter()
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.seconds = self.elapsed_s()
+        self.cpu_s = sum(map(cpu_seconds, self._pids)) - self._cpu_before_s
+
+    def elapsed_s(self) -> float:
+        """Return the time since the start of the block."""
+        return time.perf_counter() - self._began_s
+
+    def cpu_us(self, per: float) -> float:
+        """Return the CPU time in µs for each of `per` units of work."""
+        return self.cpu_s * 1e6 / per
 
 
-def allow_many_files() -> None:
-    """Raise the limit for open files to its maximum, also for processes started later."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+class Python(NamedTuple):
+    """An interpreter with minikafka; a package in the directory `path` replaces that one."""
+
+    executable: str = sys.executable
+    path: str = ""
+
+    @property
+    def environment(self) -> dict[str, str]:
+        """Our variables, without those that change defaults or prevent cached bytecode."""
+        unwanted = ("MINIKAFKA_", "CELERY_", "PYTHONDONTWRITEBYTECODE")
+        kept = {name: value for name, value in os.environ.items() if not name.startswith(unwanted)}
+        return kept | {"PYTHONPATH": self.path} if self.path else kept
 
 
-def touch_memory() -> None:
-    """Allocate and free a large part of the free memory.
+class Child(NamedTuple):
+    """A running function, and the pipe to it."""
 
-    In a virtual machine, the host allocates a page when it is first used. This makes the first
-    write to the page cache seven times slower than later ones, which would be unfair to the broker
-    that is measured first.
-    """
-    free_bytes = os.sysconf("SC_AVPHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    flags = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE
-    mmap.mmap(-1, min(TOUCHED_BYTES, free_bytes // 2), flags=flags).close()
+    pid: int
+    pipe: Connection
+
+    def receive(self) -> Any:
+        """Return the next object that it sends or returns; raises EOFError or TimeoutError."""
+        if not self.pipe.poll(DEADLINE_S):
+            raise TimeoutError(f"process {self.pid} sent nothing for {DEADLINE_S:.0f} s")
+        return self.pipe.recv()
 
 
-def exit_on_sigterm() -> None:
-    """Raise SystemExit on SIGTERM, so that the brokers of the benchmark are stopped too."""
+@contextmanager
+def child(python: Python, function: Callable[..., object], *arguments: object) -> Generator[Child]:
+    """Call `function(pipe, *arguments)` in a new process, which is killed after the block."""
+    ours, theirs = Pipe()
+    program = f"from {__name__} import serve_parent; serve_parent({theirs.fileno()})"
+    with ours, theirs:
+        running = subprocess.Popen(
+            [python.executable, "-c", program],
+            cwd=ROOT,
+            env=python.environment,
+            pass_fds=[theirs.fileno()],
+        )
+        theirs.close()
+        try:
+            ours.send((function, arguments))
+            yield Child(running.pid, ours)
+        finally:
+            running.kill()
+            running.wait()
 
-    def on_terminate(number: int, frame: FrameType | None) -> None:
-        sys.exit(128 + number)
 
-    signal.signal(signal.SIGTERM, on_terminate)
+def call(python: Python, function: Callable[..., object], *arguments: object) -> Any:
+    """Return the result of `function(pipe, *arguments)` in a new process."""
+    with child(python, function, *arguments) as running:
+        return running.receive()
+
+
+def serve_parent(descriptor: int) -> None:
+    """Be the process of `child`."""
+    pipe = Connection(descriptor)
+    function, arguments = pipe.recv()
+    pipe.send(function(pipe, *arguments))

@@ -1,84 +1,67 @@
-"""Collects the values of all rounds, and writes medians as markdown tables and JSON.
+"""The results of a suite as a Markdown table, and the place of that table in a page."""
 
-    section ("Throughput, MB/s")  >  row ("produce 1 KiB, ...")  >  column ("tansu")  >  values
+import re
+from dataclasses import dataclass, field
+from statistics import median
+from typing import TypeAlias
 
-The last columns of a table are the ratios of the first column to each other one.
-"""
-
-import json
-import os
-import platform
-import statistics
-import sys
-from pathlib import Path
-
-MISSING = "-"
+Values: TypeAlias = dict[str, list[float]]
+"""The values of all rounds, by target."""
 
 
-class Report:
-    """Collects values; sections and rows keep the order in which they were added."""
+@dataclass(slots=True)
+class Table:
+    """The results of one suite."""
 
-    def __init__(self, columns: list[str]) -> None:
-        self._columns = columns
-        self._sections: dict[str, dict[str, dict[str, list[float]]]] = {}
+    suite: str
+    targets: list[str]
+    caption: str = ""
+    cases: dict[str, dict[str, Values]] = field(default_factory=dict[str, dict[str, Values]])
+    """By case and figure, in the order of their first values."""
+    failures: list[str] = field(default_factory=list[str])
+    foreign_cores: float = 0.0
+    """The CPU time of other programs during the suite, as a share of one core."""
 
-    def add(self, section: str, row: str, column: str, value: float) -> None:
-        """Add the value of one round."""
-        rows = self._sections.setdefault(section, {})
-        rows.setdefault(row, {}).setdefault(column, []).append(value)
+    def add(self, case: str, target: str, figures: dict[str, float]) -> None:
+        """Add the figures of one round."""
+        for name, value in figures.items():
+            values = self.cases.setdefault(case, {}).setdefault(name, {})
+            values.setdefault(target, []).append(value)
 
     def markdown(self) -> str:
-        """Return one table per section, with medians and ratios."""
-        return "\n\n".join(
-            _table(section, rows, self._columns) for section, rows in self._sections.items()
-        )
+        """Return the medians, the ratios of the first target to each other one, and the caption."""
+        first, *others = self.targets
+        head = ["", "", *self.targets, *(f"÷ {other}" for other in others)]
+        lines = [_line(head), "|---|---|" + "---:|" * (len(head) - 2)]
+        for case, figures in self.cases.items():
+            for index, (name, values) in enumerate(figures.items()):
+                medians = {target: median(each) for target, each in values.items()}
+                cells = [format_number(medians.get(target)) for target in self.targets]
+                cells += [_ratio(medians.get(first), medians.get(other)) for other in others]
+                lines.append(_line(["" if index else case, name, *cells]))
+        return "\n".join([*lines, "", f"<sub>{self.caption}</sub>"])
 
-    def write_json(self, path: Path, rounds: int) -> None:
-        """Write all values, their medians, and a description of the machine."""
-        medians = {
-            section: {
-                row: {
-                    column: {"median": statistics.median(values), "values": values}
-                    for column, values in cells.items()
-                }
-                for row, cells in rows.items()
-            }
-            for section, rows in self._sections.items()
-        }
-        document = {"machine": _machine(), "rounds": rounds, "sections": medians}
-        path.write_text(json.dumps(document, indent=1) + "\n")
-
-
-def _table(section: str, rows: dict[str, dict[str, list[float]]], columns: list[str]) -> str:
-    first, *others = columns
-    ratios = [f"{first} / {other}" for other in others]
-    lines = [f"| {section} | " + " | ".join([*columns, *ratios]) + " |"]
-    lines.append("|---|" + "---:|" * (len(columns) + len(ratios)))
-    for row, cells in rows.items():
-        medians = {column: statistics.median(values) for column, values in cells.items()}
-        texts = [format_number(medians.get(column)) for column in columns]
-        texts += [_ratio(medians.get(first), medians.get(other)) for other in others]
-        lines.append(f"| {row} | " + " | ".join(texts) + " |")
-    return "\n".join(lines)
+    def written_into(self, page: str) -> str:
+        """Return a page with this table between its markers; raises ValueError without them."""
+        marker = f"<!-- measured: {self.suite} -->\n"
+        found = re.search(f"{re.escape(marker)}(.*?)<!-- end -->", page, re.DOTALL)
+        if found is None:
+            raise ValueError(f"the page has no marker {marker.strip()}")
+        return f"{page[: found.start(1)]}\n{self.markdown()}\n\n{page[found.end(1) :]}"
 
 
 def format_number(value: float | None) -> str:
     """Return three digits of a value, or all before the decimal point."""
     if value is None:
-        return MISSING
+        return ""
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
 
 
 def _ratio(value: float | None, other: float | None) -> str:
     if value is None or not other:
-        return MISSING
-    return f"{value / other:.2f}"
+        return ""
+    return f"{value / other:.2f}" if value / other >= 0.1 else f"{value / other:.2g}"
 
 
-def _machine() -> dict[str, object]:
-    return {
-        "cpus": os.cpu_count(),
-        "kernel": platform.release(),
-        "python": sys.version.split()[0],
-        "processor": platform.machine(),
-    }
+def _line(cells: list[str]) -> str:
+    return "|" + "".join(f" {cell} |" if cell else " |" for cell in cells)

@@ -10,8 +10,11 @@ Errors: BrokerError if a response contains an error code, OSError if the connect
 """
 
 import socket
+import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Generator, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
 from struct import Struct
 from typing import Any, NamedTuple
 
@@ -27,7 +30,9 @@ from minikafka.protocol.api.fetch import (
     FetchRequest,
     FetchRequestPartition,
     FetchRequestTopic,
+    FetchResponse,
 )
+from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from minikafka.protocol.api.metadata import (
     MetadataRequest,
     MetadataRequestTopic,
@@ -41,14 +46,14 @@ from minikafka.protocol.api.produce import (
 )
 from minikafka.protocol.records import BatchBuilder
 
-TIMEOUT_S = 30.0
+TIMEOUT_S = 120.0
 """The timeout for each response."""
 LAST_VERSION_BY_NAME = 12
 FETCH_WAIT_MS = 500
 CLIENT_ID = "benchmarks"
 
-TOPIC_ALREADY_EXISTS = 36
-_SIZE = Struct(">i")  # frame size, without this field
+RETRY_S = 0.002
+SIZE = Struct(">i")  # frame size, without this field
 
 
 class BrokerError(Exception):
@@ -100,17 +105,10 @@ class Connection:
         return codec.decode(response_class, frame, version, position)[0]
 
     def create_topic(self, topic: str, partitions: int, replicas: int = 1) -> None:
-        """Create a topic if it does not exist, and wait until each partition has a leader."""
-        wanted = CreateTopicsRequestTopic(
-            name=topic, num_partitions=partitions, replication_factor=replicas
-        )
-        answer = self.ask(CreateTopicsRequest(topics=[wanted]), CreateTopicsResponse)
-        if answer.topics[0].error_code not in (0, TOPIC_ALREADY_EXISTS):
-            raise BrokerError(f"create {topic}: error {answer.topics[0].error_code}")
-        deadline = time.monotonic() + TIMEOUT_S
-        while not self._has_leaders(topic, partitions):
-            if time.monotonic() > deadline:
-                raise BrokerError(f"{topic} has no leaders after {TIMEOUT_S:.0f} s")
+        """Create a topic, and wait until the leader of each partition serves it."""
+        request = create_request(topic, partitions, replicas)
+        check(self.ask(request, CreateTopicsResponse).topics[0], f"create {topic}")
+        wait_until(lambda: self._is_served(topic, partitions), f"the leaders of {topic}")
 
     def delete_topic(self, topic: str) -> None:
         """Delete a topic; errors are ignored, because they do not affect a measurement."""
@@ -123,14 +121,79 @@ class Connection:
     def produce(self, request: ProduceRequest) -> ProduceResponse:
         """Send a Produce request; raises BrokerError unless all partitions accept it."""
         answer: ProduceResponse = self.ask(request, ProduceResponse)
-        check_produced(answer)
+        for topic in answer.responses:
+            for partition in topic.partition_responses:
+                check(partition, f"produce to {topic.name}-{partition.index}")
         return answer
 
-    def _has_leaders(self, topic: str, partitions: int) -> bool:
-        request = MetadataRequest(topics=[MetadataRequestTopic(name=topic)])
-        described: MetadataResponse = self.ask(request, MetadataResponse)
-        found = described.topics[0].partitions
-        return len(found) == partitions and all(each.leader_id >= 0 for each in found)
+    @contextmanager
+    def repeating(self, request: ProduceRequest, every_s: float) -> Generator[list[float]]:
+        """Produce in a thread during the block; yields the growing list of latencies in seconds."""
+        latencies_s: list[float] = []
+        is_over = threading.Event()
+
+        def repeat() -> None:
+            while not is_over.wait(every_s):
+                began_s = time.perf_counter()
+                self.produce(request)
+                latencies_s.append(time.perf_counter() - began_s)
+
+        with ThreadPoolExecutor(1) as thread:
+            running = thread.submit(repeat)
+            try:
+                yield latencies_s
+            finally:
+                is_over.set()
+            running.result()
+
+    def metadata(self, topics: Sequence[str] | None) -> MetadataResponse:
+        """Return the brokers and some topics; None means all."""
+        named = None if topics is None else [MetadataRequestTopic(name=each) for each in topics]
+        request = MetadataRequest(topics=named, allow_auto_topic_creation=False)
+        return self.ask(request, MetadataResponse)
+
+    def leaders(self, topic: str) -> dict[Address, list[int]]:
+        """Return the partitions that have a leader, in order, by its address."""
+        response = self.metadata([topic])
+        brokers = {each.node_id: Address(each.host, each.port) for each in response.brokers}
+        led: dict[Address, list[int]] = {}
+        for each in sorted(response.topics[0].partitions, key=lambda p: p.partition_index):
+            if each.leader_id in brokers:
+                led.setdefault(brokers[each.leader_id], []).append(each.partition_index)
+        return led
+
+    def await_coordinator(self, key_type: int) -> None:
+        """Make a single node create the internal topic of a kind of coordinator."""
+        request = FindCoordinatorRequest(key=CLIENT_ID, key_type=key_type)
+        wait_until(
+            lambda: not self.ask(request, FindCoordinatorResponse, 3).error_code, "a coordinator"
+        )
+
+    def _is_served(self, topic: str, partitions: int) -> bool:
+        leaders = self.leaders(topic)
+        served = 0
+        for address, led in leaders.items():
+            request = fetch_request(topic, 0, 1, led)
+            request.max_wait_ms = 1
+            with closing(Connection(address)) as leader:
+                response: FetchResponse = leader.ask(request, FetchResponse)
+            served += sum(not p.error_code for each in response.responses for p in each.partitions)
+        return served == partitions
+
+
+def wait_until(condition: Callable[[], object], what: str) -> None:
+    """Wait until a condition holds; raises TimeoutError, which names `what`."""
+    began_s = time.monotonic()
+    while not condition():
+        if (waited_s := time.monotonic() - began_s) > TIMEOUT_S:
+            raise TimeoutError(f"waited {TIMEOUT_S:.0f} s for {what}")
+        time.sleep(RETRY_S + waited_s / 20)
+
+
+def check(part: Any, what: str) -> None:
+    """Raise BrokerError if a response, or a part of it, has an error code."""
+    if part.error_code:
+        raise BrokerError(f"{what}: error {part.error_code}")
 
 
 def encode(request: object, version: int) -> bytes:
@@ -140,24 +203,6 @@ def encode(request: object, version: int) -> bytes:
     return b"".join(
         header.encode_request(codec.encode(request, version), start, CLIENT_ID, flexible)
     )
-
-
-def compile_messages() -> None:
-    """Compile the first messages that a client needs, before a start is measured."""
-    messages: tuple[type, ...] = (
-        ApiVersionsRequest,
-        ApiVersionsResponse,
-        CreateTopicsRequest,
-        CreateTopicsResponse,
-        MetadataRequest,
-        MetadataResponse,
-        ProduceRequest,
-        ProduceResponse,
-    )
-    for message in messages:
-        versions = codec.schema_of(message).versions
-        for version in range(versions.first, min(versions.last, LAST_VERSION_BY_NAME) + 1):
-            codec.encoder_of(message, version)
 
 
 def open_socket(address: Address) -> socket.socket:
@@ -178,21 +223,11 @@ def receive_exactly(source: socket.socket, view: memoryview) -> None:
 
 def receive_frame(source: socket.socket) -> memoryview:
     """Return the next frame without its size."""
-    start = bytearray(_SIZE.size)
+    start = bytearray(SIZE.size)
     receive_exactly(source, memoryview(start))
-    frame = memoryview(bytearray(_SIZE.unpack(start)[0]))
+    frame = memoryview(bytearray(SIZE.unpack(start)[0]))
     receive_exactly(source, frame)
     return frame
-
-
-def check_produced(answer: ProduceResponse) -> None:
-    """Raise BrokerError for the first partition with an error."""
-    for topic in answer.responses:
-        for partition in topic.partition_responses:
-            if partition.error_code:
-                raise BrokerError(
-                    f"produce to {topic.name}-{partition.index}: error {partition.error_code}"
-                )
 
 
 def make_batch(record_bytes: int, count: int = 1) -> bytes:
@@ -202,6 +237,14 @@ def make_batch(record_bytes: int, count: int = 1) -> bytes:
     for _ in range(count):
         builder.append(timestamp_ms, None, b"\xa5" * record_bytes)
     return bytes(builder.build())
+
+
+def create_request(topic: str, partitions: int, replicas: int) -> CreateTopicsRequest:
+    """Return a request that creates a topic."""
+    wanted = CreateTopicsRequestTopic(
+        name=topic, num_partitions=partitions, replication_factor=replicas
+    )
+    return CreateTopicsRequest(topics=[wanted], timeout_ms=int(TIMEOUT_S * 1000))
 
 
 def produce_request(

@@ -1,0 +1,40 @@
+"""The suites, in the order in which they run.
+
+Neighbours with the same setup share their nodes, so a JVM only gets warmer. A suite that restarts
+nodes leaves it cold, and therefore comes after those that need it warm.
+"""
+
+from typing import Final
+
+from . import (
+    clients,
+    groups,
+    one_node,
+    queues,
+    requests,
+    start,
+    three_nodes,
+    throwaway,
+    ui,
+    waits,
+    worker,
+)
+
+SUITES: Final = (
+    one_node.THROUGHPUT,
+    one_node.LATENCY,
+    one_node.TRANSACTIONS,
+    requests.REQUESTS,
+    waits.WAITS,
+    start.START,
+    one_node.TLS,
+    requests.ACLS,
+    groups.SUITE,
+    three_nodes.CLUSTER,
+    three_nodes.FAILOVER,
+    clients.SUITE,
+    worker.SUITE,
+    queues.SUITE,
+    throwaway.SUITE,
+    ui.SUITE,
+)

@@ -1,0 +1,116 @@
+"""Three nodes through librdkafka, with three replicas and acks=all: replication and failover."""
+
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from functools import partial
+from typing import Final
+
+from minikafka.sync import AdminClient
+
+from .. import wire
+from ..cluster import Cluster
+from ..librdkafka import LARGE_BATCH_BYTES, SMALL_BATCH_BYTES, CheckedProducer, latency, produce
+from ..suite import Case, Effort, Rounds, Suite
+from ..targets import KAFKA, MINIKAFKA, Setup
+
+TOPIC_PARTITIONS: Final = 1_000
+
+
+def _beside_idle(topics: int, cluster: Cluster, effort: Effort) -> Rounds:
+    """Add large topics with a record in each partition until there are so many; they stay."""
+    with cluster.connect() as connection:
+        existing = sum(
+            len(each.partitions) == effort.count(TOPIC_PARTITIONS) and not each.is_internal
+            for each in connection.metadata(None).topics
+        )
+    for _ in range(existing, topics):
+        cluster.fill(cluster.create_topic(effort.count(TOPIC_PARTITIONS)), wire.make_batch(100))
+    with closing(latency("all", cluster, effort)) as latencies:
+        for figures in latencies:
+            time.sleep(effort.seconds(0.5))
+            with cluster.meter() as idle:
+                time.sleep(effort.seconds(2))
+            share = idle.cpu_s / idle.seconds / len(cluster.nodes)
+            yield figures | {"then an idle node, % of a core": share * 100}
+
+
+def _failover(
+    partitions: int, signal_number: int, is_controller: bool, cluster: Cluster, effort: Effort
+) -> Rounds:
+    """Write a record to each partition again and again, while a node stops that leads some."""
+    partitions = max(6, effort.count(partitions))
+    while True:
+        # A restarted node leads nothing, so each round has a new topic.
+        with cluster.topic(partitions) as topic:
+            with CheckedProducer(cluster, {}) as producer, ThreadPoolExecutor(1) as thread:
+                producer.send_to_each(topic, partitions)
+                controller = _controller(cluster)
+                victim = controller if is_controller else controller % len(cluster.nodes) + 1
+                stopping = thread.submit(cluster.stop, victim, signal_number)
+                longest_s, is_last = 0.0, False
+                while not is_last:
+                    is_last, began_s = stopping.done(), time.perf_counter()
+                    producer.send_to_each(topic, partitions)
+                    longest_s = max(longest_s, time.perf_counter() - began_s)
+                stopping.result()
+            cluster.start()
+            wire.wait_until(partial(_is_in_sync, cluster, topic), "the restarted node")
+        yield {"longest time until all acknowledge, ms": longest_s * 1000}
+
+
+def _controller(cluster: Cluster) -> int:
+    with AdminClient(bootstrap_servers=cluster.bootstrap) as admin:
+        leader_id = admin.describe_quorum().leader_id
+    if leader_id is None:
+        raise wire.BrokerError("the cluster has no controller")
+    return leader_id
+
+
+def _is_in_sync(cluster: Cluster, topic: str) -> bool:
+    with cluster.connect() as connection:
+        partitions = connection.metadata([topic]).topics[0].partitions
+    return bool(partitions) and all(
+        len(each.isr_nodes) == len(cluster.nodes) for each in partitions
+    )
+
+
+def _goal(name: str, measure: partial[Rounds], warm_up_s: float | None) -> Case:
+    return Case(name, measure, warm_up_s, is_goal=True)
+
+
+CLUSTER: Final = Suite(
+    "cluster",
+    [MINIKAFKA, KAFKA],
+    [
+        _goal("1 KiB, batches of 1 MB", partial(produce, 1024, LARGE_BATCH_BYTES, 1), 5),
+        _goal("1 KiB, batches of 16 KB", partial(produce, 1024, SMALL_BATCH_BYTES, 1), 8),
+        _goal("one record", partial(latency, "all"), 20),
+        _goal("one record beside 1,000 idle partitions", partial(_beside_idle, 1), 0),
+        Case(
+            "one record beside 10,000 idle partitions",
+            partial(_beside_idle, 10),
+            warm_up_s=0,
+            is_goal=True,
+            is_final=True,
+        ),
+    ],
+    Setup(nodes=3),
+    ["confluent-kafka"],
+)
+FAILOVER: Final = Suite(
+    "failover",
+    [MINIKAFKA, KAFKA],
+    [
+        Case("6 partitions, SIGTERM", partial(_failover, 6, signal.SIGTERM, False), None),
+        Case(
+            "6 partitions, kill -9 of the controller",
+            partial(_failover, 6, signal.SIGKILL, True),
+            warm_up_s=None,
+        ),
+        _goal("1,000 partitions, kill -9", partial(_failover, 1_000, signal.SIGKILL, False), None),
+    ],
+    Setup(nodes=3),
+    ["confluent-kafka"],
+)

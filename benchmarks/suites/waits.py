@@ -1,0 +1,118 @@
+"""How long a very large response makes another client wait, which writes a record every ms."""
+
+import signal
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack
+from struct import pack
+from typing import Final
+
+from minikafka.protocol.api.fetch import FetchResponse
+from minikafka.protocol.api.find_coordinator import TRANSACTION
+from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
+from minikafka.protocol.api.list_transactions import (
+    ListTransactionsRequest,
+    ListTransactionsResponse,
+)
+from minikafka.protocol.records import BatchBuilder
+
+from .. import wire
+from ..cluster import Cluster
+from ..suite import Case, Effort, Rounds, Suite
+from ..targets import KAFKA, MINIKAFKA
+
+CONNECTIONS: Final = 50
+READ_COMMITTED: Final = 1
+ABORT_MARKER: Final = pack(">hh", 0, 0), pack(">hi", 0, 0)
+"""The key (version, type) and the value (version, coordinator epoch) of the control record."""
+
+
+def _waits(cluster: Cluster, request: object) -> Rounds:
+    """The response is not decoded, because that would delay the thread of the other client."""
+    with cluster.topic() as topic, cluster.connect() as large, cluster.connect() as other:
+        frame, record = large.frame(request), wire.produce_request(topic, wire.make_batch(100))
+        other.produce(record)
+        while True:
+            with other.repeating(record, 0.001) as latencies_s:
+                wire.wait_until(latencies_s.__len__, "the other client")
+                with cluster.meter() as meter:
+                    large.socket.sendall(frame)
+                    wire.receive_frame(large.socket)
+            yield {
+                "longest wait of another client, ms": max(latencies_s) * 1000,
+                "response time, ms": meter.seconds * 1000,
+                "broker CPU, ms": meter.cpu_s * 1000,
+            }
+
+
+def _transactional_ids(cluster: Cluster, effort: Effort) -> Rounds:
+    count = effort.count(20_000)
+    missing = [f"transactional-id-{number}" for number in range(count)]
+    with ExitStack() as stack:
+        connections = [stack.enter_context(cluster.connect()) for _ in range(CONNECTIONS)]
+        connections[0].await_coordinator(TRANSACTION)
+        version = connections[0].version_of(InitProducerIdRequest)
+
+        def register() -> bool:
+            """Register ids until one fails, as it does while the coordinator loads."""
+            has_failed = False
+            while missing and not has_failed:
+                sent = [(each, missing.pop()) for each in connections[: len(missing)]]
+                for connection, name in sent:
+                    init = InitProducerIdRequest(transactional_id=name, transaction_timeout_ms=1000)
+                    connection.socket.sendall(wire.encode(init, version))
+                for connection, name in sent:
+                    if connection.answer(InitProducerIdResponse, version).error_code:
+                        missing.append(name)
+                        has_failed = True
+            return not missing
+
+        wire.wait_until(register, "the transactional ids")
+        response = connections[0].ask(ListTransactionsRequest(), ListTransactionsResponse)
+    if (listed := len(response.transaction_states)) < count:
+        raise wire.BrokerError(f"{listed} of {count} transactional ids are listed")
+    yield from _waits(cluster, ListTransactionsRequest())
+
+
+def _aborts(cluster: Cluster, effort: Effort) -> Rounds:
+    """So many real transactions would take minutes: the broker recovers them from a written log."""
+    count = effort.count(100_000)
+    with cluster.topic() as topic:
+        cluster.fill(topic, wire.make_batch(100))
+        cluster.stop(1, signal.SIGKILL)
+        (segment,) = cluster.nodes[1].directory.glob(f"data/**/{topic}-0/*.log")
+        with segment.open("ab") as file:
+            file.writelines(_aborted_transactions(count))
+        cluster.start()
+        request = wire.fetch_request(topic, 0, 50 << 20)
+        request.isolation_level = READ_COMMITTED
+        with cluster.connect() as connection:
+
+            def has_all_aborts() -> bool:
+                (partition,) = connection.ask(request, FetchResponse).responses[0].partitions
+                return len(partition.aborted_transactions or ()) == count
+
+            wire.wait_until(has_all_aborts, "the recovery of the aborts")
+        yield from _waits(cluster, request)
+
+
+def _aborted_transactions(count: int) -> Iterator[bytearray]:
+    """Yield a batch and a marker, 180 bytes together, for each transaction; from offset 1 on."""
+    now_ms = int(time.time() * 1000)
+    for number in range(count):
+        records = BatchBuilder(transactional=True)
+        records.append(now_ms, None, bytes(34))
+        yield records.build(1 + 2 * number, 1, 0, number, leader_epoch=0)
+        marker = BatchBuilder(transactional=True, control=True)
+        marker.append(now_ms, *ABORT_MARKER)
+        yield marker.build(2 + 2 * number, 1, 0, leader_epoch=0)
+
+
+WAITS: Final = Suite(
+    "waits",
+    [MINIKAFKA, KAFKA],
+    [
+        Case("list of 20,000 transactional ids", _transactional_ids, is_goal=True),
+        Case("`read_committed` fetch of 18 MB, 100,000 aborts", _aborts, 8, is_goal=True),
+    ],
+)

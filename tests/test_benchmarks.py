@@ -1,0 +1,101 @@
+"""The runner of the benchmarks: selection, order of the rounds, failures, and tables."""
+
+import sys
+from dataclasses import replace
+
+import pytest
+
+from minikafka.benchmarks import runner
+from minikafka.benchmarks.process import ROOT
+from minikafka.benchmarks.report import Table
+from minikafka.benchmarks.suite import Case, Effort, Suite
+from minikafka.benchmarks.suites import SUITES
+from minikafka.benchmarks.targets import Target
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")
+
+A, B = Target("A", None), Target("B", None)
+COLD = Effort(warms_up=False)
+
+
+def logging_case(log: list[str], **options) -> Case:
+    def measure(cluster, effort):
+        try:
+            while True:
+                log.append(cluster.target.name)
+                yield {"position": len(log)}
+        finally:
+            log.append(".")
+
+    return Case("case", measure, **options)
+
+
+def test_targets_take_turns_and_the_warm_up_does_not_count(monkeypatch):
+    monkeypatch.setattr(runner.machine, "touch_memory", lambda: None)
+    log = []
+    (table,) = runner.run([Suite("suite", [A, B], [logging_case(log)])], Effort())
+    assert "".join(log) == "AB" + "ABBAAB" + ".."
+    assert table.cases == {"case": {"position": {"A": [3, 6, 7], "B": [4, 5, 8]}}}
+
+
+def test_a_final_case_has_one_target_after_the_other():
+    log = []
+    list(runner.run([Suite("suite", [A, B], [logging_case(log, is_final=True)])], COLD))
+    assert "".join(log) == "AAA.BBB."
+
+
+def test_a_failure_and_a_missing_target_are_noted_and_the_others_are_measured():
+    def measure(cluster, effort):
+        while cluster.target is A:
+            yield {"ms": 1}
+        raise TimeoutError
+
+    missing = replace(A, name="missing", version=lambda: None)
+    (table,) = runner.run([Suite("suite", [A, B, missing], [Case("case", measure)])], COLD)
+    assert table.cases == {"case": {"ms": {"A": [1, 1, 1]}}}
+    assert [each.split(": ")[:2] for each in table.failures] == [
+        ["missing", "FileNotFoundError"],
+        ["case", "B"],
+    ]
+
+
+@pytest.mark.parametrize(
+    ("names", "rows", "expected"),
+    [
+        ([], [], {"one": ["fast", "slow"], "two": ["slow"]}),
+        (["two"], [], {"two": ["slow"]}),
+        (["goals"], [], {"one": ["fast"]}),
+        (["goals", "two"], [], {"one": ["fast"], "two": ["slow"]}),
+        ([], ["as"], {"one": ["fast"]}),
+    ],
+)
+def test_suites_rows_and_targets_are_selected(names, rows, expected):
+    slow = replace(logging_case([]), name="slow")
+    fast = replace(slow, name="fast", is_goal=True)
+    suites = [Suite("one", [A, B], [fast, slow]), Suite("two", [A, B], [slow])]
+    chosen = runner.select(suites, names, rows, ["b"])
+    assert {suite.name: [case.name for case in suite.cases] for suite in chosen} == expected
+    assert all(suite.targets == [A] for suite in chosen)
+
+
+def test_a_table_has_medians_and_ratios_and_replaces_only_its_own_part_of_a_page():
+    table = Table("suite", ["A", "B"], "machine")
+    for value in (9_000, 1_000, 1_500):
+        table.add("case", "A", {"MB/s": value, "ms": 0.12345})
+    table.add("case", "B", {"MB/s": 600})
+    page = "<!-- measured: suite -->\n{}<!-- end -->\n<!-- measured: other -->\nold\n<!-- end -->\n"
+    assert table.written_into(page.format("old\n")) == page.format(
+        "\n| | | A | B | ÷ B |\n"
+        "|---|---|---:|---:|---:|\n"
+        "| case | MB/s | 1,500 | 600 | 2.50 |\n"
+        "| | ms | 0.123 | | |\n"
+        "\n<sub>machine</sub>\n\n"
+    )
+    with pytest.raises(ValueError, match="suite"):
+        table.written_into("no marker")
+
+
+def test_the_page_has_one_place_for_each_suite():
+    lines = (ROOT / "docs/performance.md").read_text("utf-8").splitlines()
+    markers = [line for line in lines if line.startswith("<!-- measured: ")]
+    assert sorted(markers) == sorted(f"<!-- measured: {suite.name} -->" for suite in SUITES)
