@@ -28,10 +28,11 @@ from ...protocol.api.share_fetch import (
     ShareFetchResponseTopic,
 )
 from ...protocol.errors import ErrorCode
+from ..controller.image import Image
 from ..log.files import StorageError
 from ..log.scan import CorruptLog
 from ..share.partition import Delivery, SharePartition, Wanted
-from ..share.sessions import MAX_PARTITIONS, ShareSession
+from ..share.sessions import MAX_UNKNOWN_PARTITIONS, ShareSession
 from ..share.state import SharePartitionKey
 from ..share.window import Refusal
 from .context import Context
@@ -55,13 +56,12 @@ def handle(
     """Return an error of the whole request, or None if the response follows."""
     session = _refuse(request) or find_session(request, exchange.client_id, context)
     if isinstance(session, ShareSession):
-        named = sum(len(topic.partitions) for topic in request.topics)
-        if len(session.partitions) + named <= MAX_PARTITIONS:
+        if _has_room(session, request, context.controller.image):
             ShareFetch(exchange, request, session, context).start(request)
             return None
         share_leader(context).close_session(session)
-        message = f"a share session has at most {MAX_PARTITIONS} partitions"
-        session = Refusal(ErrorCode.INVALID_REQUEST, message)
+        message = f"the session has more than {MAX_UNKNOWN_PARTITIONS} unknown partitions"
+        session = Refusal(ErrorCode.SHARE_SESSION_LIMIT_REACHED, message)
     response = ShareFetchResponse(
         error_code=session.error_code,
         error_message=session.message,
@@ -85,6 +85,19 @@ def _refuse(request: ShareFetchRequest) -> Refusal | None:
         message = "with is_renew_ack, max_wait_ms, min_bytes, max_bytes and max_records must be 0"
         return Refusal(ErrorCode.INVALID_REQUEST, message)
     return None
+
+
+def _has_room(session: ShareSession, request: ShareFetchRequest, image: Image) -> bool:
+    """Return False if the request adds too many unknown partitions to those of its session."""
+    unknown = {
+        (topic.topic_id, each.partition_index)
+        for topic in request.topics
+        for each in topic.partitions
+        if not image.has_partition(topic.topic_id, each.partition_index)
+    }
+    if unknown:
+        unknown.update(key[1:] for key in session.partitions if not image.has_partition(*key[1:]))
+    return len(unknown) <= MAX_UNKNOWN_PARTITIONS
 
 
 class ShareFetch(ShareRequest):

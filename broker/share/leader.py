@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ..controller.configs import LiveConfig
 
 MAX_COUNTERS = 10_000
-"""Number of share partitions whose counters are kept; the least recently loaded are dropped."""
+"""With more counters than this, each close drops those that were loaded least recently."""
 MAX_DESCRIBED_RUNS = 1000
 """Number of runs in the description of a group, which its windows share evenly."""
 
@@ -73,8 +73,6 @@ class ShareLeader:
         share = self.find(key)
         if share is None:
             counters = self.counters[key] = self.counters.pop(key, ShareCounters())
-            if len(self.counters) > MAX_COUNTERS:
-                del self.counters[next(iter(self.counters))]
             share = SharePartition(key, partition, counters, self._host)
             self._groups.setdefault(key.group_id, {})[key] = share
         return share
@@ -105,6 +103,10 @@ class ShareLeader:
         del group[share.key]
         if not group:
             del self._groups[share.key.group_id]
+        if share.window is None and share.counters == ShareCounters():  # It may have no state.
+            self.counters.pop(share.key, None)
+        elif len(self.counters) > MAX_COUNTERS:
+            del self.counters[next(iter(self.counters))]
 
     def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Run the work of a share partition, at most until `clear`."""

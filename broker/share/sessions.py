@@ -15,8 +15,8 @@ from ...protocol.errors import ErrorCode
 from .state import SharePartitionKey
 
 MAX_EPOCH = 2**31 - 1
-MAX_PARTITIONS = 100_000
-"""Maximum number of partitions in a session."""
+MAX_UNKNOWN_PARTITIONS = 100
+"""Maximum number of partitions in a session that do not exist, or not yet for this broker."""
 
 
 @dataclass(slots=True, eq=False)
