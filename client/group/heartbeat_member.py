@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from ...protocol.assignors import NO_GENERATION
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
+from ..errors import UnsupportedByCluster
 from ..network.metadata import TopicInfo
 from ..network.outcome import error_of
 from ..network.reactions import GROUP_HEARTBEAT, Reaction
@@ -225,7 +226,7 @@ class HeartbeatMember(Member):
             return []
         match reaction:
             case _ if error.code is ErrorCode.UNSUPPORTED_VERSION:
-                return self.fail(type(error)(self.UNSUPPORTED))
+                return self.fail(UnsupportedByCluster(self.UNSUPPORTED))
             case Reaction.START_OVER if self.is_member:
                 return self._forget_epoch()
             case Reaction.START_OVER | Reaction.RAISE:

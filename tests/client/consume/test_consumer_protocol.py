@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from minikafka import Consumer, KafkaError, Producer, RebalanceListener, TopicPartition, Worker
+from minikafka.client.errors import UnsupportedByCluster
 from minikafka.protocol.api.consumer_group_heartbeat import ConsumerGroupHeartbeatResponse
 from minikafka.protocol.api.offset_fetch import OffsetFetchResponse, OffsetFetchResponseGroup
 from minikafka.protocol.errors import ErrorCode
@@ -111,9 +112,8 @@ async def test_a_cluster_without_the_protocol_is_an_error(scripted, group, has_a
         scripted.versions = [each for each in scripted.versions if each.api_key != key]
     async with member_at(scripted) as consumer:
         for _ in range(2):
-            with pytest.raises(KafkaError, match="classic") as raised:
+            with pytest.raises(UnsupportedByCluster, match="classic"):
                 await consumer.getone(DEADLINE_MS)
-            assert raised.value.code is ErrorCode.UNSUPPORTED_VERSION
 
 
 @pytest.mark.parametrize(
