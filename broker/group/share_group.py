@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...protocol.consumer_protocol import decode_versioned
 from ...protocol.errors import ErrorCode
+from ..coordinator.registry import SHARE_STATE_TOPIC
 from . import share_assignor
 from .kind import GroupDescription, Identity
 from .modern_group import Heartbeat, ModernGroup, ModernMember, Refusal, Settings
@@ -49,10 +50,12 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
         self.deleting: set[bytes] = set()
         """The ids of the topics whose states must be deleted; the sets above have none of them."""
         self.unchecked: set[PartitionId] = set()
-        """The initialized partitions of a group that was loaded, until they are initialized again.
+        """The initialized partitions, after the group or its share coordinators were loaded.
 
-        That restores a state that a power cut has taken, and changes no other one.
+        They are initialized again. That restores a state that a power cut or an unclean election
+        has taken, and changes no other one.
         """
+        self._checked_epochs = self._coordinator_epochs()
         self.is_closed = False
         """Whether an administrator is changing the states, so that no member may join yet."""
 
@@ -92,6 +95,13 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
             self._touch(STATE_TOPICS)
             if self.members:
                 self.raise_epoch(f"the state of {self.names_of(ready)} is initialized")
+        self._notice_coordinators()
+
+    def refresh_topics(self) -> None:
+        """Notice changes of the subscribed topics, and new share coordinators."""
+        super().refresh_topics()
+        if not (self.initializing or self.unchecked):  # An old coordinator may answer these.
+            self._notice_coordinators()
 
     def begin_deletion(self, topic_ids: Collection[bytes]) -> None:
         """Note that the states of these topics must be deleted; the group must be empty."""
@@ -125,6 +135,15 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
         return GroupDescription(
             self.group_id, kind, self.state, is_stable, kind, share_assignor.NAME, ()
         )
+
+    def _coordinator_epochs(self) -> int:
+        """Return a number that rises with each new leader of a partition with states."""
+        topic = self._image.topics.get(SHARE_STATE_TOPIC)
+        return sum(each.leader_epoch for each in topic.partitions.values()) if topic else 0
+
+    def _notice_coordinators(self) -> None:
+        if (epochs := self._coordinator_epochs()) != self._checked_epochs:
+            self._checked_epochs, self.unchecked = epochs, set(self.initialized)
 
     def _new_member(self, member_id: str) -> ModernMember:
         return ModernMember(member_id=member_id)

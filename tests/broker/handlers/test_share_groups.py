@@ -5,6 +5,8 @@ import asyncio
 import pytest
 
 from minikafka import Acl
+from minikafka.broker.controller.command import CommandResult
+from minikafka.broker.controller.records import PartitionChanged
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from minikafka.broker.group import share_groups
 from minikafka.broker.share.persister import Persister
@@ -280,6 +282,41 @@ async def test_a_state_that_a_power_cut_took_is_initialized_again(node: ServedNo
         await ShareMember(restarted).join("jobs")
         await persister_of(restarted).summarize(key)
         await until(lambda: stored_states(restarted) == [key])
+
+
+@pytest.mark.parametrize("is_checking", [False, True])
+async def test_a_state_that_a_new_share_coordinator_lacks_is_initialized_again(
+    node: ServedNode, monkeypatch, is_checking
+):
+    async def lose_state() -> None:
+        """As after an unclean election, while the group stays loaded."""
+        await persister_of(node).delete(key)
+        topic = controller.image.topics[SHARE_STATE_TOPIC]
+        epoch = topic.partitions[0].leader_epoch + 1
+        elected = PartitionChanged(
+            topic_id=topic.topic_id, index=0, leader_epoch=epoch, partition_epoch=epoch
+        )
+        await controller.submit(lambda _: CommandResult([elected]))
+        await member.heartbeat()
+
+    async def initialize_and_lose(*arguments):
+        monkeypatch.undo()
+        error = await Persister.initialize(*arguments)
+        await lose_state()
+        is_lost.set()
+        return error
+
+    controller, is_lost = node.node._controller, asyncio.Event()
+    key = SharePartitionKey(GROUP, await node.create("jobs"), 0)
+    member = await ShareMember(node).join("jobs")
+    if is_checking:
+        monkeypatch.setattr(Persister, "initialize", initialize_and_lose)
+    await lose_state()
+    if is_checking:
+        await is_lost.wait()
+    await persister_of(node).summarize(key)
+    await until(lambda: stored_states(node) == [key])
+    assert await persister_of(node).read(key, 0) == ShareState(0, 0)
 
 
 async def test_the_coordinators_and_the_leader_may_be_on_other_nodes(tmp_path) -> None:
