@@ -11,6 +11,11 @@ The coordinator takes the role of the classic members' leader, and translates th
                 response is the member epoch
     SyncGroup   returns the member's current assignment
     Heartbeat   returns REBALANCE_IN_PROGRESS if the member can take a step towards its target
+
+The first record of a consumer group is that of an empty classic group. Releases before 0.3.0 skip
+all others. Without this one, they would see offsets that never had a group, and expire them by
+their age. It also hides the records of an earlier consumer group, which these releases never
+delete. Kafka replaces such a group when it reads the next record.
 """
 
 from collections import deque
@@ -32,10 +37,11 @@ from .group import Group, Join, Joined, Member, Sync, Synced
 from .kind import Identity
 from .modern_group import FIRST_EPOCH, JOIN_EPOCH, Refusal
 from .modern_records import PartitionId
-from .records import GroupMetadataValue, MemberMetadata
+from .records import GroupMetadataValue, MemberMetadata, encode_group, group_key
 
 NOT_JOINED = "has not joined again in time"
 NOT_SYNCED = "has not requested its partitions in time"
+NO_TIMESTAMP = -1
 MAX_OFFERED_IDS = 1000
 
 
@@ -43,6 +49,23 @@ class MixedGroup(ConsumerGroup):
     """A consumer group that also serves the classic protocol."""
 
     _classic_count = 0
+    needs_first_record = False
+    """Whether the next records are the first ones of this group in the log."""
+
+    def take_records(self, wall_ms: int) -> list[tuple[bytes, bytes | None]]:
+        """Return the keys and values of the records for all changes since the last call."""
+        changes = super().take_records(wall_ms)
+        if self.needs_first_record:
+            self.needs_first_record = False
+            empty = GroupMetadataValue(
+                protocol_type="", generation=0, protocol=None, leader=None, members=[]
+            )
+            changes.insert(0, (group_key(self.group_id), encode_group(empty, NO_TIMESTAMP)))
+        return changes
+
+    def stored_keys(self) -> list[bytes]:
+        """Return the keys of all records of the group, in the order for their tombstones."""
+        return [*super().stored_keys(), group_key(self.group_id)]
 
     @cached_property
     def _offered_ids(self) -> deque[str]:

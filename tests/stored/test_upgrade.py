@@ -8,26 +8,28 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import ConfigResource, ErrorCode
+from minikafka import ConfigResource, ErrorCode, TopicPartition
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.api.incremental_alter_configs import IncrementalAlterConfigsRequest
 from minikafka.protocol.errors import TransactionalIdAuthorizationFailed
-from minikafka.sync import AdminClient, Consumer, Producer
+from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer
 from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.transport.connection import UnsupportedByCluster
 
 from ..broker.clusters import Cluster
 from ..broker.handlers.test_incremental_alter_configs import resource_of
 from ..broker.handlers.test_users_and_acls import READ, WITH_ACLS, altering, creating, upsertion
-from ..broker.in_process import listing
+from ..broker.in_process import SetClock, batch_of, listing, serving
 from ..broker.test_listeners import NO_LISTEN, advertised
 from ..chaos.cluster_trial import ClusterTrial
 from ..chaos.transaction_trial import TransactionTrial
-from ..waiting import DEADLINE_S, carry_out
+from ..waiting import DEADLINE_S, block_until, carry_out
+from .new_groups import DEADLINE_MS, Migration
 
 ROOT = Path(__file__).parent.parent.parent
 RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/surface.json"))
 WITHOUT_TRANSACTIONS = "1618d42"
+WITHOUT_NEW_GROUPS = "e687fdc"
 
 # Clients leave the sockets of failed connections to the garbage collector.
 pytestmark = [
@@ -52,10 +54,20 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_transactions(re
         assert not trial.finish()
 
 
-@pytest.mark.parametrize("trial_class", [ClusterTrial, TransactionTrial])
+@pytest.mark.parametrize("release", [WITHOUT_NEW_GROUPS], indirect=True)
+def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(release, tmp_path):
+    with ClusterTrial(tmp_path, environment=release) as trial:
+        group = Migration(trial)
+        for node_id in trial.cluster.brokers:
+            group.check_refusals()
+            trial.suffer(partial(upgrade, node_id))
+        group.migrate()
+        assert not trial.finish()
+
+
 @pytest.mark.parametrize("release", sorted({*RELEASES} - {WITHOUT_TRANSACTIONS}), indirect=True)
-def test_a_cluster_is_upgraded_node_by_node_under_load(release, trial_class, tmp_path):
-    with trial_class(tmp_path, environment=release) as trial:
+def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
+    with TransactionTrial(tmp_path, environment=release) as trial:
         for node_id in trial.cluster.brokers:
             trial.suffer(partial(upgrade, node_id))
         assert not trial.finish()
@@ -110,6 +122,46 @@ def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
         options = {"bootstrap_servers": old.bootstrap_servers, "auto_offset_reset": "earliest"}
         with Consumer("orders", **options) as consumer:
             assert consumer.getone().value == b"value"
+
+
+async def test_the_offsets_of_new_groups_survive_a_return_to_a_release(release, tmp_path):
+    """The offsets are years old, as those of a quiet partition can be."""
+    orders = TopicPartition("orders", 0)
+
+    def read_and_commit(bootstrap: str, protocol: str) -> int:
+        options = {"bootstrap_servers": bootstrap, "group_protocol": protocol}
+        with Consumer("orders", group_id="g", auto_offset_reset="earliest", **options) as consumer:
+            return consumer.getone().offset
+
+    def accept(bootstrap: str) -> int:
+        with ShareConsumer("orders", group_id="s", bootstrap_servers=bootstrap) as consumer:
+            return consumer.getone(DEADLINE_MS).offset
+
+    def before(bootstrap: str) -> None:
+        with AdminClient(bootstrap_servers=bootstrap) as admin:
+            admin.alter_group_offsets("without members", {orders: 1})
+            admin.alter_share_group_offsets("s", {orders: 0})
+        assert (read_and_commit(bootstrap, "consumer"), accept(bootstrap)) == (0, 0)
+
+    def in_the_release() -> None:
+        options = ("-c", "offsets.retention.check.interval.ms=20")
+        with (
+            Broker(*options, data_dir=tmp_path / "node", environment=release) as old,
+            AdminClient(bootstrap_servers=old.bootstrap_servers) as admin,
+        ):
+            block_until(lambda: not admin.list_group_offsets("without members"))
+            assert read_and_commit(old.bootstrap_servers, "classic") == 1
+
+    def after(bootstrap: str) -> None:
+        assert (read_and_commit(bootstrap, "consumer"), accept(bootstrap)) == (2, 1)
+
+    async with serving(tmp_path / "node", clock=SetClock(), offsets_topic_num_partitions=1) as new:
+        await new.create("orders", **{"retention.ms": "-1"})
+        await new.produce("orders", batch_of(b"a", b"b", b"c"))
+        await asyncio.to_thread(before, "{}:{}".format(*new.address))
+    await asyncio.to_thread(in_the_release)
+    async with serving(tmp_path / "node") as new:
+        await asyncio.to_thread(after, "{}:{}".format(*new.address))
 
 
 def add_user(admin):
