@@ -52,6 +52,10 @@ CONSUMER_MEMBER = "tests/client/group/test_consumer_member.py"
 CONTROL_SECURITY = "tests/broker/network/test_control_security.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
 WORKER_SHARES = "tests/client/test_worker_shares.py"
+SIMULATED_GROUPS = (
+    "tests/sim/test_scenarios.py"
+    "::test_the_new_groups_keep_their_invariants_while_a_node_loses_its_power"
+)
 SASL = "tests/broker/security/test_authentication.py"
 SHARE_CONSUMER = "tests/client/test_share_consumer_sessions.py"
 TLS = "tests/broker/security/test_tls.py"
@@ -1022,6 +1026,34 @@ MUTATIONS = (
         " and their_loop in (None, loop)",
         "",
         "tests/client/share/test_takers.py",
+    ),
+    _mutation(
+        "simulated groups: a member gets a partition that another one still has",
+        "broker/group/consumer_group.py",
+        "[each for each in missing if each not in self._owners]",
+        "list(missing)",
+        SIMULATED_GROUPS,
+    ),
+    _mutation(
+        "simulated groups: a member releases a partition before its program does",
+        "client/group/consumer_member.py",
+        "self._target.union(self._owned, self._changing or ())",
+        "self._target",
+        SIMULATED_GROUPS,
+    ),
+    _mutation(
+        "simulated groups: a new leader ignores the stored start offset",
+        "broker/share/partition.py",
+        "start_offset = state.start_offset\n",
+        "start_offset = 0\n",
+        SIMULATED_GROUPS,
+    ),
+    _mutation(
+        "simulated groups: a record at its limit gets no dead letter",
+        "broker/share/window.py",
+        "elif self.limits.has_dead_letters:",
+        "elif self.limits.has_dead_letters and is_rejected:",
+        SIMULATED_GROUPS,
     ),
     _mutation(
         "nodes: every SASL user is a node",

@@ -34,8 +34,8 @@ POLL_MS = 400
 MAX_POLL_RECORDS = 50
 RETRY_S = 0.3
 SESSION_TIMEOUT_MS = 6000
-VISIT_S = (3.0, 20.0)
-MAX_ABSENCE_S = 6.0
+VISIT_S = (2.0, 15.0)
+MAX_ABSENCE_S = 8.0
 MAX_PROCESSING_S = 0.3
 STALL_AFTER_MS = 4000
 """The max.poll.interval.ms of members with the consumer protocol."""
@@ -239,10 +239,10 @@ class Visitor(Client):
         return not self.is_over and (self.is_settled or self.loop.now_s < self._leaves_s)
 
     async def _work(self) -> None:
+        if not self.is_settled:
+            await asyncio.sleep(MAX_ABSENCE_S * self.random.random() ** 2)
         self._leaves_s = self.loop.now_s + self.random.uniform(*VISIT_S)
         await self._visit()
-        if not self.is_over:
-            await asyncio.sleep(MAX_ABSENCE_S * self.random.random())
 
     async def _visit(self) -> None:
         """Use one client object while `stays` is true, or until an error."""

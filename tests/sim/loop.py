@@ -13,7 +13,7 @@ import asyncio
 import heapq
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from itertools import groupby
+from itertools import count, groupby
 from random import Random
 from typing import Any, NoReturn
 
@@ -47,6 +47,9 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         self.after_turn: Callable[[list[Process]], None] | None = None
         """Called after each iteration with the processes that ran in it."""
         self._random = random
+        self._timers: list[tuple[float, int, asyncio.TimerHandle]] = []
+        """A heap, like asyncio's; tuples are compared much faster than handles."""
+        self._numbers = count()
         self._orphans: list[asyncio.Task[Any]] = []
         self.set_task_factory(_make_task)
 
@@ -77,6 +80,17 @@ class SimulatedLoop(asyncio.BaseEventLoop):
     ) -> Any:
         return await self.network.connect(protocol_factory, (host, port))
 
+    def call_soon(self, callback: Any, *args: Any, context: Any = None) -> Any:
+        handle = asyncio.Handle(callback, args, self, context)
+        self._ready.append(handle)  # type: ignore[attr-defined]
+        return handle
+
+    def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> Any:
+        timer = asyncio.TimerHandle(when, callback, args, self, context)
+        timer._scheduled = True
+        heapq.heappush(self._timers, (when, next(self._numbers), timer))
+        return timer
+
     def call_soon_threadsafe(self, callback: Any, *args: Any, context: Any = None) -> Any:
         return self.call_soon(callback, *args, context=context)
 
@@ -95,10 +109,11 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         ready, ran = self._ready, dict[Process, None]()  # type: ignore[attr-defined]
         self._sweep()
         if not ready and not self._stopping:  # type: ignore[attr-defined]
-            if not self._scheduled:  # type: ignore[attr-defined]
+            if not self._timers:
                 raise NothingScheduled("all tasks are waiting, and there is no timer")
-            self.now_s = max(self.now_s, self._scheduled[0]._when)  # type: ignore[attr-defined]
-        self._take_due()
+            self.now_s = max(self.now_s, self._timers[0][0])
+        if self._timers and self._timers[0][0] <= self.now_s:
+            self._take_due()
         for _ in range(len(ready)):
             handle = ready.popleft()
             if handle._cancelled:
@@ -118,9 +133,9 @@ class SimulatedLoop(asyncio.BaseEventLoop):
 
     def _take_due(self) -> None:
         """Schedule the callbacks of all timers that are due."""
-        timers, due = self._scheduled, []  # type: ignore[attr-defined]
-        while timers and timers[0]._when <= self.now_s:
-            timer = heapq.heappop(timers)
+        timers, due = self._timers, []
+        while timers and timers[0][0] <= self.now_s:
+            _, _, timer = heapq.heappop(timers)
             timer._scheduled = False
             due.append(timer)
         if len(due) > 1 and self._random is not None:
@@ -133,17 +148,14 @@ class SimulatedLoop(asyncio.BaseEventLoop):
 
     def _sweep(self) -> None:
         """Remove cancelled timers: the first ones, and all of them if there are many."""
-        timers, cancelled = self._scheduled, self._timer_cancelled_count
+        timers, cancelled = self._timers, self._timer_cancelled_count
         if cancelled > MIN_CANCELLED_TO_SWEEP and cancelled > len(timers) / 2:
-            kept = [timer for timer in timers if not timer._cancelled]
-            for timer in timers:
-                timer._scheduled = not timer._cancelled
-            heapq.heapify(kept)
-            self._scheduled, self._timer_cancelled_count = kept, 0
-            timers = kept
-        while timers and timers[0]._cancelled:
+            timers[:] = [each for each in timers if not each[2]._cancelled]
+            heapq.heapify(timers)
+            self._timer_cancelled_count = 0
+        while timers and timers[0][2]._cancelled:
             self._timer_cancelled_count -= 1  # type: ignore[attr-defined]
-            heapq.heappop(timers)._scheduled = False
+            heapq.heappop(timers)
 
     def add_task(self, task: asyncio.Task[Any]) -> None:
         """Add a task that belongs to no process."""

@@ -128,7 +128,7 @@ def _with_new_groups(setup: Setup) -> Setup:
         isolation_level="read_committed" if reads_committed else "read_uncommitted",
     )
     strategy = random.choice(("range", "cooperative-sticky"))
-    consumers = random.choice((1, 2) if setup.members else (2, 3))
+    consumers = random.choice((1, 1, 2) if setup.members else (2, 3))
     return replace(setup, strategy=strategy, consumers=consumers, shares=shares)
 
 

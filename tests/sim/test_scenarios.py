@@ -16,7 +16,7 @@ from .. import effort
 from .crash import Way, crash
 from .machine import Machine
 from .nemesis import Nemesis
-from .setup import RARE_FAULTS, Setup
+from .setup import RARE_FAULTS, Setup, Shares
 from .world import World, run_seed
 
 MAX_LAG_MS = 5000
@@ -105,3 +105,24 @@ def test_a_rare_fault_loses_nothing(fault):
     result = run_seed(setup)
     assert result.violations == []
     assert result.faults[fault]
+
+
+def test_the_new_groups_keep_their_invariants_while_a_node_loses_its_power():
+    shares = Shares(
+        members=2, has_dead_letters=True, has_transactions=True, isolation_level="read_committed"
+    )
+    setup = Setup(
+        1,
+        partitions=3,
+        producers=1,
+        readers=0,
+        members=0,
+        consumers=3,
+        shares=shares,
+        faults=("power",),
+        pace_s=0.4,
+    )
+    result = run_seed(setup)
+    assert not result.violations, result.violations[0]
+    for event in ("assignment", "accept", "dead letter"):
+        assert result.groups[event], result.groups
