@@ -6,6 +6,7 @@ After CONFIRM_TIMEOUT_MS it reports REQUEST_TIMED_OUT for those that are not; th
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Any, TypeAlias
 
@@ -195,8 +196,9 @@ class ShareRequest(ABC):
                     leader_id, epoch = hints.leader_of("", topic.topic_id, each.partition_index)
                     # A leader that was fenced or has no lease does not know its successor yet.
                     if leader_id not in (context.config.node_id, NO_LEADER):
-                        each.current_leader.leader_id = leader_id
-                        each.current_leader.leader_epoch = epoch
+                        each.current_leader = replace(
+                            each.current_leader, leader_id=leader_id, leader_epoch=epoch
+                        )
         response.node_endpoints = [
             endpoint_class(node_id=each.node_id, host=each.host, port=each.port)
             for each in hints.endpoints()

@@ -68,6 +68,7 @@ async def test_a_deposed_leader_delivers_nothing_and_names_its_successor(tmp_pat
         response = await a.client.call(a.ack_request((1, 1, ACCEPT)))
         (result,) = response.responses[0].partitions
         assert (result.error_code, result.current_leader.leader_id) == (NOT_LEADER, new)
+        assert type(result)().current_leader.leader_id == -1  # Other responses get no hint.
         assert [each.port for each in response.node_endpoints] == [
             nodes.nodes[new].client_address[1]
         ]
