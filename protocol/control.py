@@ -29,10 +29,11 @@ Nodes also send these requests; those below the line only to the active controll
 The voters exchange their Raft messages in the same frames.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, Final, NamedTuple
 
 from .control_frame import MAX_ELEMENTS, Known, later_field
+from .lazy_dataclass import dataclass
 
 MAX_EVENT_BYTES: Final = 128 << 10
 """Maximum size of the records in one response, as stored in the log; a larger one is sent alone."""

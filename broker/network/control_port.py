@@ -24,7 +24,7 @@ import asyncio
 import logging
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -61,6 +61,7 @@ from ...protocol.control_frame import (
     encode,
     payload_size,
 )
+from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import ProtocolError
 from ..controller.controller import Controller
 from ..controller.records import public_fields
