@@ -97,6 +97,7 @@ class Connection(asyncio.BufferedProtocol):
     def _handle_frames(self, frames: Iterator[memoryview]) -> None:
         """Handle requests, write the batches that they have staged, and send the responses."""
         timeouts, context = self._timeouts, self._scheduler.context
+        self._scheduler.begin_event()
         try:
             for frame in frames:
                 timeouts.frame_started_at = None

@@ -30,18 +30,26 @@ class Scheduler:
         self._ready: list[Callable[[], None]] = []
         """For each connection with responses, the function that sends them."""
         self._sending: asyncio.Handle | None = None
+        self._is_in_event = False
         self._tasks: set[asyncio.Task[None]] = set()
+
+    def begin_event(self) -> None:
+        """Leave responses to `end_event`, which saves them an iteration of the event loop."""
+        self._is_in_event = True
 
     def end_event(self) -> None:
         """Write the staged batches, and send all responses that are ready."""
-        self.context.replicas.settle()
-        if self._ready:
-            self.send_responses()
+        try:
+            self.context.replicas.settle()
+        finally:
+            self._is_in_event = False
+            if self._ready:
+                self.send_responses()
 
     def add_ready(self, send: Callable[[], None]) -> None:
         """Call `send` at the end of this event, or in the next iteration of the event loop."""
         self._ready.append(send)
-        if self._sending is None:
+        if self._sending is None and not self._is_in_event:
             self._sending = self.loop.call_soon(self.send_responses)
 
     def send_responses(self) -> None:
