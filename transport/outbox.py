@@ -214,10 +214,14 @@ class SocketOutbox:
         """Write as much as the socket accepts now, and the rest when it is writable again."""
         size = sum(map(len, chunks))
         if size <= MAX_JOINED_BYTES:
-            chunks = [_join(chunks)]
-            if len(chunks[0]) != size:
+            joined = _join(chunks)
+            if len(joined) != size:
                 self._abort()
                 return
+            rest = joined if self._queue else self._write_at_once(joined)
+            if not rest:
+                return
+            chunks, size = [rest], len(rest)
         elif len(chunks) > MAX_VECTOR:
             chunks = join_neighbours(chunks)
         self._queue.extend(chunks)
@@ -237,6 +241,13 @@ class SocketOutbox:
         self.size_bytes = 0
         self._unwatch_socket()
         self._on_drain = _ignore_drain
+
+    def _write_at_once(self, data: bytes) -> bytes:
+        """Return what the socket does not accept: usually nothing, which saves the queue."""
+        try:
+            return data[os.write(self._descriptor, data) :]
+        except OSError:
+            return data  # `_write` gets the error again, and handles it.
 
     def _write(self) -> None:
         try:

@@ -253,6 +253,33 @@ def test_many_small_chunks_arrive_in_order(run):
     run(test)
 
 
+def test_small_responses_that_fill_the_socket_arrive_in_order(run, content):
+    async def test(pair: Pair) -> None:
+        size = MAX_JOINED_BYTES - 1
+        for start in range(0, 10 * size, size):
+            pair.outbox.send([content[start : start + size]])
+        assert pair.outbox.size_bytes > 0
+        assert await pair.read(10 * size) == content[: 10 * size]
+        assert pair.outbox.size_bytes == 0
+
+    run(test)
+
+
+def test_a_small_response_to_a_closed_peer_closes_the_connection(run):
+    async def test(pair: Pair) -> None:
+        pair.sender.transport.pause_reading()  # Only the write can notice it.
+        pair.reader.close()
+
+        def is_lost() -> bool:
+            if not pair.sender.transport.is_closing():
+                pair.outbox.send([b"response"])
+            return pair.sender.is_lost
+
+        await pair.until(is_lost)
+
+    run(test)
+
+
 def test_empty_chunks_send_nothing(run, file):
     async def test(pair: Pair) -> None:
         pair.outbox.send([])
