@@ -20,7 +20,8 @@ not handed out after its lock has ended. Every wait has a time limit, except tha
 import asyncio
 import logging
 import sys
-from collections.abc import AsyncIterator, Iterable, Mapping
+import threading
+from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 from random import Random, SystemRandom
@@ -233,19 +234,19 @@ class ShareConsumer(Client[_Parts]):
         """Return the partitions from which this member gets records; others may get some too."""
         return set() if self._running is None else set(self._running.driver.member.owned)
 
-    async def getone(self, timeout_ms: int | None = None) -> ShareRecord:
+    def getone(self, timeout_ms: int | None = None) -> Coroutine[Any, Any, ShareRecord]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
-        return await self._getone(asyncio.current_task(), timeout_ms)
+        return self._getone(_caller(), timeout_ms)
 
-    async def getmany(
+    def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
-    ) -> dict[TopicPartition, list[ShareRecord]]:
+    ) -> Coroutine[Any, Any, dict[TopicPartition, list[ShareRecord]]]:
         """Fetch records and return them by partition; wait up to `timeout_ms` for the first one.
 
         Returns at most `max_records`, by default max_poll_records; their locks all run from now on.
         The dict is empty if no records arrive.
         """
-        return await self._getmany(asyncio.current_task(), timeout_ms, max_records)
+        return self._getmany(_caller(), timeout_ms, max_records)
 
     async def __aiter__(self) -> AsyncIterator[ShareRecord]:
         """Yield records without end, as `async for record in consumer`.
@@ -356,7 +357,8 @@ class ShareConsumer(Client[_Parts]):
         self._is_interrupted = False
         _settle(fetcher, takers.finish(taker, loop))
         deadline_ms = network.now_ms() + timeout_ms
-        if network.now_ms() >= self._yield_at_ms:
+        # The calls of one `gather` must all get here before the first one takes its records.
+        if _is_other_task(taker) or network.now_ms() >= self._yield_at_ms:
             self._yield_at_ms = network.now_ms() + YIELD_EVERY_MS
             await asyncio.sleep(0)
         may_fetch, overdue_ms = True, 0
@@ -434,6 +436,8 @@ class ShareConsumer(Client[_Parts]):
 
     def _has_succeeded(self, taker: Any) -> bool | None:
         """Return whether a task that has taken records has returned; None while it runs."""
+        if isinstance(taker, threading.Thread):
+            return None if taker.is_alive() else False
         if not taker.done():
             return None
         if not taker.cancelled() and (error := taker.exception()) is not None:
@@ -458,6 +462,21 @@ class ShareConsumer(Client[_Parts]):
             await driver.close()
         finally:
             await network.close()
+
+
+def _caller() -> object:
+    """Return the task or thread that will process the records of a call.
+
+    A coroutine could not tell: `wait_for` or `gather` may run it in a task that only returns them.
+    """
+    try:
+        return asyncio.current_task() or threading.current_thread()
+    except RuntimeError:  # The call is for the event loop of another thread.
+        return threading.current_thread()
+
+
+def _is_other_task(taker: object) -> bool:
+    return isinstance(taker, asyncio.Task) and taker is not asyncio.current_task()
 
 
 def _settle(fetcher: ShareFetcher, records: Iterable[tuple[ShareRecord, int]]) -> None:

@@ -1,6 +1,6 @@
 """Which records a program has processed, for implicit acknowledgement. PURE.
 
-A taker is the task or thread that got the records. Its records are
+A taker is the task or thread that asked for the records. Its records are
 
     accepted   when it asks for more, commits, closes without an exception, or returns
     released   when it raises or is cancelled, or when the consumer closes in any other way
@@ -27,7 +27,8 @@ class Takers:
 
     def take(self, taker: object, records: list[ShareRecord], loop: object = None) -> None:
         """Note the records that a taker gets; `loop` stands for its `for` loop, if it has one."""
-        self._taken[taker] = {id(record): record for record in records}, loop
+        earlier, _ = self._taken.get(taker, ({}, None))  # of a call at the same time
+        self._taken[taker] = earlier | {id(record): record for record in records}, loop
 
     def discard(self, record: ShareRecord) -> None:
         """Forget a record that the program has acknowledged itself."""

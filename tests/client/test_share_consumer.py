@@ -1,6 +1,7 @@
 """Tests of the share consumer with a real broker; tests/kafka runs some with Apache Kafka too."""
 
 import asyncio
+import contextlib
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -151,6 +152,15 @@ async def test_a_record_whose_processing_raises_is_delivered_again(queue, is_cau
             async with queue.member(max_poll_records=1) as member:
                 await process(member)
     assert await queue.rest() == [(2, 2), (3, 1), (4, 1)]
+
+
+async def test_a_task_that_only_makes_the_call_has_not_processed_its_record(queue):
+    with contextlib.suppress(LookupError):
+        async with queue.member(acquire_mode="batch_optimized") as member:
+            await asyncio.create_task(member.getone())  # As `wait_for` does in Python 3.11.
+            await asyncio.gather(member.getone(), member.getmany(DEADLINE_MS, 1))
+            raise LookupError
+    assert await queue.rest() == [(1, 2), (2, 2), (3, 2), (4, 2)]
 
 
 async def test_only_a_task_that_returns_has_processed_its_record(queue):
