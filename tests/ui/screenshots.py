@@ -80,7 +80,7 @@ def show_share_group(ui: Ui, servers: str) -> None:
         )
         for member in (fast, slow, fast, fast, fast, other):  # Each call accepts the last record.
             member.getone()
-        size = {"width": 1120, "height": 1040}
+        size = {"width": 1120, "height": 1080}
         page = ui.open("groups/receipts", viewport=size, color_scheme="light")
         expect(page.locator(".runs .locked")).to_have_count(3)
         save("ui-share-group", page)

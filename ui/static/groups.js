@@ -49,12 +49,12 @@ export function progress(group, row) {
   ];
 }
 
-function plainRuns(group, { offset, end }) {
+function plainRuns(group, { offset, end, lag }) {
   if (offset === null) return [];
   const isShare = group.type === "share";
   return [
     { from: 0, to: offset, kind: "finished", text: t(isShare ? "run.finished" : "run.committed") },
-    { from: offset, to: end, text: t(isShare ? "run.open" : "run.uncommitted") },
+    { from: offset, to: end, text: t(isShare ? "run.open" : "run.uncommitted", lag) },
   ];
 }
 

@@ -204,7 +204,7 @@ export default {
   "run.committed": "committed",
   "run.uncommitted": "not committed",
   "run.finished": "finished",
-  "run.open": "from the oldest unfinished record on",
+  "run.open": (lag) => (lag === null ? "not all finished" : `${format(lag)} unfinished`),
   "run.acquired": (member, delivery) => `locked by ${member}${delivery > 1 ? `, delivery ${delivery}` : ""}`,
   "run.back": (deliveries) => `came back after delivery ${deliveries}`,
   "run.acknowledged": "accepted",

@@ -199,7 +199,7 @@ export default {
   "run.committed": "커밋됨",
   "run.uncommitted": "커밋 전",
   "run.finished": "처리 끝남",
-  "run.open": "처리가 끝나지 않은 첫 레코드부터",
+  "run.open": (lag) => (lag === null ? "미처리 레코드 있음" : `미처리 ${format(lag)}개`),
   "run.acquired": (member, delivery) => `${member} 처리 중${delivery > 1 ? `, ${delivery}번째 전달` : ""}`,
   "run.back": (deliveries) => `${deliveries}번 전달 후 돌아옴`,
   "run.acknowledged": "수락됨",
