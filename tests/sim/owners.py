@@ -2,7 +2,7 @@
 
     coordinator   no two members of a consumer group have, or still revoke, the same partition
     members       if the listeners of two members have the same partition, one of them is fenced:
-                  the coordinator has removed it. A member gets records only of its own partitions
+                  it has left or was removed. A member gets records only of its own partitions
 
 Like `watch`, the checks read private attributes of the node.
 """
@@ -14,6 +14,7 @@ from typing import Any
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.broker.group.consumer_group import ConsumerGroup
 from minikafka.broker.group.shard import GroupState
+from minikafka.protocol.api.consumer_group_heartbeat import STATIC_LEAVE_EPOCH
 
 from .machine import Machine
 
@@ -79,6 +80,8 @@ class Owners:
     def _known_members(self) -> set[str]:
         """Return the ids of the members that are certainly not fenced."""
         group = self._newest_group()
+        if isinstance(group, ConsumerGroup):
+            return {key for key, each in group.members.items() if each.epoch != STATIC_LEAVE_EPOCH}
         return set() if group is None else {each.member_id for each in group.describe().members}
 
     def _newest_group(self) -> Any:

@@ -56,6 +56,15 @@ def test_a_member_that_the_newest_coordinator_has_removed_does_not_count():
     assert owners.violations == []
 
 
+def test_a_static_member_that_has_left_does_not_count():
+    """After max.poll.interval.ms, it leaves while its program still has the partitions."""
+    left = ConsumerMember(member_id="a", instance_id="static", epoch=-2)
+    owners = Owners("g", [coordinator(0, left, member("b"))])
+    owners.assign("a", [0])
+    owners.assign("b", [0])
+    assert owners.violations == []
+
+
 def test_a_member_must_not_get_records_of_a_revoked_partition():
     owners = Owners("g", [])
     owners.assign("a", [0, 1])
