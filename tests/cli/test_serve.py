@@ -17,39 +17,74 @@ from minikafka.testing.broker import Broker
 from .conftest import Command, run_process
 
 FORBIDDEN_AT_START = (
+    "minikafka.broker.cluster_member",
+    "minikafka.broker.controller.alterations",
+    "minikafka.broker.controller.broker_lifecycle",
+    "minikafka.broker.group",
+    "minikafka.broker.handlers.gate",
+    "minikafka.broker.metrics",
+    "minikafka.broker.replica.fetcher",
+    "minikafka.broker.security.listeners",
+    "minikafka.broker.share",
+    "minikafka.broker.transaction",
     "minikafka.client",
-    "cryptography",
-    "minikafka.protocol.api.describe_configs",
     "minikafka.protocol.api.incremental_alter_configs",
-    "rich",
-    "tomllib",
+    "minikafka.testing",
+    "minikafka.transport.tls",
+    "minikafka.ui",
+    "concurrent.futures.process",
+    "cramjam",
+    "cryptography",
+    "ctypes",
     "hypothesis",
     "importlib.metadata",
-    "concurrent.futures.process",
     "multiprocessing",
+    "rich",
+    "tomllib",
     "unittest",
 )
-LIST_MODULES = """
-import sys
+REPORT_START = """
+import json, os, sys
 from minikafka.broker import node_process
-node_process.run = lambda *arguments: print(*sorted(sys.modules), sep="\\n") or 0
+from minikafka.broker.handlers.routes import APIS, find_route
 from minikafka.cli import main
-main.main(["serve", "--data-dir", "nowhere"])
+from minikafka.protocol.api import ApiKey
+
+def report(node):
+    for key in (ApiKey.API_VERSIONS, ApiKey.CREATE_TOPICS, ApiKey.METADATA, ApiKey.PRODUCE):
+        find_route(key, APIS[key].versions[1])
+    compiled = [
+        f"{each.__module__}.{each.__name__}"
+        for each in object.__subclasses__()
+        if hasattr(each, "__dataclass_params__") and each.__dataclass_params__.init
+    ]
+    print(json.dumps({"modules": list(sys.modules), "standard dataclasses": compiled}), flush=True)
+    os._exit(0)
+
+main.main(sys.argv[1:], lambda config, _: node_process.run(config, report))
 """
 
 
-def test_serve_does_not_import_the_client() -> None:
-    listing = subprocess.run(
-        [sys.executable, "-c", LIST_MODULES], capture_output=True, text=True, check=True
-    )
-    modules = listing.stdout.split()
-    assert "minikafka.broker.network.server" in modules
-    loaded = [
-        name
-        for name in modules
-        if any(name == each or name.startswith(f"{each}.") for each in FORBIDDEN_AT_START)
-    ]
-    assert loaded == []
+@pytest.fixture(scope="module")
+def loaded(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[str]]:
+    """What a plain node has loaded when it can create a topic and take a record."""
+    options = ["--listen", "127.0.0.1:0", "--data-dir", str(tmp_path_factory.mktemp("start"))]
+    command = [sys.executable, "-c", REPORT_START, "serve", *options]
+    return json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
+
+
+def test_a_plain_start_imports_no_feature_that_it_does_not_use(
+    loaded: dict[str, list[str]],
+) -> None:
+    assert "minikafka.broker.handlers.produce" in loaded["modules"]
+    prefixes = tuple(f"{each}." for each in FORBIDDEN_AT_START)
+    assert [name for name in loaded["modules"] if f"{name}.".startswith(prefixes)] == []
+
+
+def test_the_modules_of_a_plain_start_use_lazy_dataclasses(loaded: dict[str, list[str]]) -> None:
+    own = [each for each in loaded["standard dataclasses"] if each.startswith("minikafka.")]
+    allowed = ("minikafka.broker.coordinator.node_parts.", "minikafka.broker.handlers.exchange.")
+    assert [each for each in own if not each.startswith(allowed)] == []
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
