@@ -49,6 +49,8 @@ class Checkpointer:
         self._replica_host = replica_host
         self._expiration_clock = expiration_clock
         self._fail = fail
+        self._opening: list[LogName] = []
+        """The `others` of the latest `save_now`, which a regular checkpoint must not drop."""
         self._is_due = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
 
@@ -86,10 +88,11 @@ class Checkpointer:
 
     async def save(self) -> None:
         """Save the offsets of all open logs; raises StorageError."""
-        await self._checkpoints.save(self._rows(), self._replicas.unserved)
+        await self._checkpoints.save(self._rows(), [*self._replicas.unserved, *self._opening])
 
     def save_now(self, others: Mapping[LogName, Confirmed] | None = None) -> None:
         """Like `save`, but block the event loop; `others` are logs that are about to be opened."""
+        self._opening = list(others or ())
         self._checkpoints.save_now({**self._rows(), **(others or {})}, self._replicas.unserved)
 
     async def close_logs(self) -> None:
