@@ -72,7 +72,7 @@ class Fault:
 
 
 class Stage(StrEnum):
-    """How far the fault `redeliver` has come with a consumer group, from the first to the last."""
+    """How far the fault `redeliver` has come with a group, from the first to the last."""
 
     NO_SUBSCRIPTION = "no_subscription"
     NO_PROGRESS = "no_progress"
@@ -91,7 +91,7 @@ class Stage(StrEnum):
 OUTCOMES: Final = {
     Stage.NO_SUBSCRIPTION: "received no duplicates: its consumer has no subscription, so no "
     "rebalance makes it go back; use subscribe() instead of assign()",
-    Stage.NO_PROGRESS: "received no duplicates: it has committed no records",
+    Stage.NO_PROGRESS: "received no duplicates: it has committed or accepted no records",
     Stage.IN_TRANSACTIONS: "received no duplicates: it commits in transactions",
     Stage.DROPPED: "received no duplicates: it has not read again since its commit was dropped; "
     "keep the consumer running until its offsets are committed, or start it again",
@@ -107,7 +107,7 @@ class Redelivery(Fault):
 
     @property
     def groups(self) -> dict[str, Stage]:
-        """The stage of each consumer group that has committed."""
+        """The stage of each consumer group that has committed, and of each share group."""
         return self.describe()["groups"]
 
     @property
@@ -187,18 +187,19 @@ class Faults:
         return self.start("slow_fsync", node, delay_ms=delay_ms)
 
     def lose_coordinator(self) -> Fault:
-        """Leave the consumer groups without a coordinator until the fault ends."""
+        """Leave all groups without a coordinator until the fault ends."""
         return self.start("lose_coordinator")
 
     def rebalance(self, group: str | None = None) -> Fault:
-        """Let a consumer group rebalance now; without a name, all groups that have members."""
+        """Let a group rebalance now; without a name, all groups that have members."""
         return self.start("rebalance", group=group)
 
     def redeliver(self, group: str | None = None) -> Redelivery:
-        """Let a consumer group receive records a second time; without a name, every group.
+        """Let a group receive records a second time; without a name, every group.
 
-        The broker drops the group's first commit that covers records, and the group rebalances.
-        Call this before the consumers start.
+        The broker drops the group's first commit that covers records, and the group rebalances. For
+        a share group, it releases the first records that a member accepts. Call this before the
+        consumers start.
         """
         return cast(Redelivery, self.start("redeliver", group=group))
 

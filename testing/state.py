@@ -75,8 +75,9 @@ class Clock:
     ) -> None:
         """Advance the time, and return when the brokers have done all work that became due.
 
-        Log retention and compaction run; members of groups miss their sessions; committed offsets
-        and producer ids expire. A Worker with this clock stays in its group, and soon runs the
+        Log retention and compaction run; members of classic groups miss their sessions, and so do
+        those of other groups that are not connected; locks of share groups, committed offsets and
+        producer ids expire. A Worker with this clock stays in its group, and soon runs the
         delayed jobs and retries that became due. Timeouts of connections and requests do not
         change. Raises ValueError for a time that is not positive.
         """
@@ -127,6 +128,7 @@ class ControlledKafka(Kafka):
         """Bring back the topics, records, offsets, groups and the time of a snapshot.
 
         Groups have no members then: consumers join again, and continue at the committed offsets.
+        A share group gets the records again that it had not finished at the snapshot.
         Raises ValueError for a snapshot of another broker, version or options.
         """
         if saved.owner is not self:

@@ -1,6 +1,7 @@
 """The parts of a node that a coordinator gets when it is created."""
 
 import asyncio
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from functools import partial
@@ -45,6 +46,10 @@ class NodeParts:
     """Returns this node's coordinator for an internal topic; see `Coordinators.start`."""
     metadata_version: int = 0
     """Rises with each change of `image`."""
+    is_reset: bool = False
+    """Whether the test kit has deleted all groups, whose members may still be running."""
+    rebalances: Counter[str] = field(default_factory=Counter[str])
+    """The number of generations or target assignments on this node, by the type of the group."""
     _brokers: "Brokers | None" = field(default=None, init=False)
 
     @property

@@ -59,6 +59,7 @@ class ClassicGroups:
         self._limits = GroupLimits(config.group_max_size, config.group_initial_rebalance_delay_ms)
         self._clock = parts.clock
         self._random = parts.random
+        self._rebalances = parts.rebalances
         self._timers = GroupTimers(parts.group_loop, WAKE_UP_S)
         self._shard_of = shard_of
 
@@ -160,6 +161,7 @@ class ClassicGroups:
                 case Joined() | Synced():
                     effect.handle(effect)
         if line := found.group.take_log_line():
+            self._rebalances["classic"] += 1
             log.info(
                 "group %s: %s", loggable(found.group.group_id), line, extra={DECIDED_BY: Group.tick}
             )

@@ -103,6 +103,8 @@ class ConsumerMember(ModernMember):
     owned_since: dict[PartitionId, int] = field(default_factory=dict[PartitionId, int])
     """The epoch in which it got each partition of `assigned` and `revoking`."""
     deadline: Deadline | None = None
+    must_revoke_all: bool = False
+    """Whether its next step revokes its target too; not stored."""
 
     def __str__(self) -> str:
         """Return the member's name for the log."""
@@ -173,6 +175,12 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
         for topics in self.matches.values():
             self._count((), topics)
         super().start(now_ms)
+
+    def revoke_all(self, reason: str) -> None:
+        """Let each member give up all its partitions before it gets its next target."""
+        for member in self.members.values():
+            member.must_revoke_all = True
+        self.raise_epoch(reason)
 
     def check_commit(self, identity: Identity, commits: Sequence[Change], now_ms: int) -> ErrorCode:
         """Return NONE if the sender may commit: a member, or any client if the group is empty.
@@ -379,7 +387,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
         has_revoked = bool(member.revoking)
         if has_revoked:
             self._release(member, member.revoking)
-        lost = member.assigned - member.target
+        lost = member.assigned if member.must_revoke_all else member.assigned - member.target
         if may_use(lost):
             member.assigned, member.revoking = member.assigned - lost, lost
             member.is_waiting = False
@@ -391,6 +399,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
         else:
             if lost:
                 member.assigned -= lost
+            member.must_revoke_all = False
             self._release(member, lost)
             self._advance(member)
             self._acquire(member)

@@ -104,7 +104,8 @@ class GroupCoordinator(Coordinator[GroupShard]):
     def is_idle(self) -> bool:
         """Return whether all groups are loaded, and all their changes are replicated."""
         groups = self.groups()
-        return not isinstance(groups, ErrorCode) and not any(each.writes for each in groups)
+        is_saved = not isinstance(groups, ErrorCode) and not any(each.writes for each in groups)
+        return is_saved and all(each.is_idle for each in self._modern.values())
 
     def forget_deleted_topics(self) -> None:
         """Delete the offsets that groups have committed for topics that no longer exist."""

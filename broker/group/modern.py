@@ -39,6 +39,11 @@ class ModernGroups(ABC, Generic[GroupT]):
         self._shard_of = shard_of
         self._timers = GroupTimers(parts.group_loop, WAKE_UP_S)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether the groups have no work besides their timers and writes."""
+        return True
+
     @abstractmethod
     def new_group(self, group_id: str) -> GroupT:
         """Return a group without members."""
@@ -94,6 +99,7 @@ class ModernGroups(ABC, Generic[GroupT]):
         if changes := group.take_records(self._parts.clock.now_ms()):
             shard.save(state, [*((key, None) for key in deleted_keys), *changes])
         if line := group.take_log_line():
+            self._parts.rebalances[group.group_type] += 1
             extra = {DECIDED_BY: group.decided_by}
             log.info("group %s: %s", loggable(group.group_id), line, extra=extra)
         tick = partial(self._tick, shard, state, group)
@@ -127,6 +133,8 @@ class ModernGroups(ABC, Generic[GroupT]):
                 state.metadata_version = self._parts.metadata_version
                 group.refresh_topics()
             return group
+        if not is_joining and state is None and self._parts.is_reset:
+            return Refusal(ErrorCode.UNKNOWN_MEMBER_ID)  # GROUP_ID_NOT_FOUND ends most clients.
         if not is_joining:
             return self._not_found(state)
         return self.new_group(group_id) if state is None else self._convert(state)

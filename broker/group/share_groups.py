@@ -59,6 +59,11 @@ class ShareGroups(ModernGroups[ShareGroup]):
         self._completing: set[ShareGroup] = set()
         """The groups that have a task in the background."""
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether no state is being initialized, reset or deleted."""
+        return not self._tasks
+
     def new_group(self, group_id: str) -> ShareGroup:
         """Return a group without members."""
         return ShareGroup(group_id, self._parts.image, partial(self._settings, group_id))

@@ -55,6 +55,7 @@ def handle(exchange: Exchange, request: ConsumerGroupHeartbeatRequest, context: 
         owned=None if owned is None else partition_ids(owned),
         may_describe=partial(exchange.session.access.allows, DESCRIBE, TOPIC),
     )
+    exchange.session.member = request.group_id, heartbeat.member_id
     context.groups.consumer.heartbeat(request.group_id, heartbeat, answer)
 
 

@@ -51,6 +51,8 @@ class Session:
         default_factory=dict[object, Callable[[], None]]
     )
     """The share sessions that end with the connection, each with the function that ends it."""
+    member: tuple[str, str] | None = None
+    """The group id and member id in the latest heartbeat of a consumer group or share group."""
 
 
 class Origin(Protocol):

@@ -42,6 +42,7 @@ def handle(exchange: Exchange, request: ShareGroupHeartbeatRequest, context: Con
             rack_id=request.rack_id,
             topic_names=None if names is None else frozenset(names),
         )
+        exchange.session.member = request.group_id, request.member_id
         groups.heartbeat(request.group_id, heartbeat, answer)
 
 

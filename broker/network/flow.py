@@ -58,6 +58,8 @@ class Flow:
         """Pipelined requests since other connections last had the chance to run."""
         self.has_turn = False
         self.is_paused = False
+        self.ignores_hold = False
+        """Whether requests may run although the scheduler is holding."""
         self.memory_bytes = 0
         """Memory of held requests and unsent responses, as last reported to the server."""
         self._is_waiting_for_room = False
@@ -113,7 +115,8 @@ class Flow:
         self._is_queued = False
         self.run_length = 0
         self._timeouts.held_since = None
-        may_run = not self._transport.is_closing() and not self._scheduler.is_holding
+        is_held = self._scheduler.is_holding and not self.ignores_hold
+        may_run = not self._transport.is_closing() and not is_held
         if may_run and self._handle_held is not None:
             self._receiver.is_holding = False
             self.has_turn = True
@@ -123,7 +126,7 @@ class Flow:
     def check(self) -> None:
         """Stop or resume reading from the socket, and ask for a turn if requests are held."""
         self._report_memory()
-        if self._transport.is_closing() or self._scheduler.is_holding:
+        if self._transport.is_closing() or (self._scheduler.is_holding and not self.ignores_hold):
             return
         receiver = self._receiver
         if receiver.is_stalled and not receiver.resume():

@@ -151,6 +151,10 @@ class Server:
         """Return the number of open connections of each listener that has some."""
         return Counter(connection.session.listener for connection in self._connections)
 
+    def connected_members(self) -> set[tuple[str, str]]:
+        """Return the `Session.member` of the open connections that have one."""
+        return {each.session.member for each in self._connections if each.session.member}
+
     def _remove(self, connection: Connection) -> None:
         self._connections.pop(connection, None)
 
@@ -192,11 +196,16 @@ class Server:
         self._close_listeners()
         await self.hold_requests()
 
-    async def hold_requests(self) -> None:
-        """Handle no further requests until `resume`, and wait for the running handlers."""
+    async def hold_requests(self, is_exempt: Callable[[str], bool] = lambda _: False) -> None:
+        """Handle no further requests until `resume`, and wait for the running handlers.
+
+        Connections whose client id `is_exempt` continue.
+        """
         self.scheduler.is_holding = True
         for connection in self._connections:
-            connection.flow.pause_reading()
+            connection.flow.ignores_hold = is_exempt(connection.session.client_id or "")
+            if not connection.flow.ignores_hold:
+                connection.flow.pause_reading()
         await self.scheduler.wait_for_handlers()
 
     def resume(self) -> None:

@@ -127,6 +127,15 @@ class ShareCoordinator(Coordinator[ShareShard]):
         stored = shard.states.get(key)
         return ShareSummary() if stored is None else stored.state.summary()
 
+    def loaded_states(self) -> dict[SharePartitionKey, ShareState]:
+        """Return the states that this node coordinates, except those that are still loading."""
+        shards = self._current_shards()
+        return {key: stored.state for shard in shards for key, stored in shard.states.items()}
+
+    def is_loading(self) -> bool:
+        """Return whether `loaded_states` will have further states soon."""
+        return isinstance(self._listed_shards(), ErrorCode)
+
     def forget_deleted_topics(self) -> None:
         """Delete the states of topics that no longer exist."""
         for shard in self._current_shards():

@@ -56,6 +56,7 @@ MAX_GAP_READS = 100
 HIGH_WATERMARK_POLL_S = 0.02
 MAX_BACKOFF_S = 5.0
 """Maximum time between two attempts to write dead letters."""
+STALLED_AFTER_FAILURES = 4
 NO_LOCKS = Refusal(
     ErrorCode.INVALID_RECORD_STATE, "the member has no locks here; the leader may have changed"
 )
@@ -115,6 +116,8 @@ class SharePartition:
         fetch waits for a ticket rather than for records."""
         self.error: ErrorCode | None = None
         """Why the share partition is closed."""
+        self._dead_letter_failures = 0
+        """The number of attempts since the last dead letter that was written."""
         self._host, self._parts = host, host.parts
         self._leader_epoch = partition.leader_epoch
         self._state_epoch = 0
@@ -137,6 +140,11 @@ class SharePartition:
     def is_idle(self) -> bool:
         """Whether all changes and dead letters are written."""
         return self._storing is None and self._forwarding is None
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether all changes are written, but dead letters fail again and again."""
+        return self._storing is None and self._dead_letter_failures >= STALLED_AFTER_FAILURES
 
     def is_confirmed(self, ticket: int) -> bool:
         """Return whether a ticket is confirmed; if not, start a write that confirms it."""
@@ -439,17 +447,18 @@ class SharePartition:
 
     async def _forward(self, window: Window) -> None:
         """Write the dead letters of the ARCHIVING records, and archive these."""
-        failures = 0
         while runs := window.dead_letters():
             # A record with a dead letter must not come back, so its state is stored first.
             if await outcome(self.confirm):
                 return
             written = await self._host.dead_letters.write(self.key, self.partition, runs)
             if written is None:
-                failures += 1
-                await asyncio.sleep(min(0.01 * 2 ** min(failures, 10), MAX_BACKOFF_S))
+                self._dead_letter_failures += 1
+                self.counters.failed_dead_letter_writes += 1
+                backoff_s = 0.01 * 2 ** min(self._dead_letter_failures, 10)
+                await asyncio.sleep(min(backoff_s, MAX_BACKOFF_S))
                 continue
-            failures = 0
+            self._dead_letter_failures = 0
             self.counters.dead_lettered += written.letters
             window.finish_dead_letters(runs, written.end_offset)
             self._changed([])

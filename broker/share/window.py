@@ -122,6 +122,8 @@ class ShareCounters:
     given_up: int = 0
     """Rejected, or not accepted within the delivery limit."""
     dead_lettered: int = 0
+    failed_dead_letter_writes: int = 0
+    """Attempts, not records."""
 
 
 class Window:
@@ -268,11 +270,19 @@ class Window:
         self._tidy()
         return returned
 
-    def extend_locks(self, start_ms: int) -> None:
-        """Let no lock end sooner than one that starts at this time."""
+    def extend_locks(self, start_ms: int, since_ms: int | None = None) -> None:
+        """Let the locks start again at this time: all, or those that began after `since_ms`."""
+        duration_ms = self.limits.lock_duration_ms
         for run in self._acquired():
-            deadline_ms = max(run.status.deadline_ms, start_ms + self.limits.lock_duration_ms)
-            run.status = run.status._replace(deadline_ms=deadline_ms)
+            began_ms = run.status.deadline_ms - duration_ms
+            if began_ms < start_ms and (since_ms is None or began_ms > since_ms):
+                run.status = run.status._replace(deadline_ms=start_ms + duration_ms)
+
+    def discount(self, first_offset: int, end_offset: int) -> None:
+        """Do not count the present delivery of these acquired records."""
+        for run in self._cut_out(first_offset, end_offset):
+            run.status = run.status._replace(delivery_count=max(run.status.delivery_count - 1, 0))
+        self._tidy()
 
     def deadline_ms(self) -> int | None:
         """Return when the next lock expires; None if there is no lock."""

@@ -8,6 +8,7 @@ advance  advances that clock, and does the work that becomes due
 
 snapshots        reset the broker, or restore its topics, records and groups
 saved_logs       the logs in a snapshot
+members          the members of groups of any kind, which a restore removes
 users            the users and ACLs in a reset and in a snapshot
 transactions     the open transactions, which a reset aborts
 temporary_files  the files of a broker whose data is removed with it
@@ -19,7 +20,9 @@ disk_faults      the disk is full, or slow to flush
 network_faults   this node does not reach other nodes
 group_faults     a group loses its coordinator, or rebalances
 redelivery       a group receives records a second time
+share_redelivery its part for share groups
 request_faults   an API returns errors, is slow, or closes the connection
+share_errors     the errors of partitions in share sessions
 system_calls     the system calls that disk_faults replaces
 outgoing_connections   the connections that network_faults breaks
 """

@@ -2,7 +2,7 @@
 
     wall clock       timestamps, retention, timeouts of transactions, and the expiry of offsets and
                      producer ids
-    group timers     the sessions of consumers, and rebalances
+    group timers     the sessions of consumers, rebalances, and the locks of share groups
     event loop       timeouts of requests and connections, heartbeats between brokers
 
 An advance moves the first two. The third keeps its own time, because it waits for sockets: brokers
@@ -32,7 +32,7 @@ from ..clock_file import read_ahead_s, write_ahead_s
 from ..json_server import BadInput
 
 if TYPE_CHECKING:
-    from ...broker.group.coordinator import GroupCoordinator
+    from ...broker.handlers.context import Context as NodeContext
     from ...broker.replica.manager import ReplicaManager
     from ...broker.replica.partition import AppendResult, Partition
 
@@ -170,9 +170,14 @@ class GroupTimers(asyncio.AbstractEventLoop):
         return self._timers[0][0] if self._timers else None
 
 
-async def wait_for_writes(groups: "GroupCoordinator") -> None:
-    """Wait until the groups are loaded, and their changes are replicated."""
-    await wait_until(groups.is_idle)
+async def wait_for_writes(context: "NodeContext") -> None:
+    """Wait until the groups are loaded, and their changes and dead letters are replicated."""
+
+    def is_idle() -> bool:
+        shares = context.coordinators.shares or ()
+        return context.groups.is_idle() and all(each.is_idle or each.is_stalled for each in shares)
+
+    await wait_until(is_idle)
 
 
 async def wait_until(condition: Callable[[], bool]) -> None:

@@ -1,11 +1,13 @@
-"""Faults of consumer groups: their coordinator is lost, or they have to rebalance."""
+"""Faults of groups: their coordinator is lost, or they have to rebalance."""
 
 from dataclasses import dataclass, replace
 
 from ...broker.coordinator.registry import OFFSETS_TOPIC
+from ...broker.group.consumer_group import ConsumerGroup
 from ...broker.group.coordinator import GroupCoordinator
 from ...broker.group.group import Group, Joined
-from ...broker.group.kind import Identity
+from ...broker.group.kind import AnyGroup, Identity
+from ...broker.group.share_group import ShareGroup
 from ...protocol.api.find_coordinator import GROUP
 from ...protocol.errors import ErrorCode
 from .fault import Fault
@@ -13,6 +15,7 @@ from .node import TestedNode
 from .request_faults import ErrorFault, Request
 
 CLIENT_ID = "minikafka-test"
+REASON = "a test has requested a rebalance"
 
 
 class GroupCoordinatorNotFound(ErrorFault):
@@ -25,7 +28,7 @@ class GroupCoordinatorNotFound(ErrorFault):
 
 @dataclass(kw_only=True, eq=False)
 class LoseCoordinatorFault(Fault):
-    """No node coordinates consumer groups.
+    """No node coordinates groups.
 
     Members learn from their next request that this node is not the coordinator any more, and do not
     find another one until the fault ends. Then the node reads the groups from its log again.
@@ -55,10 +58,7 @@ class LoseCoordinatorFault(Fault):
 
 @dataclass(kw_only=True, eq=False)
 class RebalanceFault(Fault):
-    """A consumer group, or every group with members, rebalances once.
-
-    The node lets one more member join and leave, so that the others have to join again.
-    """
+    """A group, or every group with members, rebalances once."""
 
     name = "rebalance"
     is_exclusive = False
@@ -71,12 +71,28 @@ class RebalanceFault(Fault):
         if coordinator is None or isinstance(states, ErrorCode):
             return
         for group in [state.group for state in states]:
-            is_named = self.group in (None, group.group_id)
-            if is_named and isinstance(group, Group) and join_and_leave(coordinator, group):
+            if self.group in (None, group.group_id) and rebalance(coordinator, group):
                 self.fire()
 
 
-def join_and_leave(coordinator: GroupCoordinator, group: Group) -> bool:
+def rebalance(coordinator: GroupCoordinator, group: AnyGroup) -> bool:
+    """Start a rebalance; return False if the group has no members.
+
+    A new epoch alone would be invisible to the members of a consumer group (KIP-848), so they give
+    up their partitions. The next heartbeat stores the epoch.
+    """
+    if isinstance(group, Group):
+        return _join_and_leave(coordinator, group)
+    if group.is_empty:
+        return False
+    if isinstance(group, ConsumerGroup):
+        group.revoke_all(REASON)
+    elif isinstance(group, ShareGroup):
+        group.raise_epoch(REASON)
+    return True
+
+
+def _join_and_leave(coordinator: GroupCoordinator, group: Group) -> bool:
     """Let a member like the others join and leave at once; return False if there are no others."""
     answers: list[Joined] = []
     join = group.join_like_others(answers.append, CLIENT_ID)

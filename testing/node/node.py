@@ -83,9 +83,12 @@ class TestedNode(Node):
             stamp_records(self._replicas, self.clock)
 
     async def _prepare(self, records: Sequence[MetadataRecord]) -> None:
-        """Prepare for committed records like any node, and copy the logs of a snapshot."""
+        """Prepare like any node; end the share sessions at a reset, and copy a snapshot's logs."""
         if any(isinstance(each, TopicDeleted) and each.reset for each in records):
             self.first_epoch = self._controller.committed_offset
+            self._coordinators.parts.is_reset = True
+            if self._coordinators.shares is not None:
+                await self._coordinators.shares.clear()
         await self._replica_host.prepare(records)
         place_logs(records, self.server.context, self.data_dir, self.save_checkpoints)
 

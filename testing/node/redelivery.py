@@ -13,6 +13,9 @@ kafka-python, keep their positions in partitions that stay with them. So all mem
 partitions for one generation. kafka-python skips an assignment that arrives between two polls, so
 the node repeats this if necessary. It gives up on a program that seeks to positions of its own.
 
+A consumer group (KIP-848) needs no such generation: the coordinator revokes all partitions, and
+stores the commits of each member that has the new epoch. For share groups see `share_redelivery`.
+
 A partition without a committed offset would continue at `auto.offset.reset`, which may be its end.
 So the node commits the offset at which the group began: the lowest that the members' client ids
 have fetched. Only the partition's leader knows it, which may be another node.
@@ -31,6 +34,7 @@ from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from ...broker.controller.image import TopicImage
+from ...broker.group.consumer_group import ConsumerGroup
 from ...broker.group.group import Group
 from ...broker.group.kind import AnyGroup, Identity, MemberDescription
 from ...broker.group.offsets import NO_EPOCH, Change, CommittedOffset, TopicPartition
@@ -55,10 +59,11 @@ from ..faults import Stage
 from ..json_client import JsonClient
 from ..json_server import BadInput
 from .fault import Fault
-from .group_faults import join_and_leave
+from .group_faults import rebalance
 from .node import TestedNode
 from .port import NodeWithPort
 from .request_faults import Request, RequestFault
+from .share_redelivery import ShareRedelivery
 
 Offsets: TypeAlias = dict[TopicPartition, int]
 Row: TypeAlias = tuple[int, str, str, int]
@@ -96,7 +101,7 @@ class Crash:
     is_emptied: bool = False
     """Whether there was a generation without partitions."""
     generation: int | None = None
-    """The generation in which the members get their partitions back."""
+    """The generation or epoch in which the members get their partitions back."""
     heartbeats: int = 0
     """How many the members have sent since then."""
     is_rewound: bool = False
@@ -104,7 +109,7 @@ class Crash:
 
 @dataclass(kw_only=True, eq=False)
 class RedeliverFault(Fault):
-    """A consumer group, or every group, receives records a second time."""
+    """A group, or every group, receives records a second time."""
 
     name = "redeliver"
     is_exclusive = False
@@ -117,12 +122,15 @@ class RedeliverFault(Fault):
             raise BadInput(f"group must be the name of a consumer group, not {self.group!r}")
         self.fetched: dict[tuple[str, str, int], int] = {}
         """The lowest offset fetched from this node, by client id, topic id (hex) and partition."""
-        self._crashes = WeakKeyDictionary[Group, Crash]()
+        self._crashes = WeakKeyDictionary[AnyGroup, Crash]()
         self._stages: dict[str, Stage] = {}
 
     def start(self, node: TestedNode) -> None:
         """Watch the requests of consumers."""
+        self._shares = ShareRedelivery(node, self._reach)
         self._watchers = [
+            Watcher(api="ShareFetch", watch=self._share_request),
+            Watcher(api="ShareAcknowledge", watch=self._share_request),
             Watcher(api="Fetch", watch=self._fetch),
             Watcher(api="OffsetCommit", watch=self._commit),
             Watcher(api="SyncGroup", watch=self._sync),
@@ -151,6 +159,8 @@ class RedeliverFault(Fault):
     def _reach(self, group_id: str, stage: Stage) -> None:
         if self._covers(group_id):
             self._stages[group_id] = Stage.latest(stage, self._stages.get(group_id, stage))
+            if stage is Stage.REPEATED:
+                self.fire()
 
     def _find(self, group_id: str, context: Context) -> GroupState | None:
         """Return a group that this fault concerns and this node coordinates."""
@@ -158,6 +168,7 @@ class RedeliverFault(Fault):
         return found if isinstance(found, GroupState) else None
 
     def _find_crash(self, group_id: str, context: Context) -> tuple[Group, Crash] | None:
+        """Return a classic group whose redelivery has begun."""
         state = self._find(group_id, context)
         if state is None or not isinstance(state.group, Group) or state.group not in self._crashes:
             return None
@@ -173,6 +184,10 @@ class RedeliverFault(Fault):
                     offset = each.fetch_offset
                     self.fetched[key] = min(offset, self.fetched.get(key, offset))
 
+    def _share_request(self, request: Request) -> None:
+        if self._covers(request.message.group_id or ""):
+            self._shares.watch(request.message)
+
     def _transactional_commit(self, request: Request) -> None:
         self._reach(request.message.group_id, Stage.IN_TRANSACTIONS)
 
@@ -182,21 +197,28 @@ class RedeliverFault(Fault):
             self._reach(message.group_id, Stage.NO_SUBSCRIPTION)
             return False
         state = self._find(message.group_id, request.context)
-        if state is None or not isinstance(group := state.group, Group):
+        if state is None or not isinstance(group := state.group, Group | ConsumerGroup):
             return False
         crash = self._crashes.get(group)
         if crash is None:
             request.hooks.run(self._crash_at_progress(request, state, group))
             return True
         is_late = message.generation_id_or_member_epoch < (crash.generation or 0)
+        if isinstance(group, ConsumerGroup) and not (is_late or crash.is_rewound):
+            # The member has its partitions back, but has not asked for the committed offsets.
+            if _has_assigned(group, message) and _progress(request, _committed(state)):
+                self._give_up(group)
+            return False
         if is_late or not crash.is_rewound:
             _drop(request, state, crash)
             return True
-        if crash.lost and group.has_assigned(_identity(message)):
+        if crash.lost and _has_assigned(group, message):
             self._note_repeated(request, crash)
         return False
 
-    async def _crash_at_progress(self, request: Request, state: GroupState, group: Group) -> None:
+    async def _crash_at_progress(
+        self, request: Request, state: GroupState, group: Group | ConsumerGroup
+    ) -> None:
         """Drop this commit and start the rebalance, unless the commit covers no records."""
         message, groups = request.message, request.context.groups
         starts = await self._starts(state, request.context)
@@ -205,7 +227,7 @@ class RedeliverFault(Fault):
             return
         self._reach(group.group_id, Stage.NO_PROGRESS)
         lost = _progress(request, starts | _committed(state))
-        if not (lost and group.has_assigned(_identity(message))):
+        if not (lost and _has_assigned(group, message)):
             request.handle()
             return
         self._crashes[group] = Crash(lost)
@@ -215,9 +237,14 @@ class RedeliverFault(Fault):
             Change(partition, CommittedOffset(starts[partition], NO_EPOCH, "", now_ms))
             for partition in starts.keys() - state.offsets.partitions()
         ]
+        identity = _identity(message)
+        if isinstance(group, ConsumerGroup):  # An earlier epoch may not commit for other members.
+            identity = identity._replace(generation=group.members[identity.member_id].epoch)
         if changes:
-            groups.offsets.commit(group.group_id, _identity(message), changes, lambda _: None)
-        join_and_leave(groups, group)
+            groups.offsets.commit(group.group_id, identity, changes, lambda _: None)
+        rebalance(groups, group)
+        if isinstance(group, ConsumerGroup):
+            self._crashes[group].generation = group.epoch
         _drop(request, state, self._crashes[group])
 
     async def _starts(self, state: GroupState, context: Context) -> Offsets:
@@ -275,21 +302,25 @@ class RedeliverFault(Fault):
             if crash.heartbeats < PATIENCE_HEARTBEATS * len(group.describe().members):
                 return
             if crash.attempt == MAX_ATTEMPTS:
-                self._crashes[group] = Crash(lost={}, generation=0, is_rewound=True)
-                self._reach(group.group_id, Stage.KEPT_POSITION)
+                self._give_up(group)
                 return
             self._crashes[group] = Crash(crash.lost, crash.attempt + 1)
-        join_and_leave(request.context.groups, group)
+        rebalance(request.context.groups, group)
+
+    def _give_up(self, group: AnyGroup) -> None:
+        self._crashes[group] = Crash(lost={}, generation=0, is_rewound=True)
+        self._reach(group.group_id, Stage.KEPT_POSITION)
 
     def _offset_fetch(self, request: Request) -> None:
         message: OffsetFetchRequest = request.message
         for group_id in [each.group_id for each in message.groups] or [message.group_id]:
-            if (found := self._find_crash(group_id, request.context)) is not None:
-                group, crash = found
-                is_due = crash.generation is not None and not crash.is_rewound
-                if is_due and request.exchange.client_id in _client_ids(group):
-                    crash.is_rewound = True
-                    self._reach(group_id, Stage.REWOUND)
+            state = self._find(group_id, request.context)
+            crash = None if state is None else self._crashes.get(state.group)
+            if state is None or crash is None or crash.generation is None or crash.is_rewound:
+                continue
+            if request.exchange.client_id in _client_ids(state.group, crash.generation):
+                crash.is_rewound = True
+                self._reach(group_id, Stage.REWOUND)
 
     def _note_repeated(self, request: Request, crash: Crash) -> None:
         for partition, offset in _requested(request):
@@ -297,7 +328,6 @@ class RedeliverFault(Fault):
                 del crash.lost[partition]
         if not crash.lost:
             self._reach(request.message.group_id, Stage.REPEATED)
-            self.fire()
 
 
 def list_fetched(node: NodeWithPort, body: dict[str, Any]) -> list[Row]:
@@ -330,7 +360,17 @@ def _drop(request: Request, state: GroupState, crash: Crash) -> None:
     request.exchange.answer(success or OffsetCommitResponse(topics=[]))
 
 
-def _client_ids(group: AnyGroup) -> set[str]:
+def _has_assigned(group: Group | ConsumerGroup, message: OffsetCommitRequest) -> bool:
+    """Return whether a commit is from a member that has received its partitions."""
+    if isinstance(group, Group):
+        return group.has_assigned(_identity(message))
+    return not group.check_commit(_identity(message), (), 0)
+
+
+def _client_ids(group: AnyGroup, since_epoch: int = 0) -> set[str]:
+    """Return those of the members; in a consumer group, of those that have reached an epoch."""
+    if isinstance(group, ConsumerGroup):
+        return {each.client_id for each in group.members.values() if each.epoch >= since_epoch}
     return {member.client_id for member in group.describe().members}
 
 

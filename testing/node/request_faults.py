@@ -18,6 +18,7 @@ from ...broker.handlers.error_response import ERRORS_OF_ALL, Failure, error_resp
 from ...broker.handlers.exchange import Exchange
 from ...broker.handlers.produce import note_rejected
 from ...broker.handlers.routes import APIS
+from ...broker.handlers.shared.share_requests import Request as ShareRequest
 from ...broker.network.server import Server
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse
@@ -26,6 +27,7 @@ from ...protocol.api.produce import ProduceRequest
 from ...protocol.errors import ErrorCode
 from .fault import Fault, check_integer, check_known
 from .node import TestedNode
+from .share_errors import OF_WHOLE_REQUESTS, fail_partitions
 
 API_KEYS: Final = {api_name(key): key for key in APIS}
 OF_SESSIONS: Final = ERRORS_OF_ALL["FetchResponse"]
@@ -105,6 +107,10 @@ class ErrorFault(RequestFault):
             error_code = ErrorCode.FETCH_SESSION_ID_NOT_FOUND
             request.exchange.answer(FetchResponse(error_code=error_code, responses=[]))
             return True
+        error = ErrorCode[self.error]
+        if isinstance(message, ShareRequest) and error not in OF_WHOLE_REQUESTS:
+            is_answered = fail_partitions(request.exchange, message, request.context, error)
+            return is_answered and super().apply(request)
         response = self._response(request)
         if response is None:
             return False

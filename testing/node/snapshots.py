@@ -14,7 +14,8 @@ their positions as after a loss of the latest records (KIP-320). librdkafka woul
 topic if a deleted one with its name had a higher epoch. Producers may continue with any sequence
 number. In a restored transaction, however, the next one must follow: later records are gone, and a
 commit would hide that. A restored group has its offsets but no members: consumers join again, and
-continue at these offsets.
+continue at these offsets. Share sessions and their locks end, so a restored share group gets all
+records again that it had not finished at the snapshot.
 
 `__transaction_state` stays, because a producer cannot continue if its transactional id is gone or
 has an earlier epoch. Only a snapshot with open transactions has this topic, and replaces it.
@@ -24,6 +25,7 @@ nodes, then the request itself, and then `release`. Only the active controller c
 `release` waits until the other nodes have applied the changes.
 """
 
+import asyncio
 import json
 import os
 import re
@@ -34,7 +36,7 @@ from dataclasses import asdict
 from functools import cache, partial
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command
@@ -48,10 +50,10 @@ from ...broker.controller.records import (
     TopicDeleted,
     decode,
 )
-from ...broker.coordinator.registry import TRANSACTIONS_TOPIC
-from ...broker.group.kind import Identity
+from ...broker.coordinator.registry import SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
 from ...broker.log.offset_checkpoints import directory_name
 from ...broker.raft.records import MetadataRecord, encode, from_map
+from ...broker.replica.fetcher import CLIENT_ID_END
 from ...protocol.errors import ErrorCode
 from ..json_server import BadInput, NotFound
 from . import users
@@ -59,6 +61,9 @@ from .clock import stamp_records, wait_for_writes, wait_until
 from .node import TestedNode
 from .saved_logs import DESCRIPTION, DIRECTORY, describe_offsets, save_log
 from .transactions import abort_open, list_open
+
+if TYPE_CHECKING:
+    from ...broker.share.coordinator import ShareCoordinator
 
 ID: Final = re.compile(r"\w{1,100}", re.ASCII)
 OWN_OPTIONS: Final = frozenset(
@@ -72,7 +77,8 @@ OWN_OPTIONS: Final = frozenset(
 async def hold(node: TestedNode, body: dict[str, Any]) -> None:
     """Handle no requests of clients until `release`; with `replicated`, wait for the followers."""
     node.holds += 1
-    await node.server.hold_requests()
+    # Followers continue, because running handlers may wait for them.
+    await node.server.hold_requests(lambda client_id: client_id.endswith(CLIENT_ID_END))
     if body.get("replicated"):
         led = [each for each in node.server.context.replicas.partitions.values() if each.is_leader]
         await wait_until(
@@ -82,14 +88,20 @@ async def hold(node: TestedNode, body: dict[str, Any]) -> None:
 
 async def release(node: TestedNode, body: dict[str, Any]) -> None:
     """Handle requests again, once the metadata log is applied up to `offset`."""
+    fencing: list[asyncio.Task[object]] | None = None
     try:
         await node.server.context.controller.wait_until_applied(body.get("offset", 0))
         if node.has_restored_groups and node.holds == 1:
+            node.has_restored_groups = False
+            fencing = await _fence_share_states(node)
             await _remove_members(node)
     finally:
         node.holds -= 1
         if not node.holds:
             node.server.resume()
+    if fencing is not None:  # Other coordinators must be able to reach this node by now.
+        await asyncio.gather(*fencing)
+        await wait_for_writes(node.server.context)
 
 
 @asynccontextmanager
@@ -274,15 +286,30 @@ def _check_origin(node: TestedNode, name: str, saved: dict[str, Any]) -> None:
             )
 
 
+async def _fence_share_states(node: TestedNode) -> list[asyncio.Task[object]]:
+    """Begin to read the restored states with the new leader epochs.
+
+    A held connection may have another node's write from before the restore, which must fail.
+    """
+    context = node.server.context
+    coordinator: ShareCoordinator | None = context.coordinators.find(SHARE_STATE_TOPIC)
+    if coordinator is None or not node.config.is_clustered:
+        return []
+    await wait_until(lambda: not coordinator.is_loading())
+    reads: list[asyncio.Task[object]] = [
+        asyncio.create_task(coordinator.read(key, topic.partitions[key.partition].leader_epoch))
+        for key in coordinator.loaded_states()
+        if (topic := context.controller.image.topic_by_id(key.topic_id)) is not None
+    ]
+    await asyncio.sleep(0)
+    return reads
+
+
 async def _remove_members(node: TestedNode) -> None:
     """Remove the members of the restored groups, which may no longer exist."""
-    node.has_restored_groups = False
+    from .members import remove_members  # Imported on use, for a fast reset.
+
     groups = node.server.context.groups
-    await wait_for_writes(groups)
-    states = groups.groups()
-    for state in [] if isinstance(states, int) else list(states):
-        members = [
-            Identity(each.member_id, each.instance_id) for each in state.group.describe().members
-        ]
-        groups.classic_of(state.group.group_id).leave(state.group.group_id, members)
-    await wait_for_writes(groups)
+    await wait_until(lambda: not isinstance(groups.groups(), ErrorCode))
+    for state in groups.loaded_groups():
+        remove_members(groups, state.group)

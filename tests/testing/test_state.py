@@ -380,3 +380,15 @@ def test_a_snapshot_of_another_version_or_with_other_options_is_refused():
         description.write_text(description.read_text().replace('"version": "', '"version": "9.'))
         with pytest.raises(ValueError, match=r"snapshot 1 .*minikafka 9\."):
             broker.restore(saved)
+
+
+def test_a_cluster_takes_snapshots_while_records_are_being_replicated(cluster):
+    cluster.create_topic(TOPIC, 1)
+    with Producer(bootstrap_servers=cluster.bootstrap_servers, linger_ms=0) as producer:
+        producer.send_and_wait(TOPIC, b"first")
+        for _ in range(10):
+            for _ in range(20):
+                producer.send(TOPIC, b"x")
+            saved = cluster.snapshot()
+    cluster.restore(saved)
+    assert 1 <= len(values(cluster)) <= 201
