@@ -5,7 +5,8 @@ page_server      serves them over HTTP
 exposition       Prometheus' text format
 families         every metric: its name, which is that of Kafka's JMX exporter, and its meaning
 node_metrics     reads the metrics of a node from its parts
-consumer_lag     how far consumer groups are behind, in records and in seconds
+group_metrics    the groups that a node coordinates, and the share partitions that it leads
+consumer_lag     how far consumer groups and share groups are behind, in records and in seconds
 unread           finds the first record of a batch that a group has yet to read
 other_leaders    asks other brokers where the partitions that they lead end
 request_times    counts and times the requests of clients

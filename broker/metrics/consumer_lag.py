@@ -1,9 +1,12 @@
-"""How far consumer groups are behind, in records and in seconds.
+"""How far consumer groups and share groups are behind, in records and in seconds.
 
     committed offset                high watermark
     |                               |
     | first unread record ......... |
       its age: lag in seconds         their distance: lag in records
+
+A share group has a start offset instead; the records that it has finished above it do not count.
+Its share coordinator knows both, also while the group has no members.
 
 The leader of a partition knows its high watermark. If that is another broker, this node asks it.
 
@@ -12,12 +15,13 @@ a request if this node has no replica. So while the committed offset stays the s
 continues where the last one ended, and a timestamp is remembered for a while.
 """
 
-from collections.abc import Iterable, Iterator
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from typing import Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from ...protocol.batch import HEADER_BYTES, read_header
-from ..group.offsets import Offsets, TopicPartition
+from ..group.offsets import TopicPartition
 from ..group.shard import GroupState
 from ..log.files import StorageError
 from ..log.index import NO_TIMESTAMP
@@ -27,8 +31,12 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from . import families
 from .exposition import Page, format_labels
+from .families import Family
 from .other_leaders import OtherLeaders
 from .unread import Batch, first_unread_timestamp
+
+if TYPE_CHECKING:
+    from ..share.state import SharePartitionKey, ShareState
 
 MAX_BATCHES: Final = 200
 """Number of batches that one measurement reads for a committed offset."""
@@ -37,6 +45,37 @@ REMEMBER_MS: Final = 60_000
 
 Position: TypeAlias = tuple[TopicPartition, int]
 """A partition and an offset."""
+
+
+class Kind(NamedTuple):
+    """The label for the group id, and the metrics, of groups that store their progress alike."""
+
+    label: str
+    offset: Family
+    lag: Family
+    lag_seconds: Family
+
+
+COMMITTED: Final = Kind(
+    "consumergroup", families.GROUP_OFFSET, families.GROUP_LAG, families.GROUP_LAG_SECONDS
+)
+SHARED: Final = Kind(
+    "group", families.SHARE_START_OFFSET, families.SHARE_LAG, families.SHARE_LAG_SECONDS
+)
+SUMS: Final = {
+    families.GROUP_OFFSET: families.GROUP_OFFSET_SUM,
+    families.GROUP_LAG: families.GROUP_LAG_SUM,
+}
+
+
+class Reader(NamedTuple):
+    """A group in one partition."""
+
+    kind: Kind
+    group_id: str
+    position: Position
+    finished: int = 0
+    """The number of records above the position that the group has finished."""
 
 
 class _Search(NamedTuple):
@@ -49,7 +88,7 @@ class _Search(NamedTuple):
 
 
 class ConsumerLag:
-    """Measures the lag of the groups that this node coordinates."""
+    """Measures the lag of the groups whose progress this node stores."""
 
     def __init__(self, replicas: ReplicaManager, leaders: OtherLeaders) -> None:
         self._replicas = replicas
@@ -57,28 +96,28 @@ class ConsumerLag:
         self._searches: dict[Position, _Search] = {}
         """The results of the last measurement, by committed offset."""
 
-    async def add(self, page: Page, groups: Iterable[GroupState], now_ms: int) -> None:
-        """Add the committed offsets and the lag of these groups; `now_ms` is wall clock time."""
-        committed: list[tuple[str, Position]] = []
-        for state in groups:
-            group_id = state.group.group_id
-            members = state.group.summarize().member_count
-            page.add(families.GROUP_MEMBERS, members, format_labels(consumergroup=group_id))
-            committed += [(group_id, position) for position in _positions(state.offsets)]
-            await page.pause()
-        ends = await self._end_offsets({partition for _, (partition, _) in committed})
+    async def add(self, page: Page, readers: Sequence[Reader], now_ms: int) -> None:
+        """Add the offsets and the lag of these readers; `now_ms` is wall clock time."""
+        ends = await self._end_offsets({reader.position[0] for reader in readers})
         searches: dict[Position, _Search] = {}
-        for group_id, position in committed:
+        sums = Counter[tuple[Family, str, str]]()
+        for kind, group_id, position, finished in readers:
             (topic, index), offset = position
-            labels = format_labels(consumergroup=group_id, topic=topic, partition=str(index))
-            page.add(families.GROUP_OFFSET, offset, labels)
+            row: dict[Family, float] = {kind.offset: offset}
             end_offset = ends.get((topic, index))
             if end_offset is not None:
-                page.add(families.GROUP_LAG, max(end_offset - offset, 0), labels)
+                row[kind.lag] = max(end_offset - offset - finished, 0)
                 search = searches[position] = await self._search(page, position, end_offset, now_ms)
                 timestamp = search.timestamp if search.offset < end_offset else now_ms
                 if timestamp != NO_TIMESTAMP:
-                    page.add(families.GROUP_LAG_SECONDS, max(now_ms - timestamp, 0) / 1000, labels)
+                    row[kind.lag_seconds] = max(now_ms - timestamp, 0) / 1000
+            labels = format_labels(**{kind.label: group_id}, topic=topic, partition=str(index))
+            page.add_row(row, labels)
+            for family in row.keys() & SUMS.keys():
+                sums[SUMS[family], group_id, topic] += int(row[family])
+            await page.pause()
+        for (family, group_id, topic), total in sums.items():
+            page.add(family, total, format_labels(consumergroup=group_id, topic=topic))
             await page.pause()
         self._searches = searches
 
@@ -124,13 +163,32 @@ class ConsumerLag:
         return batch or await self._leaders.batch_at(name, offset)
 
 
-def _positions(offsets: Offsets) -> Iterator[Position]:
-    """Yield the committed offsets of a group."""
-    for topic, indexes in offsets.by_topic().items():
-        for index in indexes:
-            committed = offsets.find(topic, index)
-            if committed is not None:
-                yield (topic, index), committed.offset
+async def committed_readers(page: Page, groups: Iterable[GroupState]) -> list[Reader]:
+    """Return the committed offsets of these groups."""
+    readers: list[Reader] = []
+    for state in groups:
+        readers += [
+            Reader(COMMITTED, state.group.group_id, ((topic, index), committed.offset))
+            for topic, indexes in state.offsets.by_topic().items()
+            for index in indexes
+            if (committed := state.offsets.find(topic, index)) is not None
+        ]
+        await page.pause()
+    return readers
+
+
+async def share_readers(
+    page: Page, states: Mapping["SharePartitionKey", "ShareState"], topic_names: Mapping[bytes, str]
+) -> list[Reader]:
+    """Return the start offsets in these states, except where a group has not fetched yet."""
+    readers: list[Reader] = []
+    for key, state in states.items():
+        if state.start_offset >= 0 and key.topic_id in topic_names:
+            position = (topic_names[key.topic_id], key.partition), state.start_offset
+            finished = state.summary().delivery_complete_count
+            readers.append(Reader(SHARED, key.group_id, position, finished))
+        await page.pause()
+    return readers
 
 
 def _read_batch(partition: Partition, offset: int) -> Batch | None:

@@ -5,10 +5,10 @@ Kafka (`kafka-2_0_0.yml`), so that existing dashboards and alerts work:
 
     kafka.server:type=ReplicaManager,name=LeaderCount    kafka_server_replicamanager_leadercount
 
-That configuration leaves out Kafka's `socket-server-metrics`; `connection_count` follows its style.
-Kafka has no metrics for the lag of consumer groups. The names of these are from `kafka_exporter`,
-and so are those of the offsets of partitions. The library adds metrics of the process, such as
-`process_cpu_seconds_total`.
+That configuration leaves out Kafka's `socket-server-metrics` and `group-coordinator-metrics`; their
+names here follow its style. `kafka_consumergroup_...`, `kafka_topic_...` and `kafka_brokers` are
+from `kafka_exporter`, and `kafka_sharegroup_...` follow these. The library adds metrics of the
+process, such as `process_cpu_seconds_total`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -97,6 +97,9 @@ CURRENT_OFFSET: Final = _gauge(
     "topic",
     "partition",
 )
+OLDEST_OFFSET: Final = _gauge(
+    "topic_partition_oldest_offset", "offset of a partition's first record", "topic", "partition"
+)
 REPLICAS: Final = _gauge(
     "cluster_partition_replicascount", "replicas of a partition", "topic", "partition"
 )
@@ -162,6 +165,33 @@ MISSING_VOTES: Final = _gauge(
     "voters that run with a new data directory and have no vote yet; not in Kafka",
 )
 
+BROKERS: Final = _gauge("brokers", "brokers of the cluster that are not fenced")
+TOPIC_PARTITIONS: Final = _gauge("topic_partitions", "partitions of a topic", "topic")
+PARTITION_LEADER: Final = _gauge(
+    "topic_partition_leader",
+    "node id of a partition's leader; -1 without one",
+    "topic",
+    "partition",
+)
+PARTITION_IS_PREFERRED: Final = _gauge(
+    "topic_partition_leader_is_preferred",
+    "1 if the preferred leader leads the partition",
+    "topic",
+    "partition",
+)
+PARTITION_REPLICAS: Final = _gauge(
+    "topic_partition_replicas", "replicas of a partition", "topic", "partition"
+)
+PARTITION_IN_SYNC: Final = _gauge(
+    "topic_partition_in_sync_replica", "in-sync replicas of a partition", "topic", "partition"
+)
+PARTITION_UNDER_REPLICATED: Final = _gauge(
+    "topic_partition_under_replicated_partition",
+    "1 if a replica of the partition is not in sync",
+    "topic",
+    "partition",
+)
+
 GROUP_OFFSET: Final = _gauge(
     "consumergroup_current_offset",
     "committed offset of a group in a partition",
@@ -183,10 +213,93 @@ GROUP_LAG_SECONDS: Final = _gauge(
     "topic",
     "partition",
 )
-GROUP_MEMBERS: Final = _gauge("consumergroup_members", "members of a group", "consumergroup")
+GROUP_OFFSET_SUM: Final = _gauge(
+    "consumergroup_current_offset_sum",
+    "sum of a group's committed offsets in a topic",
+    "consumergroup",
+    "topic",
+)
+GROUP_LAG_SUM: Final = _gauge(
+    "consumergroup_lag_sum", "sum of a group's lag in a topic", "consumergroup", "topic"
+)
+GROUP_MEMBERS: Final = _gauge(
+    "consumergroup_members", "members of a group of any kind", "consumergroup"
+)
 GROUPS: Final = _gauge(
     "coordinator_group_groupmetadatamanager_numgroups", "groups that this node coordinates"
 )
+GROUP_COUNT: Final = _gauge(
+    "server_groupcoordinatormetrics_group_count",
+    "groups that this node coordinates, by kind (classic, consumer or share) and state",
+    "protocol",
+    "state",
+)
+REBALANCES: Final[Mapping[str, Family]] = {
+    "classic": _counter(
+        "server_groupcoordinatormetrics_group_completed_rebalance_count",
+        "new generations of classic groups",
+    ),
+    "consumer": _counter(
+        "server_groupcoordinatormetrics_consumer_group_rebalance_count",
+        "new target assignments of consumer groups (KIP-848)",
+    ),
+    "share": _counter(
+        "server_groupcoordinatormetrics_rebalance_count", "new target assignments of share groups"
+    ),
+}
+"""By the type of the group."""
+
+_OF_SHARE: Final = "group", "topic", "partition"
+SHARE_START_OFFSET: Final = _gauge(
+    "sharegroup_start_offset", "offset of a share group's oldest unfinished record", *_OF_SHARE
+)
+SHARE_LAG: Final = _gauge(
+    "sharegroup_lag",
+    "unfinished records from the start offset to the end of the partition",
+    *_OF_SHARE,
+)
+SHARE_LAG_SECONDS: Final = _gauge(
+    "sharegroup_lag_seconds", "age of the oldest unfinished record; 0 without lag", *_OF_SHARE
+)
+SHARE_LOCKED: Final = _gauge(
+    "sharegroup_locked_records",
+    "records that members have acquired and not acknowledged",
+    *_OF_SHARE,
+)
+SHARE_IN_FLIGHT: Final = _gauge(
+    "server_sharepartitionmetrics_inflightmessagecount",
+    "offsets from the start offset to the newest delivered record, which fill the window",
+    *_OF_SHARE,
+)
+SHARE_ACKNOWLEDGEMENTS: Final = _counter(
+    "server_sharegroupmetrics_recordacknowledgements",
+    "acknowledged records: Accept, Release (also at the end of a session), Reject or Renew",
+    "acktype",
+    *_OF_SHARE,
+)
+SHARE_TOTALS: Final[Mapping[str, Family]] = {
+    "acquired": _counter("sharegroup_deliveries", "deliveries of records", *_OF_SHARE),
+    "expired": _counter(
+        "server_sharepartitionmetrics_acquisitionlocktimeout",
+        "records whose lock has expired",
+        *_OF_SHARE,
+    ),
+    "given_up": _counter(
+        "sharegroup_given_up_records",
+        "records that were rejected, or have reached the delivery limit",
+        *_OF_SHARE,
+    ),
+    "dead_lettered": _counter(
+        "server_sharegroupmetrics_deadletterqueuerecordcount",
+        "dead letters written by the broker",
+        *_OF_SHARE,
+    ),
+    "failed_dead_letter_writes": _counter(
+        "sharegroup_failed_dead_letter_writes", "failed attempts to write dead letters", *_OF_SHARE
+    ),
+}
+"""Totals of each share partition, by its counters."""
+SHARE_SESSIONS: Final = _gauge("sharegroup_sessions", "share sessions on this node")
 
 BROKER_STATE: Final = _gauge(
     "server_kafkaserver_brokerstate",
@@ -234,5 +347,5 @@ def all_families() -> Iterator[Family]:
     for value in globals().values():
         if isinstance(value, Family):
             yield value
-        elif value is TOPIC_TOTALS or value is NODE_TOTALS:
+        elif any(value is each for each in (TOPIC_TOTALS, NODE_TOTALS, REBALANCES, SHARE_TOTALS)):
             yield from cast(Mapping[str, Family], value).values()

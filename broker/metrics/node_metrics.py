@@ -2,7 +2,8 @@
 
 Each node reports its own replicas, the partitions that it leads, and the groups that it
 coordinates. Only the active controller counts the topics, partitions and brokers of the cluster;
-the other nodes report 0, so that a sum over all nodes is correct.
+the other nodes report 0, so that a sum over all nodes is correct. It also reports the leaders and
+replicas in the metadata, which include the partitions without a leader.
 """
 
 from collections import Counter
@@ -12,9 +13,9 @@ from typing import TYPE_CHECKING, Final
 from ...protocol.api.describe_quorum import missing_votes
 from ...transport.connector import Connector
 from ..addresses import peer_listener
-from ..controller.image import Image
+from ..controller.image import Image, PartitionImage
 from ..controller.records import BrokerState
-from ..coordinator.registry import OFFSETS_TOPIC
+from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from ..durations import Durations
 from ..network.server import Server
 from ..process import stopwatch_s, thread_cpu_s
@@ -24,14 +25,16 @@ from ..replica.counters import PartitionCounters, add_up
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from . import families
-from .consumer_lag import ConsumerLag
+from .consumer_lag import ConsumerLag, committed_readers, share_readers
 from .exposition import Page, format_labels
 from .families import Family
+from .group_metrics import add_groups, add_share_partitions
 from .other_leaders import OtherLeaders
 from .request_times import RequestTimes
 
 if TYPE_CHECKING:
     from ..group.coordinator import GroupCoordinator
+    from ..share.coordinator import ShareCoordinator
 
 RUNNING: Final = 3
 SHUTTING_DOWN: Final = 6
@@ -67,15 +70,25 @@ class NodeMetrics:
         await _add_partitions(page, context.replicas)
         await _add_cluster(page, context.controller.image, context.controller.is_active)
         page.add(families.MISSING_VOTES, _count_missing_votes(context.controller.quorum))
-        coordinator: GroupCoordinator | None = context.coordinators.find(OFFSETS_TOPIC)
-        groups = [] if coordinator is None else coordinator.loaded_groups()
-        page.add(families.GROUPS, len(groups))
-        await self._lag.add(page, groups, context.clock.now_ms())
+        await self._add_groups(page)
         return await page.encode()
 
     def close(self) -> None:
         """Close the connections to other brokers."""
         self._leaders.close()
+
+    async def _add_groups(self, page: Page) -> None:
+        context = self._server.context
+        coordinators, image = context.coordinators, context.controller.image
+        of_groups: GroupCoordinator | None = coordinators.find(OFFSETS_TOPIC)
+        groups = [] if of_groups is None else of_groups.loaded_groups()
+        await add_groups(page, groups, coordinators.parts.rebalances)
+        await add_share_partitions(page, coordinators.shares, image)
+        readers = await committed_readers(page, groups)
+        of_shares: ShareCoordinator | None = coordinators.find(SHARE_STATE_TOPIC)
+        if of_shares is not None:
+            readers += await share_readers(page, of_shares.loaded_states(), image.topic_names)
+        await self._lag.add(page, readers, context.clock.now_ms())
 
     def _add_server(self, page: Page, replicas: ReplicaManager) -> None:
         page.add(families.BROKER_STATE, self.state)
@@ -143,6 +156,7 @@ def _log(partition: Partition) -> dict[Family, float]:
 def _leadership(partition: Partition) -> dict[Family, float]:
     return {
         families.CURRENT_OFFSET: partition.high_watermark,
+        families.OLDEST_OFFSET: partition.log.log_start_offset,
         families.REPLICAS: len(partition.replicas),
         families.IN_SYNC: len(partition.isr),
     }
@@ -189,11 +203,14 @@ async def _add_cluster(page: Page, image: Image, is_active: bool) -> None:
     topics = list(image.topics.values()) if is_active else []
     partitions = offline = imbalanced = 0
     for topic in topics:
-        for partition in topic.partitions.values():
+        page.add(families.TOPIC_PARTITIONS, len(topic.partitions), format_labels(topic=topic.name))
+        for partition in list(topic.partitions.values()):
+            labels = format_labels(topic=topic.name, partition=str(partition.index))
+            page.add_row(_placement(partition), labels)
             partitions += 1
             offline += partition.leader == NO_NODE
             imbalanced += partition.leader != partition.replicas[0]
-        await page.pause()
+            await page.pause()
     brokers = [broker.state for broker in image.brokers.values()] if is_active else []
     fenced = brokers.count(BrokerState.FENCED)
     page.add(families.ACTIVE_CONTROLLER, int(is_active))
@@ -203,6 +220,19 @@ async def _add_cluster(page: Page, image: Image, is_active: bool) -> None:
     page.add(families.IMBALANCED_PARTITIONS, imbalanced)
     page.add(families.ACTIVE_BROKERS, len(brokers) - fenced)
     page.add(families.FENCED_BROKERS, fenced)
+    if is_active:  # Queries for kafka_exporter expect a single sample.
+        page.add(families.BROKERS, len(brokers) - fenced)
+
+
+def _placement(partition: PartitionImage) -> dict[Family, float]:
+    replicas, isr = partition.replicas, partition.isr
+    return {
+        families.PARTITION_LEADER: partition.leader,
+        families.PARTITION_IS_PREFERRED: int(partition.leader == replicas[0]),
+        families.PARTITION_REPLICAS: len(replicas),
+        families.PARTITION_IN_SYNC: len(isr),
+        families.PARTITION_UNDER_REPLICATED: int(len(isr) < len(replicas)),
+    }
 
 
 class EventLoopLoad:

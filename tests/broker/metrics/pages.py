@@ -15,6 +15,7 @@ from minikafka.protocol.api.offset_commit import (
 
 from ...waiting import DEADLINE_S
 from ..in_process import ServedNode
+from ..share.member import Queue
 
 
 class Samples:
@@ -62,6 +63,13 @@ async def samples_of(node: Node) -> Samples:
     status, text = await get(node.metrics_address, "/metrics")
     assert status == 200, text
     return Samples(text)
+
+
+async def use_share_group(node: ServedNode) -> None:
+    """Let the share group "workers" acquire the two records of the topic "jobs"."""
+    queue = await Queue.create(node)
+    await queue.produce(2)
+    assert await (await queue.member("worker")).take() == [(0, 1, 1)]
 
 
 async def commit(node: ServedNode, group_id: str, topic: str, offset: int) -> None:

@@ -11,7 +11,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopi
 
 from ..handlers.with_acls import with_acls
 from ..in_process import batch_of, produce_request, serving
-from .pages import commit, samples_of
+from .pages import commit, samples_of, use_share_group
 
 TOPIC = "kafka_server_brokertopicmetrics_"
 """The beginning of the names of metrics that exist for each topic."""
@@ -100,6 +100,7 @@ async def test_every_metric_has_samples(tmp_path):
         await node.create("orders")
         await node.produce("orders", batch_of())
         await commit(node, "watchers", "orders", 0)
+        await use_share_group(node)
         samples = await samples_of(node.node)
     missing = {each.name.removesuffix("_total") for each in families.all_families()}
     assert not missing - {*samples.families}

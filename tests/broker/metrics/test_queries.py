@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ..in_process import batch_of, serving
-from .pages import Samples, commit, samples_of
+from .pages import Samples, commit, samples_of, use_share_group
 
 DOCS = Path(__file__).parents[3] / "docs"
 SELECTOR = re.compile(r"\b((?:kafka|process)_\w+)(?:\{([^}]*)\})?")
@@ -52,6 +52,7 @@ async def test_every_query_finds_its_series(tmp_path):
         await node.produce("orders", batch_of())
         await node.fetch("orders", 0)
         await commit(node, "kitchen", "orders", 0)
+        await use_share_group(node)
         samples = await samples_of(node.node)
     queries = [*dashboard_queries(), *alert_queries()]
     selectors = {selector for query in queries for selector in SELECTOR.findall(query)}
