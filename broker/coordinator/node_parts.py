@@ -3,12 +3,13 @@
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any
 
 from ...protocol.errors import ErrorCode
+from ...protocol.lazy_dataclass import dataclass
 from ...transport.connector import Connector
 from ..addresses import peer_address, peer_listener
 from ..config import BrokerConfig

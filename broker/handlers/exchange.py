@@ -7,11 +7,12 @@ Route      the decoder, the handler and the encoder of the request's API and ver
 """
 
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING, Any, Protocol
 
 from ...protocol.codec import Decoder, Encoder
 from ...protocol.header import encode_response
+from ...protocol.lazy_dataclass import dataclass
 from ...transport.outbox import Chunk
 from .api import Api
 from .permissions import FULL_ACCESS, Access

@@ -82,9 +82,7 @@ def test_a_plain_start_imports_no_feature_that_it_does_not_use(
 
 
 def test_the_modules_of_a_plain_start_use_lazy_dataclasses(loaded: dict[str, list[str]]) -> None:
-    own = [each for each in loaded["standard dataclasses"] if each.startswith("minikafka.")]
-    allowed = ("minikafka.broker.coordinator.node_parts.", "minikafka.broker.handlers.exchange.")
-    assert [each for each in own if not each.startswith(allowed)] == []
+    assert [each for each in loaded["standard dataclasses"] if each.startswith("minikafka.")] == []
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
