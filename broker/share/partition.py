@@ -53,6 +53,9 @@ from .window import (
 
 MAX_GAP_READS = 100
 """Number of reads that find only gaps, after which other work runs before a fetch continues."""
+MAX_EXTRA_RECORDS = 10_000
+"""How far beyond its offer a fetch acquires a batch. Each record may become a run of the window,
+and the stored state must fit into one record."""
 HIGH_WATERMARK_POLL_S = 0.02
 MAX_BACKOFF_S = 5.0
 """Maximum time between two attempts to write dead letters."""
@@ -184,7 +187,8 @@ class SharePartition:
                 return None
             # New records are acquired up to the end of their batch, which is sent whole anyway.
             ends_with_batch = offer.end_offset > window.end_offset and not wanted.is_record_limit
-            end = found.end_offset if ends_with_batch else min(found.end_offset, offer.end_offset)
+            extra = MAX_EXTRA_RECORDS if ends_with_batch else 0
+            end = min(found.end_offset, offer.end_offset + extra)
             if found.gaps:
                 window.skip(found.gaps)
                 self._store_soon()

@@ -1,6 +1,6 @@
 """What share fetches can make a broker keep is limited."""
 
-from minikafka.broker.share import leader
+from minikafka.broker.share import leader, partition
 from minikafka.protocol.errors import ErrorCode
 
 from .member import Member
@@ -21,3 +21,10 @@ async def test_groups_that_do_not_exist_displace_no_counters(queue, monkeypatch)
     assert await a.take() == []
     assert (await b.fetch(group_id="other")).error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     assert list(queue.shares.counters) == [queue.key]
+
+
+async def test_a_huge_batch_is_acquired_in_parts(queue, monkeypatch):
+    monkeypatch.setattr(partition, "MAX_EXTRA_RECORDS", 3)
+    await queue.produce(10)
+    a = await queue.member("a")
+    assert [await a.take(max_records=2) for _ in range(2)] == [[(0, 4, 1)], [(5, 9, 1)]]
