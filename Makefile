@@ -144,7 +144,6 @@ screenshots: $(VENV)/.dev ## make the pictures of the web UI for the documentati
 	$(BIN)/python -m tests.ui.screenshots
 
 bench: $(VENV)/.dev kafka ## measure minikafka beside Apache Kafka and others (the suites: ARGS="--list")
-	@$(PROGRAMS) list redis-server
 	$(INSTALL) '.[bench]'
 	$(BIN)/python -m benchmarks $(ARGS)
 

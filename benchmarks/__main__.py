@@ -3,7 +3,6 @@
 import argparse
 import json
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -98,17 +97,12 @@ def _python_of(path: Path, scratch: Path) -> Python:
 
 def _with_baseline(suites: Sequence[Suite], python: Python) -> list[Suite]:
     """Add a column that is the first one with another minikafka."""
-    command = [python.executable, "-P", "-c", "import minikafka; print(minikafka.__version__)"]
-    version = subprocess.check_output(command, env=python.environment, text=True).strip()
-
-    def describe() -> str:
-        return f"baseline {version}"
 
     def extended(suite: Suite) -> Suite:
         first, *others = suite.targets
         if not first.has_versions or first.library != "minikafka":
             return suite
-        baseline = replace(first, name="baseline", python=python, version=describe)
+        baseline = replace(first, name="baseline", python=python)
         return replace(suite, targets=[first, baseline, *others])
 
     return [extended(suite) for suite in suites]

@@ -46,7 +46,6 @@ SUITE: Final = Suite(
             "`send`, 100 B": partial(_fresh_topic, clients.send, 50_000, 100),
             "`send`, 1 KiB": partial(_fresh_topic, clients.send, 30_000, 1024),
             "`async for`, 100 B": partial(_full_topic, clients.read_singly, 100_000, 100, 6),
-            "`async for`, 1 KiB": partial(_full_topic, clients.read_singly, 50_000, 1024, 6),
             "`getmany`, 100 B": partial(_full_topic, clients.read_lists, 100_000, 100, 6),
             "slow consumer, 100 partitions": partial(
                 _full_topic, clients.read_slowly, 100, 1024, 100

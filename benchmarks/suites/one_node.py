@@ -62,7 +62,6 @@ THROUGHPUT: Final = Suite(
         Case("produce 1 KiB, batches of 16 KB", partial(produce, 1024, SMALL_BATCH_BYTES, 1)),
         Case("produce 100 B, 6 partitions", partial(produce, 100, LARGE_BATCH_BYTES, 6)),
         CONSUME,
-        Case("consume 100 B, 6 partitions", partial(consume, 100, 6)),
     ],
     packages=["confluent-kafka"],
 )

@@ -38,7 +38,7 @@ def _new_name(cluster: Cluster) -> AbstractContextManager[str]:
 
 def _rates(cluster: Cluster, effort: Effort) -> Rounds:
     """Enqueue jobs without a worker, then let a worker handle them."""
-    python, seconds = cluster.target.python, effort.seconds()
+    python, seconds = cluster.target.python, effort.seconds(0.5)
     while True:
         with _new_name(cluster) as name:
             queue = Queue(cluster.target.library, cluster.bootstrap, name)

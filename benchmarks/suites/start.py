@@ -4,7 +4,6 @@ import signal
 import subprocess
 import time
 from contextlib import ExitStack, closing, suppress
-from dataclasses import replace
 from functools import partial
 from statistics import median
 from typing import Final
@@ -60,22 +59,14 @@ def _new_node(cluster: Cluster, effort: Effort) -> Rounds:
         yield {name: median(each[name] for each in starts) for name in starts[0]}
 
 
-def _restart(signal_number: int, cluster: Cluster, effort: Effort) -> Rounds:
+def _restart(cluster: Cluster, effort: Effort) -> Rounds:
     with closing(Cluster(cluster.target, Setup())) as own:
         own.start()
         topic = own.create_topic(effort.count(MANY))
         own.fill(topic, wire.make_batch(100))
         while True:
-            own.stop(1, signal_number)
+            own.stop(1, signal.SIGTERM)
             yield _first_record(own, topic, creates=False)
-
-
-def _three_nodes(cluster: Cluster, effort: Effort) -> Rounds:
-    while True:
-        with closing(Cluster(cluster.target, replace(cluster.setup, nodes=3))) as fresh:
-            fresh.start()
-            ready_ms = (time.perf_counter() - fresh.launched_s) * 1000
-        yield {"until each knows all, ms": ready_ms}
 
 
 def _memory(cluster: Cluster, effort: Effort) -> Rounds:
@@ -101,11 +92,7 @@ START: Final = Suite(
     [MINIKAFKA, KAFKA, TANSU, UVLOOP],
     [
         Case("new node", _new_node, warm_up_s=None, is_goal=True),
-        *(
-            Case(f"1,000 partitions, {name}", partial(_restart, how), None, without=[TANSU, UVLOOP])
-            for name, how in (("after SIGTERM", signal.SIGTERM), ("after kill -9", signal.SIGKILL))
-        ),
-        Case("three new nodes", _three_nodes, warm_up_s=None, without=[TANSU, UVLOOP]),
+        Case("restart with 1,000 partitions", _restart, warm_up_s=None, without=[TANSU, UVLOOP]),
         # The memory of a JVM shows when it has collected garbage, not what it needs.
         Case("memory", _memory, warm_up_s=None, without=[KAFKA, UVLOOP]),
     ],

@@ -36,10 +36,8 @@ def _beside_idle(topics: int, cluster: Cluster, effort: Effort) -> Rounds:
             yield figures | {"then an idle node, % of a core": share * 100}
 
 
-def _failover(
-    partitions: int, signal_number: int, is_controller: bool, cluster: Cluster, effort: Effort
-) -> Rounds:
-    """Write a record to each partition again and again, while a node stops that leads some."""
+def _failover(partitions: int, is_controller: bool, cluster: Cluster, effort: Effort) -> Rounds:
+    """Write a record to each partition again and again, while a node is killed."""
     partitions = max(6, effort.count(partitions))
     while True:
         # A restarted node leads nothing, so each round has a new topic.
@@ -48,7 +46,7 @@ def _failover(
                 producer.send_to_each(topic, partitions)
                 controller = _controller(cluster)
                 victim = controller if is_controller else controller % len(cluster.nodes) + 1
-                stopping = thread.submit(cluster.stop, victim, signal_number)
+                stopping = thread.submit(cluster.stop, victim, signal.SIGKILL)
                 longest_s, is_last = 0.0, False
                 while not is_last:
                     is_last, began_s = stopping.done(), time.perf_counter()
@@ -103,13 +101,8 @@ FAILOVER: Final = Suite(
     "failover",
     [MINIKAFKA, KAFKA],
     [
-        Case("6 partitions, SIGTERM", partial(_failover, 6, signal.SIGTERM, False), None),
-        Case(
-            "6 partitions, kill -9 of the controller",
-            partial(_failover, 6, signal.SIGKILL, True),
-            warm_up_s=None,
-        ),
-        _goal("1,000 partitions, kill -9", partial(_failover, 1_000, signal.SIGKILL, False), None),
+        Case("6 partitions, the controller", partial(_failover, 6, True), warm_up_s=None),
+        _goal("1,000 partitions, another node", partial(_failover, 1_000, False), None),
     ],
     Setup(nodes=3),
     ["confluent-kafka"],

@@ -13,20 +13,18 @@ from operator import itemgetter
 from typing import Any, Final
 
 from minikafka import NewTopic, testing
-from minikafka.broker.replica.movements import WATCH_S
 from minikafka.sync import AdminClient
 from minikafka.tests.ui.browser import PROGRAM, Ui, start_ui
 
 from .. import wire
 from ..cluster import Cluster
-from ..process import Meter
 from ..suite import Case, Effort, Rounds, Suite
 from ..targets import Target, installed
 
 TOPIC: Final = "orders"
 LIVE: Final = f"live/{TOPIC}/0"
 SETTLE_S: Final = 1.0
-"""The time between a change of the open pages and the next measurement."""
+"""The time between opening a page and its measurement."""
 FRAME_WORK_US: Final = 100_000
 TRACE_CATEGORY: Final = "disabled-by-default-devtools.timeline"
 AFTER_NEXT_FRAME: Final = """() => new Promise((done) => {
@@ -47,29 +45,15 @@ def _pages(unused: Cluster, effort: Effort) -> Rounds:
         request = wire.produce_request(TOPIC, wire.make_batch(100, 100), acks=-1)
         with (
             closing(wire.Connection(wire.Address("127.0.0.1", leader.port))) as connection,
-            connection.repeating(request, 0.01) as requests,
+            connection.repeating(request, 0.01),
             start_ui(cluster) as ui,
         ):
-
-            def request_us(*views: str) -> float:
-                pages = [ui.open(view) for view in views]
-                time.sleep(SETTLE_S)
-                before = len(requests)
-                with Meter([each.pid for each in cluster.brokers.values()]) as meter:
-                    time.sleep(1 + effort.seconds())
-                for page in pages:
-                    page.context.close()
-                return meter.cpu_us(len(requests) - before)
-
             while True:
                 yield {
-                    "broker CPU without a page, µs per request": request_us(),
-                    "the same with two pages": request_us(LIVE, "events"),
                     "first view, ms": _first_view_ms(ui),
-                    "slowest frame of the live picture, ms": _frame_ms(ui, admin, LIVE, effort),
-                    "slowest frame of the topics, ms": _frame_ms(ui, admin, "topics", effort),
+                    "slowest frame of the live picture, ms": _frame_ms(ui, admin, LIVE),
+                    "slowest frame of the topics, ms": _frame_ms(ui, admin, "topics"),
                 }
-                time.sleep(WATCH_S)  # The leader still watches the partition.
 
 
 def _first_view_ms(ui: Ui) -> float:
@@ -82,11 +66,11 @@ def _first_view_ms(ui: Ui) -> float:
     return time_ms
 
 
-def _frame_ms(ui: Ui, admin: AdminClient, view: str, effort: Effort) -> float:
+def _frame_ms(ui: Ui, admin: AdminClient, view: str) -> float:
     page = ui.open(view)
     time.sleep(SETTLE_S)
     ui.browser.start_tracing(page=page, categories=[TRACE_CATEGORY])
-    for _ in range(effort.count(4)):
+    for _ in range(4):
         admin.create_topics([NewTopic(f"new-{time.monotonic_ns()}", 1, 1)])
         time.sleep(1)
     trace = json.loads(ui.browser.stop_tracing())
