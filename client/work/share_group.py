@@ -5,8 +5,8 @@
     errors.deadletterqueue.*    without a topic, a record is dropped at the limit of deliveries
 
 The worker sets only those that the group does not have. It writes the dead letter of a record in
-its last delivery itself. If the broker has no topic for the case that this fails, the worker does
-so one delivery earlier.
+its last delivery itself. If the cluster cannot write one in case this fails (before KIP-1191), the
+worker does so one delivery earlier.
 """
 
 import asyncio
@@ -19,11 +19,9 @@ from ...protocol.acls import AclOperation
 from ...protocol.api.describe_configs import ConfigSource, DescribeConfigsResponse
 from ...protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ...protocol.errors import ErrorCode, KafkaError
-from ...protocol.topic_partition import TopicPartition
 from ..admin import AdminClient
 from ..administration import configs
 from ..administration.configs import ConfigChange, ConfigEntry, ConfigResource
-from ..errors import UnsupportedByCluster
 from ..network import requests
 from ..share_consumer import ShareConsumer
 from .dead_letter_topic import DeadLetterSetup
@@ -57,7 +55,7 @@ async def prepare_group(
 ) -> int:
     """Set the group's configs, and return the delivery count at which to give up a record.
 
-    Raises KafkaError, also if a permission is missing without which jobs would be skipped.
+    Raises KafkaError, also if a permission is missing without which jobs could be lost.
     """
     async with _Setup(consumer) as setup:
         found = await setup.describe_if_allowed(setup.group)
@@ -67,14 +65,14 @@ async def prepare_group(
             await setup.isolate(found, isolation_level)
         await setup.start_at_earliest(found)
         limit = int(_value(found, LIMIT) or DEFAULT_LIMIT)
-        try:
+        if setup.has_dead_letters:
             await setup.keep_given_up_records(found, dead_letter_topic)
-        except KafkaError as error:
-            if error.retriable:
-                raise
+        else:
             await setup.require_writable(dead_letter_topic)
-            text = "the broker writes no dead letters, so the worker gives up records earlier: %s"
-            log.warning(text, error)
+            text = (
+                "without share.version %d, brokers write no dead letters: giving up earlier"
+            )
+            log.warning(text, DEAD_LETTER_VERSION)
             limit = max(limit - 1, 2)
         await setup.wait_for_brokers(found)
         return limit
@@ -89,6 +87,11 @@ class _Setup(AdminClient):
         self._consumer = consumer
         self._expected: set[str] = set()
         """The configs that the group has, and that a broker must know before the first fetch."""
+
+    @property
+    def has_dead_letters(self) -> bool:
+        """Whether the brokers can write dead letters."""
+        return (self._require_running().feature_level("share.version") or 0) >= DEAD_LETTER_VERSION
 
     async def describe_if_allowed(self, resource: ConfigResource) -> Configs:
         """Return the configs of a resource; none without the permission."""
@@ -110,28 +113,23 @@ class _Setup(AdminClient):
 
     async def start_at_earliest(self, found: Configs) -> None:
         """Let the group start at the oldest record of a partition, unless the user has chosen."""
-        if _is_set(found, RESET) or await self._set_if_allowed(RESET, "earliest"):
-            return
-        if skipped := await self._unread_partitions():
-            topic, partition = min(skipped)
-            raise self._denied(f"may skip the records in {topic}-{partition}", RESET, "earliest")
-        log.warning("%s", self._denied("may skip the first records", RESET, "earliest"))
+        if not _is_set(found, RESET) and not await self._set_if_allowed(RESET, "earliest"):
+            raise self._denied("may skip the first records", RESET, "earliest")
 
     async def keep_given_up_records(self, found: Configs, worker_topic: str) -> None:
         """Let the broker write dead letters, to the worker's topic if it accepts that name."""
-        network = self._require_running()
-        if (network.feature_level("share.version") or 0) < DEAD_LETTER_VERSION:
-            raise UnsupportedByCluster(f"the cluster lacks share.version {DEAD_LETTER_VERSION}")
-        if not found:
-            raise self._denied("has no known topic for dead letters", TOPIC, worker_topic)
         prefix = await self._prefix()
         name = _value(found, TOPIC) or prefix + worker_topic.removeprefix(prefix)
         if not name.startswith(prefix):
             raise self.conflict(TOPIC, name, prefix + name)
+        if not found:
+            raise self._denied("may drop records", TOPIC, name)
         await DeadLetterSetup(name, self._consumer).prepare()
         await self._enable(ConfigResource.topic(name))
         values = {TOPIC: name, COPY: "true"}
-        await self._set(self.group, {key: values[key] for key in values if not _is_set(found, key)})
+        for key, value in values.items():
+            if not _is_set(found, key) and not await self._set_if_allowed(key, value):
+                raise self._denied("may drop records", key, value)
         if name != worker_topic:
             log.info("if no worker can write the dead letter of a record, it goes to %s", name)
 
@@ -224,18 +222,6 @@ class _Setup(AdminClient):
                     if all(_is_set(found, name) for name in self._expected):
                         return
                     await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
-
-    async def _unread_partitions(self) -> list[TopicPartition]:
-        """Return the partitions with records in which the group has no position yet."""
-        started = await self.list_share_group_offsets(self._consumer.group_id)
-        names = {
-            TopicPartition(topic.name, each.index)
-            for topic in await self.describe_topics(sorted(self._consumer.subscription()))
-            for each in topic.partitions
-        } - {name for name, each in started.items() if each.start_offset is not None}
-        first = await self.list_offsets(dict.fromkeys(names, requests.EARLIEST))
-        ends = await self.list_offsets(dict.fromkeys(names, requests.LATEST))
-        return [name for name in names if first[name].offset < ends[name].offset]
 
 
 def _value(found: Configs, name: str) -> str | None:

@@ -11,6 +11,7 @@ import pytest
 
 from minikafka import (
     Acl,
+    AclFilter,
     AdminClient,
     ConfigChange,
     ConfigResource,
@@ -32,6 +33,7 @@ from minikafka import (
     sync,
 )
 from minikafka.broker.config import STANDARD_AUTHORIZER
+from minikafka.client.work import share_group
 from minikafka.client.work.share_group import ISOLATION, LIMIT, RENEWAL, RESET, TOPIC
 from minikafka.testing.broker import Broker
 
@@ -365,20 +367,30 @@ async def allow_only(jobs: Jobs, kind: str, name: str, *operations: str) -> None
     await jobs.admin.create_acls([Acl("User:*", each, kind, name) for each in operations])
 
 
-async def test_without_permission_for_configs_it_starts_only_if_it_skips_nothing(own_jobs, caplog):
-    await allow_only(own_jobs, "group", own_jobs.name, "read")
-    async with own_jobs.worker(print):
-        assert RESET in caplog.text
-    await own_jobs.send(b"burst")
-    for options, config in [({}, RESET), ({"isolation_level": "read_committed"}, ISOLATION)]:
-        with pytest.raises(KafkaError, match=config) as raised:
-            await own_jobs.worker(print, **options).start()
-        assert raised.value.code is ErrorCode.GROUP_AUTHORIZATION_FAILED
-
-
-async def test_a_job_is_given_up_one_delivery_earlier_without_the_brokers_topic(own_jobs):
-    await own_jobs.configure({LIMIT: "3", RESET: "earliest"})
+async def test_without_permission_for_configs_it_starts_only_if_it_loses_nothing(own_jobs):
     await allow_only(own_jobs, "group", own_jobs.name, "read", "describe-configs")
+    for name, value in {
+        ISOLATION: "read_committed",
+        RESET: "earliest",
+        share_group.TOPIC: f"dlq.{own_jobs.name}",
+        share_group.COPY: "true",
+    }.items():
+        with pytest.raises(KafkaError, match=f"{name}={value}") as raised:
+            await own_jobs.worker(print, isolation_level="read_committed").start()
+        assert raised.value.code is ErrorCode.GROUP_AUTHORIZATION_FAILED
+        may_configure = Acl("User:*", "alter-configs", "group", own_jobs.name)
+        await own_jobs.admin.create_acls([may_configure])
+        await own_jobs.configure({name: value})
+        await own_jobs.admin.delete_acls([AclFilter(operation="alter-configs")])
+    async with own_jobs.worker(print, isolation_level="read_committed"):
+        pass
+
+
+async def test_a_job_is_given_up_one_delivery_earlier_without_the_brokers_topic(
+    own_jobs, monkeypatch
+):
+    monkeypatch.setattr(share_group, "DEAD_LETTER_VERSION", 3)  # as on an older Kafka
+    await own_jobs.configure({LIMIT: "3"})
     await own_jobs.send(b"job")
     async with asyncio.timeout(DEADLINE_S), own_jobs.worker(pause) as worker:
         await worker.run(until=lambda _: worker.is_paused)
