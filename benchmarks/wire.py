@@ -44,6 +44,7 @@ from minikafka.protocol.api.produce import (
     ProduceRequestTopic,
     ProduceResponse,
 )
+from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder
 
 TIMEOUT_S = 120.0
@@ -107,7 +108,16 @@ class Connection:
     def create_topic(self, topic: str, partitions: int, replicas: int = 1) -> None:
         """Create a topic, and wait until the leader of each partition serves it."""
         request = create_request(topic, partitions, replicas)
-        check(self.ask(request, CreateTopicsResponse).topics[0], f"create {topic}")
+
+        def is_created() -> bool:
+            (result,) = self.ask(request, CreateTopicsResponse).topics
+            if result.error_code in (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT):
+                return False  # Thousands of new partitions can cause an election.
+            if result.error_code != ErrorCode.TOPIC_ALREADY_EXISTS:
+                check(result, f"create {topic}")
+            return True
+
+        wait_until(is_created, "a controller")
         wait_until(lambda: self._is_served(topic, partitions), f"the leaders of {topic}")
 
     def delete_topic(self, topic: str) -> None:

@@ -26,7 +26,10 @@ def _beside_idle(topics: int, cluster: Cluster, effort: Effort) -> Rounds:
             for each in connection.metadata(None).topics
         )
     for _ in range(existing, topics):
-        cluster.fill(cluster.create_topic(effort.count(TOPIC_PARTITIONS)), wire.make_batch(100))
+        topic = cluster.create_topic(effort.count(TOPIC_PARTITIONS))
+        with CheckedProducer(cluster, {}) as producer:  # It retries if a leader changes.
+            producer.send_to_each(topic, effort.count(TOPIC_PARTITIONS))
+    wire.wait_until(partial(_is_in_sync, cluster), "all replicas")
     with closing(latency("all", cluster, effort)) as latencies:
         for figures in latencies:
             time.sleep(effort.seconds(0.5))
@@ -54,7 +57,7 @@ def _failover(partitions: int, is_controller: bool, cluster: Cluster, effort: Ef
                     longest_s = max(longest_s, time.perf_counter() - began_s)
                 stopping.result()
             cluster.start()
-            wire.wait_until(partial(_is_in_sync, cluster, topic), "the restarted node")
+            wire.wait_until(partial(_is_in_sync, cluster), "the restarted node")
         yield {"longest time until all acknowledge, ms": longest_s * 1000}
 
 
@@ -66,12 +69,11 @@ def _controller(cluster: Cluster) -> int:
     return leader_id
 
 
-def _is_in_sync(cluster: Cluster, topic: str) -> bool:
+def _is_in_sync(cluster: Cluster) -> bool:
     with cluster.connect() as connection:
-        partitions = connection.metadata([topic]).topics[0].partitions
-    return bool(partitions) and all(
-        len(each.isr_nodes) == len(cluster.nodes) for each in partitions
-    )
+        response = connection.metadata(None)
+    partitions = [each for topic in response.topics for each in topic.partitions]
+    return bool(partitions) and all(len(p.isr_nodes) == len(p.replica_nodes) for p in partitions)
 
 
 def _goal(name: str, measure: partial[Rounds], warm_up_s: float | None) -> Case:
