@@ -45,7 +45,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format run demo test test-quick kills chaos streams churn fuzz crash sequences sim mutants hostile clients labs \
+.PHONY: help check format run demo test test-quick kills chaos streams churn scenarios fuzz crash sequences sim mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers
 
@@ -84,6 +84,9 @@ streams: $(VENV)/.dev kafka ## kill three brokers while Kafka Streams counts wor
 churn: $(VENV)/.dev ## kill and pause members of consumer and share groups, and check their records (ROUNDS=3)
 	MINIKAFKA_CHURN=100000 MINIKAFKA_ROUNDS=$(ROUNDS) $(LONG_RUN) tests/compat/test_churn.py \
 		tests/compat/test_share_churn.py $(ARGS)
+
+scenarios: $(VENV)/.dev kafka ## play all group scenarios with three clients, on one node, three, and Apache Kafka
+	$(LONG_RUN) tests/kafka/test_group_scenarios.py tests/kafka/test_group_tools.py $(ARGS)
 
 fuzz: $(VENV)/.dev ## send a million malformed inputs to each parser (one parser: ARGS="--seconds 30 requests")
 	@$(BIN)/pip install --quiet --disable-pip-version-check '.[fuzz]' 2> /dev/null \

@@ -1,4 +1,4 @@
-"""Tests of the share consumer with a real broker; tests/kafka runs some with Apache Kafka too."""
+"""Tests of the share consumer with a real broker; tests/compat/scenarios has more."""
 
 import asyncio
 import contextlib

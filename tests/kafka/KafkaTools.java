@@ -4,7 +4,9 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
+import java.lang.reflect.InvocationTargetException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Scanner;
@@ -14,8 +16,6 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.utils.internals.Exit;
-import org.apache.kafka.tools.DumpLogSegments;
-import org.apache.kafka.tools.TransactionsCommand;
 
 /**
  * Apache Kafka's own readers for the tests, in one JVM, since that starts slowly.
@@ -24,8 +24,7 @@ import org.apache.kafka.tools.TransactionsCommand;
  *
  *     {"consume": TOPIC, "partition": 0, "bootstrap": ADDRESS}
  *         -> {"records": [{offset, timestamp, type, key, value, headers: [[name, value]]}]}
- *     {"dump": FILE} -> {"lines": [...]}, as DumpLogSegments prints them
- *     {"transactions": [OPTION, ...]} -> {"lines": [...]}, as kafka-transactions prints them
+ *     {"tool": CLASS, "options": [...]} -> {"lines": [...]}, as a command line tool prints them
  *     any request that fails -> {"error": "..."}
  *
  * Keys and values are in base64, or null.
@@ -43,13 +42,9 @@ public class KafkaTools {
                 JsonNode request = JSON.readTree(requests.nextLine());
                 if (request.has("consume")) {
                     consume(request, answer.putArray("records"));
-                } else if (request.has("dump")) {
-                    String file = request.get("dump").asText();
-                    String[] options = {"--deep-iteration", "--files", file};
-                    run(DumpLogSegments::main, options, answer.putArray("lines"));
                 } else {
-                    String[] options = JSON.convertValue(request.get("transactions"), String[].class);
-                    run(TransactionsCommand::main, options, answer.putArray("lines"));
+                    String[] options = JSON.convertValue(request.get("options"), String[].class);
+                    run(request.get("tool").asText(), options, answer.putArray("lines"));
                 }
             } catch (Throwable error) {
                 answer.removeAll().put("error", describe(error));
@@ -94,26 +89,28 @@ public class KafkaTools {
         }
     }
 
-    private interface Tool {
-        void main(String[] options) throws Exception;
-    }
-
-    private static class Success extends RuntimeException {}
+    private static class Exited extends Error {}
 
     /** Run a command line tool, and add what it prints. */
-    private static void run(Tool tool, String[] options, ArrayNode lines) throws Exception {
+    private static void run(String tool, String[] options, ArrayNode lines) throws Exception {
         ByteArrayOutputStream printed = new ByteArrayOutputStream();
         PrintStream stdout = System.out;
         PrintStream stderr = System.err;
         System.setOut(new PrintStream(printed, true));
         System.setErr(System.out);
+        List<Integer> statuses = new ArrayList<>();
         Exit.setExitProcedure((status, message) -> {
-            throw status == 0 ? new Success() : new IllegalStateException(printed.toString());
+            statuses.add(status);
+            throw new Exited();
         });
         try {
-            tool.main(options);
-        } catch (Success success) {
+            Class<?> main = Class.forName("org.apache.kafka.tools." + tool);
+            main.getMethod("main", String[].class).invoke(null, (Object) options);
+        } catch (InvocationTargetException error) {
             // Some tools return from main, others exit.
+            if (statuses.isEmpty() || statuses.get(0) != 0) {
+                throw new IllegalStateException(printed.toString(), error);
+            }
         } finally {
             System.setOut(stdout);
             System.setErr(stderr);

@@ -39,6 +39,14 @@ CORRELATION_ID = Struct(">i")
 ERROR_CODE = Struct(">ixih")
 """Correlation id, tagged fields, throttle time and error code of a response."""
 
+GROUP_SETTINGS = {
+    "group.consumer.min.heartbeat.interval.ms": "100",
+    "group.share.min.heartbeat.interval.ms": "100",
+    "group.share.min.record.lock.duration.ms": "1000",
+    "group.share.max.record.lock.duration.ms": "600000",
+}
+"""Wider limits for group configs, so that tests need not wait."""
+
 JAVA = ("java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx512m", "-cp", CLASSPATH)
 
 
@@ -214,13 +222,17 @@ class KafkaTools(JsonProgram):
             for each in answer["records"]
         ]
 
+    def run(self, tool: str, *options: str) -> list[str]:
+        """The lines that a class of org.apache.kafka.tools prints; raises ProgramError."""
+        return self.ask(tool=tool, options=options)["lines"]
+
     def dump(self, path: Path) -> list[str]:
         """The lines that DumpLogSegments prints of a segment's file; of a .log with its records."""
-        return self.ask(dump=str(path))["lines"]
+        return self.run("DumpLogSegments", "--deep-iteration", "--files", str(path))
 
     def transactions(self, bootstrap: str, *arguments: str) -> list[dict[str, str]]:
         """Return the rows of the table that `kafka-transactions` prints, by column."""
-        lines = self.ask(transactions=["--bootstrap-server", bootstrap, *arguments])["lines"]
+        lines = self.run("TransactionsCommand", "--bootstrap-server", bootstrap, *arguments)
         columns, *rows = (line.split("\t") for line in lines)
         names = [each.strip() for each in columns]
         return [dict(zip(names, map(str.strip, row), strict=True)) for row in rows]

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from .apache_kafka import ApacheKafka, KafkaTools, missing
+from .apache_kafka import GROUP_SETTINGS, ApacheKafka, KafkaTools, missing
 
 
 @pytest.fixture(scope="package")
@@ -14,13 +14,21 @@ def apache_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKaf
     node = ApacheKafka(
         tmp_path_factory.mktemp("apache-kafka"),
         is_secure=True,
-        group_share_min_heartbeat_interval_ms="100",
         group_share_heartbeat_interval_ms="100",
+        **GROUP_SETTINGS,
     )
     try:
         yield node.start()
     finally:
         node.stop()
+
+
+@pytest.fixture(scope="module")
+def kafka_with_groups(apache_kafka: ApacheKafka) -> ApacheKafka:
+    """The same node with consumer groups, share groups and dead letters."""
+    apache_kafka.set_feature("group.version", 1)
+    apache_kafka.set_feature("share.version", 2)
+    return apache_kafka
 
 
 @pytest.fixture(scope="package")

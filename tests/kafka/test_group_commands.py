@@ -15,17 +15,15 @@ from .apache_kafka import ApacheKafka
 
 
 @pytest.fixture(scope="module")
-def servers(apache_kafka: ApacheKafka) -> str:
-    apache_kafka.set_feature("group.version", 1)
-    apache_kafka.set_feature("share.version", 2)
-    return apache_kafka.bootstrap_servers
+def servers(kafka_with_groups: ApacheKafka) -> str:
+    return kafka_with_groups.bootstrap_servers
 
 
 def test_the_options_of_a_group_have_kafkas_names_and_defaults(admin):
     resource = ConfigResource.group("any")
     entries = admin.describe_configs([resource])[resource].items()
     found = {name: each.value for name, each in entries if not name.startswith("streams.")}
-    ours = option_texts(GroupConfig())
+    ours = option_texts(GroupConfig(share_heartbeat_interval_ms=100))  # as in conftest.py
     differences = {name for name in ours.keys() | found.keys() if ours.get(name) != found.get(name)}
     assert differences == {
         name for name, rule in option_rules(GroupConfig).items() if rule.no_effect

@@ -17,6 +17,5 @@ test_configs = ours.test_the_users_configs_stay_and_a_conflict_is_an_error
 
 
 @pytest.fixture(scope="module")
-def servers(apache_kafka) -> str:
-    apache_kafka.set_feature("share.version", 2)
-    return apache_kafka.bootstrap_servers
+def servers(kafka_with_groups) -> str:
+    return kafka_with_groups.bootstrap_servers
