@@ -280,10 +280,13 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
         return member
 
     def _has_missed_response(self, member: ConsumerMember, heartbeat: ConsumerHeartbeat) -> bool:
-        has_only_its_own = (
-            heartbeat.owned is not None and member.owned_since.keys() >= heartbeat.owned
-        )
+        has_only_its_own = member.owned_since.keys() >= (heartbeat.owned or frozenset())
         return has_only_its_own and super()._has_missed_response(member, heartbeat)
+
+    def _is_unsure(self, member: ConsumerMember) -> bool:
+        # librdkafka gives up on a response after one heartbeat interval, which is short during a
+        # change. Its next heartbeat is not a full one, so it would never get that assignment.
+        return bool(member.unlisted or member.revoking)
 
     def _leave(self, heartbeat: ConsumerHeartbeat, now_ms: int) -> Reply | Refusal:
         member = self._find(heartbeat)

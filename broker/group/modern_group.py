@@ -202,7 +202,7 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
         self._renew_session(member, settings.session_timeout_ms, now_ms)
         self._assign_if_due(now_ms)
         self._reconcile(member, heartbeat, now_ms)
-        is_news = heartbeat.is_full or heartbeat.epoch != member.epoch
+        is_news = heartbeat.is_full or heartbeat.epoch != member.epoch or self._is_unsure(member)
         assignment = member.assigned if is_news or member.assigned is not before else None
         interval_ms = min(self._interval_ms(member, now_ms), settings.heartbeat_interval_ms)
         return Reply(member.member_id, member.epoch, interval_ms, assignment)
@@ -353,6 +353,11 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
     def _has_missed_response(self, member: MemberT, heartbeat: HeartbeatT) -> bool:
         """Return whether the member has not received the response that raised its epoch."""
         return heartbeat.epoch == member.previous_epoch
+
+    def _is_unsure(self, member: MemberT) -> bool:
+        """Return whether the member may lack its assignment although it has the right epoch."""
+        del member
+        return False
 
     def _leave(self, heartbeat: HeartbeatT, now_ms: int) -> Reply | Refusal:
         member = self._find(heartbeat)
