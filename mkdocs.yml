@@ -42,59 +42,63 @@ validation:
 
 nav:
   - minikafka: index.md
+  - Where to start, all pages: documents.md
   - Learn:
-      - Thirteen chapters: tutorials/index.md
-      - 1 A log is a file: tutorials/01_a_log_is_a_file.md
-      - 2 Segments and indexes: tutorials/02_segments_and_indexes.md
-      - 3 A record batch, byte by byte: tutorials/03_a_batch_byte_by_byte.md
-      - 4 Kafka's protocol on the wire: tutorials/04_the_protocol_on_the_wire.md
-      - 5 Producing: tutorials/05_producing.md
-      - 6 Consuming: tutorials/06_consuming.md
-      - 7 Consumer groups: tutorials/07_groups.md
-      - 8 Replication: tutorials/08_replication.md
-      - 9 Electing a controller: tutorials/09_controller.md
-      - 10 Failover: tutorials/10_failover.md
-      - 11 Queues and thread pools: tutorials/11_two_labs.md
-      - 12 Transactions: tutorials/12_transactions.md
-      - 13 Share groups: tutorials/13_share_groups.md
-      - The small broker: tutorials/small_broker.md
+      - Tutorials:
+          - Thirteen chapters: tutorials/index.md
+          - 1 A log is a file: tutorials/01_a_log_is_a_file.md
+          - 2 Segments and indexes: tutorials/02_segments_and_indexes.md
+          - 3 A record batch, byte by byte: tutorials/03_a_batch_byte_by_byte.md
+          - 4 Kafka's protocol on the wire: tutorials/04_the_protocol_on_the_wire.md
+          - 5 Producing: tutorials/05_producing.md
+          - 6 Consuming: tutorials/06_consuming.md
+          - 7 Consumer groups: tutorials/07_groups.md
+          - 8 Replication: tutorials/08_replication.md
+          - 9 Electing a controller: tutorials/09_controller.md
+          - 10 Failover: tutorials/10_failover.md
+          - 11 Queues and thread pools: tutorials/11_two_labs.md
+          - 12 Transactions: tutorials/12_transactions.md
+          - 13 Share groups: tutorials/13_share_groups.md
+          - The small broker: tutorials/small_broker.md
+          - Which value to choose: tutorials/choosing_values.md
+          - Lab 1, load levelling: labs/load-levelling.md
+          - Lab 2, workers: labs/workers.md
+          - Lab 3, a cluster: labs/cluster.md
+      - Web UI: ui.md
       - From the small broker to the full one: small-to-full.md
-      - Which value to choose: tutorials/choosing_values.md
-      - Lab 1, load levelling: labs/load-levelling.md
-      - Lab 2, workers: labs/workers.md
-      - Lab 3, a cluster: labs/cluster.md
-  - Use:
-      - The client: client.md
-      - The worker: worker.md
+      - Architecture: architecture.md
+      - Glossary: glossary.md
+  - Test:
       - Test with minikafka: testing-with-minikafka.md
+      - Container image: container.md
       - How clients behave when brokers fail: client-behaviour.md
-      - Commands: commands.md
-      - Options: configuration.md
+      - Checking histories: history.md
+      - What is not implemented: not-implemented.md
+  - Run a small system:
       - Operations: operations.md
       - Security: security.md
-      - Web UI: ui.md
+      - The worker: worker.md
       - Metrics: metrics.md
-      - Compatibility: compatibility.md
       - Alternatives, moving to Kafka: moving-to-kafka.md
-      - What is not implemented: not-implemented.md
+  - Reference:
+      - Client library: client.md
+      - Commands: commands.md
+      - Configuration: configuration.md
+      - Compatibility: compatibility.md
       - Performance: performance.md
-  - Understand:
-      - Architecture: architecture.md
+      - References: references.md
+  - Internals:
       - The protocol: protocol.md
       - The log: log.md
+      - Replication: replication.md
       - Consumer groups: groups.md
       - Share groups: share-groups.md
       - Transactions: transactions.md
-      - Replication: replication.md
       - Controller: controller.md
       - Control plane: control-plane.md
-      - Glossary: glossary.md
-      - References: references.md
   - Contribute:
       - Contributing: contributing.md
-      - All pages and decisions: documents.md
       - How it is tested: testing.md
-      - Checking histories: history.md
       - Benchmarks: benchmarks.md
       - Changes: changes.md
   - 한국어:

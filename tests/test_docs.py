@@ -41,6 +41,7 @@ from typing import Any
 import click
 import pytest
 
+from minikafka.broker import addresses
 from minikafka.broker.config import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
 from minikafka.broker.group import group
 from minikafka.broker.group_config import GroupConfig
@@ -53,6 +54,7 @@ from minikafka.broker.transaction import transaction
 from minikafka.cli import main
 from minikafka.cli.api import list_row
 from minikafka.cli.config import DIFFERENCES
+from minikafka.cli.node_options import build_config
 from minikafka.protocol.api import request_class
 from minikafka.protocol.codec import source
 from minikafka.testing.broker import Broker
@@ -79,6 +81,7 @@ PRINTED_PART = re.compile(r"(<!-- printed: (.+?) -->\n)(.*?)(<!-- end -->)", re.
 PROGRAM = re.compile(r"```python\n(.*?)```", re.DOTALL)
 SESSION = re.compile(r"```console\n(.*?)```", re.DOTALL)
 SHELL = re.compile(r"```sh\n(.*?)```", re.DOTALL)
+TOML = re.compile(r"```toml\n(.*?)```", re.DOTALL)
 COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 THE_PROGRAM_ABOVE = "the program above"
 COMMAND_START = "$ minikafka "
@@ -188,6 +191,28 @@ def differences() -> str:
     return "\n".join(rows)
 
 
+def command_table() -> str:
+    """The commands, each with the first line of its help and the names of its options."""
+    rows = ["| command | purpose | options |", "|---|---|---|"]
+    for name, command in commands_of(main.cli):
+        options = [each for each in command.params if isinstance(each, click.Option)]
+        names = " ".join(f"`{max(each.opts, key=len)}`" for each in options if not each.hidden)
+        rows.append(f"| `{name}` | {command.get_short_help_str(limit=200)} | {names} |")
+    return "\n".join(rows)
+
+
+def commands_of(parent: click.Group, prefix: str = "") -> Iterator[tuple[str, click.Command]]:
+    """The commands without subcommands, by their whole names."""
+    context = click.Context(parent)
+    for name in parent.list_commands(context):
+        command = parent.get_command(context, name)
+        assert command is not None
+        if isinstance(command, click.Group):
+            yield from commands_of(command, f"{prefix}{name} ")
+        else:
+            yield prefix + name, command
+
+
 def decisions() -> str:
     """The pages about decisions, by their titles."""
     paths = sorted((ROOT / "docs/decisions").glob("*.md"))
@@ -207,6 +232,7 @@ def metrics() -> str:
 
 
 PRINTED: dict[str, Callable[[], str]] = {
+    "the commands": command_table,
     "the decisions": decisions,
     "the APIs served": api_table,
     "the source of InitProducerIdRequest v2": generated_source,
@@ -393,6 +419,18 @@ def test_the_commands_of_a_page_exist(page: Path):
                     assert {each for each in words if "=" not in each} <= targets, line
                 case _:
                     pass
+
+
+def test_the_file_of_a_cluster_node_is_valid(tmp_path: Path):
+    [text] = TOML.findall((ROOT / "docs/configuration.md").read_text())
+    file = tmp_path / "minikafka.toml"
+    file.write_text(text)
+    config = build_config({}, {}, str(file))
+    addresses.check_listeners(config)
+    addresses.check_cluster_options(config)
+    addresses.check_exposure(config)
+    assert len(config.voter_addresses) == 3
+    assert config.voter_addresses[config.node_id] == addresses.control_address(config)
 
 
 def test_published_ports_are_open_only_to_the_same_machine():

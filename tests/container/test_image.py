@@ -27,7 +27,7 @@ from ..waiting import DEADLINE_S, block_until
 from .engine import Engine
 
 ROOT = Path(__file__).parent.parent.parent
-MANUAL = (ROOT / "docs/testing-with-minikafka.md").read_text()
+MANUAL = (ROOT / "docs/container.md").read_text()
 NODE_MODULES = Path.home() / ".cache/minikafka/testcontainers/node_modules"
 """The Makefile has the same directory."""
 INSTALL_TIMEOUT_S = 300
