@@ -17,8 +17,8 @@ from itertools import permutations
 from minikafka import ErrorCode
 
 from .ownership import Event
+from .share_worker import UNKNOWN
 
-UNKNOWN = -1
 UNSEEN_COUNT = 1
 """So many of a record's last deliveries may not arrive, as when a member closes during a fetch."""
 

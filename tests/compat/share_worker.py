@@ -21,6 +21,7 @@ from .group_worker import Stop, say
 
 POLL_MS = 200
 BATCH = 20
+UNKNOWN = -1
 HOLD_S = 0.02
 """The time to process a batch, in which another member could wrongly get its records."""
 
@@ -48,8 +49,11 @@ class MinikafkaMember:
         self._consumer.acknowledge(record, "accept" if accepts else "release")
 
     def commit(self) -> dict[int, int]:
-        """Return the error code of each partition that is not confirmed."""
-        return {name.partition: error.code for name, error in self._consumer.commit().items()}
+        """Return each partition that is not confirmed, with UNKNOWN as its error code.
+
+        This client sends acknowledgements at once, so a refusal may concern only the later ones.
+        """
+        return {name.partition: UNKNOWN for name in self._consumer.commit()}
 
 
 class ConfluentMember:
