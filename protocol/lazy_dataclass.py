@@ -84,8 +84,10 @@ def _compile_init(cls: type, frozen: bool) -> Any:
             (keywords if field.kw_only else positional).append(parameter)
         body.append(f"_set(self, {name!r}, {value})" if frozen else f"self.{name} = {value}")
     parameters = ", ".join(["self", *positional, *(["*", *keywords] if keywords else [])])
-    # The source is safe to execute: its names come from the class, not from the network.
-    exec(f"def __init__({parameters}): {'; '.join(body) or 'pass'}", names)  # noqa: S102
+    source = f"def __init__({parameters}): {'; '.join(body) or 'pass'}"
+    # The source is safe to execute: its names come from the class, not from the network. It is
+    # compiled first, because executing a string at exit makes CPython forget an unhandled Ctrl-C.
+    exec(compile(source, f"<{cls.__qualname__}>", "exec"), names)  # noqa: S102
     names["__init__"].__qualname__ = f"{cls.__qualname__}.__init__"
     return names["__init__"]
 
