@@ -145,6 +145,8 @@ def test_inherited_options_are_dynamic():
     assert inherited <= dynamic
     assert dynamic - inherited == {
         "background.threads",
+        "errors.deadletterqueue.auto.create.topics.enable",
+        "errors.deadletterqueue.topic.name.prefix",
         "follower.replication.throttled.rate",
         "log.cleaner.backoff.ms",
         "leader.replication.throttled.rate",

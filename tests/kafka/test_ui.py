@@ -85,7 +85,7 @@ async def test_the_page_resends_dead_letters(apache_kafka):
     assert [each["dead_letter"]["is_resent"] for each in found["messages"]] == [False, True]
 
 
-async def test_a_group_with_the_newer_protocol_is_shown_without_members(apache_kafka):
+async def test_a_group_with_the_newer_protocol_is_shown_with_its_members(apache_kafka):
     options = {
         "bootstrap.servers": apache_kafka.bootstrap_servers,
         "group.id": "newer",
@@ -102,7 +102,7 @@ async def test_a_group_with_the_newer_protocol_is_shown_without_members(apache_k
         await asyncio.to_thread(partial(consumer.commit, record, asynchronous=False))
         async with open_page(apache_kafka.bootstrap_servers) as page:
             group = await page.get("/api/groups/newer")
-            assert (group["state"], group["members"]) == (None, [])
+            assert (group["type"], len(group["members"])) == ("consumer", 1)
             assert 9 in [each["lag"] for each in group["partitions"]]
     finally:
         await asyncio.to_thread(consumer.close)
