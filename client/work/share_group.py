@@ -69,9 +69,7 @@ async def prepare_group(
             await setup.keep_given_up_records(found, dead_letter_topic)
         else:
             await setup.require_writable(dead_letter_topic)
-            text = (
-                "without share.version %d, brokers write no dead letters: giving up earlier"
-            )
+            text = "without share.version %d, brokers write no dead letters: giving up earlier"
             log.warning(text, DEAD_LETTER_VERSION)
             limit = max(limit - 1, 2)
         await setup.wait_for_brokers(found)
