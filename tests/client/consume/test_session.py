@@ -866,12 +866,18 @@ async def test_a_kept_partition_stays_paused_in_an_eager_rebalance(
             while len(consumer.assignment()) != count:
                 await consumer.getmany(timeout_ms=1)
 
+        async def held_join(request):
+            await may_join.wait()  # Otherwise one poll could cover the whole rebalance.
+            return group.join(request)
+
         await poll_until(2)
+        may_join, scripted.handlers[JOIN_GROUP] = asyncio.Event(), held_join
         consumer.pause(T0)
         consumer.subscribe(["t", "u"])
         await poll_until(0)
         assert consumer.paused() == {T0}
         if resumes:
             consumer.resume(T0)
+        may_join.set()
         await poll_until(4)
         assert consumer.paused() == (set() if resumes else {T0})
