@@ -31,7 +31,8 @@ async def test_requests_are_denied_exactly_if_a_permission_is_missing(tmp_path):
     async with with_acls(tmp_path) as node:
         topic_id = await node.served.create(table.TOPIC)
         client = await node.connect(table.PRINCIPAL)
-        for scenario in effort.sample(list(table.scenarios())):
+        no_acl, allow_all, *others = table.scenarios()  # The second creates the internal topics.
+        for scenario in (no_acl, allow_all, *effort.sample(others)):
             await node.set_acls(*scenario.acls)
             found = await table.responses(client, scenario, topic_id)
             for (case, version, name), response in found.items():
