@@ -58,7 +58,7 @@ def hostile(case: Case) -> Iterator[bytes]:
 def memory_of(case: Case, data: bytes) -> int:
     """The most that decoding takes beside the frame, in bytes."""
     cls, version = case
-    decoder_of(cls, version)  # so that it is compiled
+    decode(cls, memoryview(data), version)  # This compiles the decoder and the constructors.
     tracemalloc.start()
     try:
         message = decode(cls, memoryview(data), version)
