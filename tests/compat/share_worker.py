@@ -49,11 +49,8 @@ class MinikafkaMember:
         self._consumer.acknowledge(record, "accept" if accepts else "release")
 
     def commit(self) -> dict[int, int]:
-        """Return each partition that is not confirmed, with UNKNOWN as its error code.
-
-        This client sends acknowledgements at once, so a refusal may concern only the later ones.
-        """
-        return {name.partition: UNKNOWN for name in self._consumer.commit()}
+        """Return the error code of each partition that is not confirmed."""
+        return {name.partition: error.code for name, error in self._consumer.commit().items()}
 
 
 class ConfluentMember:
@@ -103,7 +100,11 @@ def work(kind: str, bootstrap: str, topic: str) -> None:
         for (record, *_), (*_, accepts) in zip(polled, rows, strict=True):
             member.acknowledge(record, accepts)
         since_s = time.monotonic()
-        say("acknowledged", list(member.commit().items()))
+        errors = member.commit()
+        if kind == "minikafka":
+            # It sends acknowledgements at once, so a refusal may concern only the later ones.
+            errors = dict.fromkeys(errors, UNKNOWN)
+        say("acknowledged", list(errors.items()))
     say("leaving", None)
     member.close()
 
