@@ -117,6 +117,6 @@ async def test_a_renewal_that_ends_the_lifetime_keeps_the_order_of_requests(shar
     connection._renew_at_s = 0
     send("first")
     await answers[0]
-    await answers[1]
+    await asyncio.wait(answers)  # Unlike `await`, it also waits for the callbacks.
     connection.abort("the test has ended")
     assert order == ["first", "second"]
