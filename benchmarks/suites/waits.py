@@ -7,13 +7,14 @@ from contextlib import ExitStack
 from struct import pack
 from typing import Final
 
-from minikafka.protocol.api.fetch import FetchResponse
+from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
 from minikafka.protocol.api.find_coordinator import TRANSACTION
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from minikafka.protocol.api.list_transactions import (
     ListTransactionsRequest,
     ListTransactionsResponse,
 )
+from minikafka.protocol.batch import iterate_batches, read_header
 from minikafka.protocol.records import BatchBuilder
 
 from .. import wire
@@ -27,20 +28,22 @@ ABORT_MARKER: Final = pack(">hh", 0, 0), pack(">hi", 0, 0)
 """The key (version, type) and the value (version, coordinator epoch) of the control record."""
 
 
-def _waits(cluster: Cluster, request: object) -> Rounds:
-    """The response is not decoded, because that would delay the thread of the other client."""
+def _waits(cluster: Cluster, *requests: object) -> Rounds:
+    """The responses are not decoded, because that would delay the thread of the other client."""
     with cluster.topic() as topic, cluster.connect() as large, cluster.connect() as other:
-        frame, record = large.frame(request), wire.produce_request(topic, wire.make_batch(100))
+        frames = [large.frame(request) for request in requests]
+        record = wire.produce_request(topic, wire.make_batch(100))
         other.produce(record)
         while True:
             with other.repeating(record, 0.001) as latencies_s:
                 wire.wait_until(latencies_s.__len__, "the other client")
                 with cluster.meter() as meter:
-                    large.socket.sendall(frame)
-                    wire.receive_frame(large.socket)
+                    for frame in frames:
+                        large.socket.sendall(frame)
+                        wire.receive_frame(large.socket)
             yield {
                 "longest wait of another client, ms": max(latencies_s) * 1000,
-                "response time, ms": meter.seconds * 1000,
+                "time to get everything, ms": meter.seconds * 1000,
                 "broker CPU, ms": meter.cpu_s * 1000,
             }
 
@@ -84,16 +87,29 @@ def _aborts(cluster: Cluster, effort: Effort) -> Rounds:
         with segment.open("ab") as file:
             file.writelines(_aborted_transactions(count))
         cluster.start()
-        request = wire.fetch_request(topic, 0, 50 << 20)
-        request.isolation_level = READ_COMMITTED
         with cluster.connect() as connection:
+            fetches = _fetches(connection, topic, 1 + 2 * count)
+        yield from _waits(cluster, *fetches)
 
-            def has_all_aborts() -> bool:
-                (partition,) = connection.ask(request, FetchResponse).responses[0].partitions
-                return len(partition.aborted_transactions or ()) == count
 
-            wire.wait_until(has_all_aborts, "the recovery of the aborts")
-        yield from _waits(cluster, request)
+def _fetches(connection: wire.Connection, topic: str, end_offset: int) -> list[FetchRequest]:
+    """Return the requests that read a partition: a broker may end a response early."""
+    fetches: list[FetchRequest] = []
+    offset = 0
+
+    def has_reached_end() -> bool:
+        nonlocal offset
+        request = wire.fetch_request(topic, offset, 50 << 20)
+        request.isolation_level = READ_COMMITTED
+        (partition,) = connection.ask(request, FetchResponse).responses[0].partitions
+        if partition.last_stable_offset == end_offset:
+            fetches.append(request)
+            *_, last = iterate_batches(partition.records)
+            offset = read_header(last).base_offset + 1
+        return offset == end_offset
+
+    wire.wait_until(has_reached_end, "the recovery of the aborts")
+    return fetches
 
 
 def _aborted_transactions(count: int) -> Iterator[bytearray]:
