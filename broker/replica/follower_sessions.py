@@ -41,14 +41,14 @@ Owner = tuple[int, int, str]
 class FollowedPartition:
     """A partition of a follower's session: the latest request for it, and the latest response."""
 
-    __slots__ = ("_session", "_settled", "asked", "key", "partition", "told")
+    __slots__ = ("_session", "_settled", "asked", "key", "known_offsets", "partition")
 
     def __init__(
         self, session: "FollowerSession", key: Key, asked: "FetchRequestPartition"
     ) -> None:
         self.key = key
         self.asked = asked
-        self.told: tuple[int, int] = NO_RESPONSE, NO_RESPONSE
+        self.known_offsets: tuple[int, int] = NO_RESPONSE, NO_RESPONSE
         """The high watermark and the log start that the follower knows."""
         self.partition: Partition | None = None
         """The partition that has accepted the follower's offset."""
@@ -61,7 +61,7 @@ class FollowedPartition:
         partition, replica_id = self.partition, self._session.owner[0]
         if partition is None or partition.in_sync is None or replica_id not in partition.isr:
             return
-        if self.asked.fetch_offset == self.told[0] == partition.log.written_offset:
+        if self.asked.fetch_offset == self.known_offsets[0] == partition.log.written_offset:
             self._settled = partition.in_sync.followers[replica_id]
             del self._session.moved[self]
 
@@ -108,7 +108,7 @@ class FollowerSession:
                 if followed is None:
                     followed = partitions[key] = FollowedPartition(self, key, asked)
                 followed.moved()
-                followed.asked, followed.told = asked, (NO_RESPONSE, NO_RESPONSE)
+                followed.asked, followed.known_offsets = asked, (NO_RESPONSE, NO_RESPONSE)
         for topic in request.forgotten_topics_data:
             for index in topic.partitions:
                 if followed := partitions.pop((topic.topic, topic.topic_id, index), None):
@@ -118,14 +118,15 @@ class FollowerSession:
 
     def note_answer(self, followed: FollowedPartition, answer: "FetchResponsePartition") -> bool:
         """Store what the follower learns about a partition; return whether that is news."""
-        known, followed.told = followed.told, (answer.high_watermark, answer.log_start_offset)
+        before = followed.known_offsets
+        followed.known_offsets = answer.high_watermark, answer.log_start_offset
         if answer.records:
             self.moved[followed] = self.moved.pop(followed)
             return True
         if answer.error_code or answer.diverging_epoch.epoch >= 0:
             return True
         followed.settle_if_idle()
-        return followed.told != known
+        return followed.known_offsets != before
 
     def close(self) -> None:
         """Stop watching partitions, and free the memory without waiting for garbage collection."""
