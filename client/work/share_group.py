@@ -5,8 +5,8 @@
     errors.deadletterqueue.*    without a topic, a record is dropped at the limit of deliveries
 
 The worker sets only those that the group does not have. It writes the dead letter of a record in
-its last delivery itself. If the cluster cannot write one in case this fails (before KIP-1191), the
-worker does so one delivery earlier.
+its last delivery itself. The broker must write one if the worker dies in that delivery (KIP-1191), so
+the worker does not start on a cluster that cannot.
 """
 
 import asyncio
@@ -15,10 +15,9 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from ...protocol.acls import AclOperation
 from ...protocol.api.describe_configs import ConfigSource, DescribeConfigsResponse
-from ...protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ...protocol.errors import ErrorCode, KafkaError
+from ...transport.errors import UnsupportedByCluster
 from ..admin import AdminClient
 from ..administration import configs
 from ..administration.configs import ConfigChange, ConfigEntry, ConfigResource
@@ -55,25 +54,19 @@ async def prepare_group(
 ) -> int:
     """Set the group's configs, and return the delivery count at which to give up a record.
 
-    Raises KafkaError, also if a permission is missing without which jobs could be lost.
+    Raises KafkaError, also if jobs could be lost for lack of a feature or a permission.
     """
     async with _Setup(consumer) as setup:
+        setup.require_dead_letters()
         found = await setup.describe_if_allowed(setup.group)
         if _value(found, RENEWAL) == "false":
             raise setup.conflict(RENEWAL, "false", "true")
         if isolation_level is not None:
             await setup.isolate(found, isolation_level)
         await setup.start_at_earliest(found)
-        limit = int(_value(found, LIMIT) or DEFAULT_LIMIT)
-        if setup.has_dead_letters:
-            await setup.keep_given_up_records(found, dead_letter_topic)
-        else:
-            await setup.require_writable(dead_letter_topic)
-            text = "without share.version %d, brokers write no dead letters: giving up earlier"
-            log.warning(text, DEAD_LETTER_VERSION)
-            limit = max(limit - 1, 2)
+        await setup.keep_given_up_records(found, dead_letter_topic)
         await setup.wait_for_brokers(found)
-        return limit
+        return int(_value(found, LIMIT) or DEFAULT_LIMIT)
 
 
 class _Setup(AdminClient):
@@ -86,10 +79,13 @@ class _Setup(AdminClient):
         self._expected: set[str] = set()
         """The configs that the group has, and that a broker must know before the first fetch."""
 
-    @property
-    def has_dead_letters(self) -> bool:
-        """Whether the brokers can write dead letters."""
-        return (self._require_running().feature_level("share.version") or 0) >= DEAD_LETTER_VERSION
+    def require_dead_letters(self) -> None:
+        """Raise UnsupportedByCluster if the brokers would drop a record at the delivery limit."""
+        if (self._require_running().feature_level("share.version") or 0) < DEAD_LETTER_VERSION:
+            raise UnsupportedByCluster(
+                f"{self.group} could lose jobs, because the brokers write no dead letters: upgrade "
+                f"the feature share.version to {DEAD_LETTER_VERSION}, or use a consumer group"
+            )
 
     async def describe_if_allowed(self, resource: ConfigResource) -> Configs:
         """Return the configs of a resource; none without the permission."""
@@ -130,24 +126,6 @@ class _Setup(AdminClient):
                 raise self._denied("may drop records", key, value)
         if name != worker_topic:
             log.info("if no worker can write the dead letter of a record, it goes to %s", name)
-
-    async def require_writable(self, topic: str) -> None:
-        """Raise now if dead letters would fail: each restart at one would use up a delivery."""
-        await DeadLetterSetup(topic, self._consumer).prepare()
-        network = self._require_running()
-        request = MetadataRequest(
-            topics=[MetadataRequestTopic(name=topic)], include_topic_authorized_operations=True
-        )
-        response = await requests.query(network, request, MetadataResponse, self._timeout_ms)
-        (found,) = response.topics
-        is_denied = found.error_code == int(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-        may_write = found.topic_authorized_operations >> AclOperation.code_of("write") & 1
-        if is_denied or not (found.error_code or may_write):
-            raise KafkaError.of(
-                ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-                f"the dead letters of {self.group} would be lost: allow this worker Create and "
-                f"Write on the topic {topic!r}",
-            )
 
     async def wait_for_brokers(self, found: Configs) -> None:
         """Wait until all brokers have the configs: a leader reads them once, at the first fetch."""

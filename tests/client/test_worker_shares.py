@@ -28,6 +28,7 @@ from minikafka import (
     ShareConsumer,
     Tasks,
     Threads,
+    UnsupportedByCluster,
     Worker,
     current_attempt,
     sync,
@@ -386,20 +387,11 @@ async def test_without_permission_for_configs_it_starts_only_if_it_loses_nothing
         pass
 
 
-async def test_a_job_is_given_up_one_delivery_earlier_without_the_brokers_topic(
-    own_jobs, monkeypatch
-):
+async def test_it_does_not_start_if_the_brokers_write_no_dead_letters(own_jobs, monkeypatch):
     monkeypatch.setattr(share_group, "DEAD_LETTER_VERSION", 3)  # as on an older Kafka
-    await own_jobs.configure({LIMIT: "3"})
     await own_jobs.send(b"job")
-    async with asyncio.timeout(DEADLINE_S), own_jobs.worker(pause) as worker:
-        await worker.run(until=lambda _: worker.is_paused)
-        worker.resume()
-        await worker.run(until=lambda statistics: statistics.failed or worker.is_paused)
-    assert worker.statistics.failed == 1
-    assert [each.attempts for each in await own_jobs.letters()] == [1]
-
-    await allow_only(own_jobs, "topic", f"dlq.{own_jobs.name}", "read")
-    with pytest.raises(KafkaError, match=f"dlq.{own_jobs.name}") as raised:
+    with pytest.raises(UnsupportedByCluster, match=own_jobs.name):
         await own_jobs.worker(print).start()
-    assert raised.value.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    await own_jobs.configure({RESET: "earliest"})
+    async with own_jobs.consumer() as consumer:
+        assert (await consumer.getone(DEADLINE_MS)).delivery_count == 1

@@ -1149,11 +1149,11 @@ MUTATIONS = (
         f"{WORKER_SHARES}::test_a_stop_finishes_running_jobs_and_releases_the_others_at_once",
     ),
     _mutation(
-        "worker: no spare delivery without the broker's dead letters",
+        "worker: it starts without the broker's dead letters",
         "client/work/share_group.py",
-        "limit = max(limit - 1, 2)",
-        "limit = max(limit, 2)",
-        f"{WORKER_SHARES}::test_a_job_is_given_up_one_delivery_earlier_without_the_brokers_topic",
+        "setup.require_dead_letters()",
+        "pass",
+        f"{WORKER_SHARES}::test_it_does_not_start_if_the_brokers_write_no_dead_letters",
     ),
     _mutation(
         "worker: a job that kills its worker takes the later ones along",
