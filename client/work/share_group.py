@@ -5,8 +5,8 @@
     errors.deadletterqueue.*    without a topic, a record is dropped at the limit of deliveries
 
 The worker sets only those that the group does not have. It writes the dead letter of a record in
-its last delivery itself. The broker must write one if the worker dies in that delivery (KIP-1191), so
-the worker does not start on a cluster that cannot.
+its last delivery itself. The broker must write one if the worker dies in that delivery (KIP-1191),
+so the worker does not start on a cluster that cannot.
 """
 
 import asyncio
