@@ -5,8 +5,8 @@
 
 A fetch starts at the follower's flushed end, so it also tells the leader which records are on the
 follower's disk. The leader answers when it has new records, or after `replica.fetch.wait.max.ms`. A
-new partition does not wait for that: the fetcher drops the waiting request with its connection,
-which costs less than the delay.
+new partition need not wait for that: the fetcher drops the waiting request with its connection.
+The next request then names all partitions, so the more there are, the longer the fetcher hesitates.
 
 `apply_response` applies the response for one partition:
 
@@ -72,6 +72,9 @@ CONNECT_TIMEOUT_MS = 5_000
 ANSWER_TIMEOUT_MS = 30_000
 """Time for a response in addition to the time that the leader may wait for records (Kafka's
 replica.socket.timeout.ms)."""
+PATIENCE_PER_PARTITION_S = 0.0003
+"""How long a new partition waits for the pending response, for each partition of the session. This
+is several times the cost of a new session, which leaves a node time for its other work."""
 LOG_EVERY_S = 10.0
 BURST_S = 1.0
 """Unused bandwidth of the throttle is saved up for at most this many seconds."""
@@ -266,6 +269,7 @@ class LeaderFetcher:
         self._leader_id = leader_id
         self._owner = owner
         self._connection: Connection | None = None
+        self._drop_timer: asyncio.TimerHandle | None = None
         self._reconnects_at_once = False
         """Whether the fetcher itself dropped the connection, to send a new request at once."""
         self._next_log_s = 0.0
@@ -273,13 +277,13 @@ class LeaderFetcher:
         self._task.add_done_callback(self._log_internal_error)
 
     def add(self, partition: Partition) -> None:
-        """Fetch another partition from this leader, starting at once."""
+        """Fetch another partition from this leader, starting soon."""
         is_new = partition not in self.partitions
         self.partitions[partition] = 0.0
         self._changed[partition] = True
-        if is_new and self._connection is not None and self._connection.waiting_count:
-            self._reconnects_at_once = True
-            self._connection.abort("another partition is followed")
+        if is_new and self._drop_timer is None:
+            patience_s = PATIENCE_PER_PARTITION_S * len(self._session.asked)
+            self._drop_timer = self._owner.loop.call_later(patience_s, self._drop_request)
 
     def remove(self, partition: Partition) -> None:
         """Stop fetching a partition; the next request tells the leader."""
@@ -371,6 +375,12 @@ class LeaderFetcher:
         self._connection.lends_buffer = True  # Records are written before the next request.
         return self._connection
 
+    def _drop_request(self) -> None:
+        """End a waiting request, which lacks a new partition."""
+        if self._connection is not None and self._connection.waiting_count:
+            self._reconnects_at_once = True
+            self._connection.abort("another partition is followed")
+
     def _disconnect(self) -> None:
         self._session.id = NO_SESSION
         if self._connection is not None:
@@ -380,6 +390,9 @@ class LeaderFetcher:
     def _next_request(self) -> FetchRequest:
         """Return a request that tells the leader about the changed partitions."""
         owner, config = self._owner, self._owner.config
+        if self._drop_timer is not None:
+            self._drop_timer.cancel()
+            self._drop_timer = None
         changed, self._changed = self._changed, {}
         due, session = self._due_partitions(changed), self._session
         topics, forgotten = session.update(changed, due)

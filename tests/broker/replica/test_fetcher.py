@@ -16,7 +16,7 @@ from minikafka.broker.controller.image import BrokerImage, PartitionImage
 from minikafka.broker.handlers.follower_fetch import FollowerFetch
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
-from minikafka.broker.replica import appending, aside
+from minikafka.broker.replica import appending, aside, fetcher
 from minikafka.broker.replica.fetcher import BURST_S, ReplicaFetcher, Throttle
 from minikafka.broker.replica.manager import ReplicaManager, Unserved
 from minikafka.broker.replica.partition import Partition
@@ -216,6 +216,23 @@ async def test_a_new_follower_does_not_wait_for_the_pending_response(tmp_path: P
         await until(lambda: second.log.log_end_offset == 1)
         assert follower.loop.time() - before_s < FETCH_WAIT_S
         assert first.log.log_end_offset == 0
+
+
+async def test_new_partitions_join_a_session_that_is_too_large_to_repeat(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(fetcher, "PATIENCE_PER_PARTITION_S", FETCH_WAIT_S)
+    async with following(tmp_path, partitions=4) as follower:
+        leader = follower.leader
+        sessions = leader.node._replicas.follower_sessions.by_follower
+        follow_in_sync(follower, 0)
+        await leader.produce("orders", batch_of(b"a"))
+        session = sessions[FOLLOWER]
+        for index in (1, 2, 3):
+            follow_in_sync(follower, index)
+            await leader.produce("orders", batch_of(b"a"))
+            assert not (await leader.produce("orders", batch_of(b"b"), index=index)).error_code
+            assert sessions[FOLLOWER] is session
 
 
 async def test_a_partition_with_many_records_does_not_delay_others(tmp_path: Path) -> None:
