@@ -25,6 +25,8 @@ TOPIC: Final = "orders"
 LIVE: Final = f"live/{TOPIC}/0"
 SETTLE_S: Final = 1.0
 """The time between opening a page and its measurement."""
+TRACE_S: Final = 10
+"""A list gets new data only every few seconds."""
 FRAME_WORK_US: Final = 100_000
 TRACE_CATEGORY: Final = "disabled-by-default-devtools.timeline"
 AFTER_NEXT_FRAME: Final = """() => new Promise((done) => {
@@ -70,7 +72,7 @@ def _frame_ms(ui: Ui, admin: AdminClient, view: str) -> float:
     page = ui.open(view)
     time.sleep(SETTLE_S)
     ui.browser.start_tracing(page=page, categories=[TRACE_CATEGORY])
-    for _ in range(4):
+    for _ in range(TRACE_S):
         admin.create_topics([NewTopic(f"new-{time.monotonic_ns()}", 1, 1)])
         time.sleep(1)
     trace = json.loads(ui.browser.stop_tracing())
