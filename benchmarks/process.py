@@ -13,7 +13,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Generator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -27,6 +27,17 @@ _PROCESS_CPU_CLOCK: Final = 2  # CPUCLOCK_SCHED of the kernel's posix-timers
 def cpu_seconds(pid: int) -> float:
     """Return the user and system time that a process has used so far."""
     return time.clock_gettime((~pid << 3) | _PROCESS_CPU_CLOCK)
+
+
+def compiler_seconds(pid: int) -> float:
+    """Return the CPU time of the threads with which a JVM compiles the program that it runs."""
+    ticks = 0
+    for path in Path(f"/proc/{pid}/task").glob("*/stat"):
+        with suppress(OSError):  # The thread has ended.
+            name, _, fields = path.read_text().rpartition(")")
+            if "CompilerThre" in name:
+                ticks += sum(map(int, fields.split()[11:13]))
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def memory_bytes(pid: int, *, is_peak: bool = False) -> int:

@@ -15,7 +15,7 @@ from dataclasses import replace
 from datetime import date
 from typing import Final, TypeVar
 
-from . import machine, pipeline, wire
+from . import machine, pipeline, process, wire
 from .cluster import Cluster
 from .report import Table
 from .suite import Case, Effort, Rounds, Suite
@@ -23,6 +23,10 @@ from .targets import installed
 
 GOALS: Final = "goals"
 JVM_WARM_UP_S: Final = 15.0
+WARM_CORES: Final = 0.08
+"""JVMs are warm when their compilers use less than this share of a core for COMPILER_CHECK_S."""
+COMPILER_CHECK_S: Final = 4.0
+MAX_WARM_UP_S: Final = 90.0
 T = TypeVar("T")
 
 
@@ -138,9 +142,8 @@ def _take_turns(case: Case, effort: Effort, clusters: Sequence[Cluster], table: 
         for cluster in clusters if effort.warms_up and case.warm_up_s is not None else ():
             with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
                 next(running[cluster])
-                deadline_s = time.monotonic() + (case.warm_up_s or 0)
-                while cluster.target.is_jvm and time.monotonic() < deadline_s:
-                    next(running[cluster])
+                if cluster.target.is_jvm:
+                    _repeat_until_compiled(running[cluster], cluster.pids, case.warm_up_s or 0)
         for cluster in turns(clusters, effort.rounds):
             with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
                 # A generator that has failed yields nothing more.
@@ -149,6 +152,20 @@ def _take_turns(case: Case, effort: Effort, clusters: Sequence[Cluster], table: 
         for cluster, rounds in running.items():
             with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
                 rounds.close()
+
+
+def _repeat_until_compiled(rounds: Rounds, pids: Sequence[int], at_least_s: float) -> None:
+    """Run a case without counting it, until the JVMs have little left to compile for it."""
+    began_s = now_s = time.monotonic()
+    while now_s < began_s + MAX_WARM_UP_S:
+        checked_s, before_s = now_s, sum(map(process.compiler_seconds, pids))
+        while now_s < checked_s + COMPILER_CHECK_S:
+            next(rounds)
+            now_s = time.monotonic()
+        cores = (sum(map(process.compiler_seconds, pids)) - before_s) / (now_s - checked_s)
+        if cores < WARM_CORES and now_s >= began_s + at_least_s:
+            return
+    say(f"Java still compiles after {MAX_WARM_UP_S:.0f} s")
 
 
 def _discard(cluster: Cluster, clusters: list[Cluster]) -> None:

@@ -39,7 +39,7 @@ class Case:
     name: str
     measure: Callable[[Cluster, Effort], Rounds]
     warm_up_s: float | None = 3.0
-    """A JVM repeats the case for so long before it counts, other targets run it once; None: no."""
+    """A JVM first repeats the case for at least so long, other targets run it once; None: no."""
     is_goal: bool = False
     """Whether `python -m benchmarks goals` runs it."""
     is_final: bool = False

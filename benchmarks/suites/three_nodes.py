@@ -84,9 +84,9 @@ CLUSTER: Final = Suite(
     "cluster",
     [MINIKAFKA, KAFKA],
     [
-        _goal("1 KiB, batches of 1 MB", partial(produce, 1024, LARGE_BATCH_BYTES, 1), 5),
-        _goal("1 KiB, batches of 16 KB", partial(produce, 1024, SMALL_BATCH_BYTES, 1), 8),
-        _goal("one record", partial(latency, "all"), 20),
+        _goal("one record", partial(latency, "all"), 30),
+        _goal("1 KiB, batches of 16 KB", partial(produce, 1024, SMALL_BATCH_BYTES, 1), 30),
+        _goal("1 KiB, batches of 1 MB", partial(produce, 1024, LARGE_BATCH_BYTES, 1), 10),
         _goal("one record beside 1,000 idle partitions", partial(_beside_idle, 1), 0),
         Case(
             "one record beside 10,000 idle partitions",
