@@ -152,10 +152,11 @@ def broker(tmp_path: Path) -> Iterator[Broker]:
         yield node
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def shared_broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Broker]:
-    """A node for tests that only need some broker and topics of their own.
+    """A node for the tests of one file that only need some broker and topics of their own.
 
+    Files do not share it: which of them run in one process varies, and their names could collide.
     It deletes no records, because some tests write old timestamps.
     """
     data_dir = tmp_path_factory.mktemp("shared") / "node-1"
