@@ -89,8 +89,7 @@ scenarios: $(VENV)/.dev kafka ## play all group scenarios with three clients, on
 	$(LONG_RUN) tests/kafka/test_group_scenarios.py tests/kafka/test_group_tools.py $(ARGS)
 
 fuzz: $(VENV)/.dev ## send a million malformed inputs to each parser (one parser: ARGS="--seconds 30 requests")
-	@$(BIN)/pip install --quiet --disable-pip-version-check '.[fuzz]' 2> /dev/null \
-		|| echo "atheris cannot be installed here"
+	@$(INSTALL) '.[fuzz]' 2> /dev/null || echo "atheris cannot be installed here"
 	$(BIN)/python -m tests.fuzz $(ARGS)
 
 crash: $(VENV)/.dev ## start from a million disk states after a power cut, and check for lost records
