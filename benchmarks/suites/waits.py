@@ -88,14 +88,15 @@ def _aborts(cluster: Cluster, effort: Effort) -> Rounds:
             file.writelines(_aborted_transactions(count))
         cluster.start()
         with cluster.connect() as connection:
-            fetches = _fetches(connection, topic, 1 + 2 * count)
+            fetches = _fetches(connection, topic, count)
         yield from _waits(cluster, *fetches)
 
 
-def _fetches(connection: wire.Connection, topic: str, end_offset: int) -> list[FetchRequest]:
+def _fetches(connection: wire.Connection, topic: str, aborts: int) -> list[FetchRequest]:
     """Return the requests that read a partition: a broker may end a response early."""
     fetches: list[FetchRequest] = []
-    offset = 0
+    aborted: set[int] = set()
+    offset, end_offset = 0, 1 + 2 * aborts
 
     def has_reached_end() -> bool:
         nonlocal offset
@@ -104,11 +105,14 @@ def _fetches(connection: wire.Connection, topic: str, end_offset: int) -> list[F
         (partition,) = connection.ask(request, FetchResponse).responses[0].partitions
         if partition.last_stable_offset == end_offset:
             fetches.append(request)
+            aborted.update(each.first_offset for each in partition.aborted_transactions or ())
             *_, last = iterate_batches(partition.records)
-            offset = read_header(last).base_offset + 1
+            offset = read_header(last).next_offset
         return offset == end_offset
 
     wire.wait_until(has_reached_end, "the recovery of the aborts")
+    if len(aborted) != aborts:
+        raise wire.BrokerError(f"{len(aborted)} of {aborts} aborted transactions are listed")
     return fetches
 
 

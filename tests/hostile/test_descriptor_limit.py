@@ -1,6 +1,5 @@
 """At the limit of open files: new connections are refused, and who is there is served."""
 
-import os
 import re
 import resource
 import socket
@@ -23,9 +22,7 @@ SOCKETS = 120
 
 @pytest.mark.skipif(not hasattr(resource, "prlimit"), reason="only Linux limits another process")
 def test_more_sockets_than_files_may_be_open_harm_nobody_who_is_there(tmp_path):
-    # With an environment, the node is not forked. It would refuse the variables of the long run.
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("MINIKAFKA_")}
-    node = Broker(data_dir=tmp_path / "node-1", environment=environment)
+    node = Broker(data_dir=tmp_path / "node-1", environment={"NOT_FORKED": "1"})
     node.launch()
     resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (LIMIT, LIMIT))  # before Python has started
     node.wait_until_ready()
