@@ -24,6 +24,10 @@ from ..protocol.primitives import ProtocolError
 
 SHARED_BUFFER_BYTES = 128 << 10
 POOL_KEEPS_BYTES = 8 << 20
+LARGE_FRAME_BYTES = 2 << 20
+SHARE_FOR_LARGE_FRAMES = 0.75
+"""Larger frames may fill only this part of the limit. Otherwise a few clients that never finish
+them would block all producers, whose requests have up to 1 MiB by default."""
 MOVED_FROM_BYTES = 32 << 10
 """A partial frame with more bytes than this gets its own buffer; smaller parts are copied."""
 _LEAST_POOLED_BYTES = 64 << 10
@@ -44,7 +48,8 @@ class FrameBuffers:
     def take(self, size: int) -> bytearray | None:
         """Return a buffer of at least `size` bytes, or None if the limit is reached."""
         capacity = _capacity(size)
-        if self.taken_bytes and self.taken_bytes + capacity > self.limit_bytes:
+        share = SHARE_FOR_LARGE_FRAMES if capacity > LARGE_FRAME_BYTES else 1
+        if self.taken_bytes and self.taken_bytes + capacity > self.limit_bytes * share:
             return None
         self.taken_bytes += capacity
         free = self._free.get(capacity)
@@ -59,15 +64,21 @@ class FrameBuffers:
         return bool(self._waiting)
 
     def give_back(self, buffer: bytearray) -> None:
-        """Return a buffer to the pool, and let the waiting connections try again."""
+        """Return a buffer to the pool, and let the waiting connections try again.
+
+        They can take it even if the pool is full. A new buffer would be allocated while the caller
+        still has this one, and both together would exceed the limit.
+        """
         capacity = len(buffer)
         self.taken_bytes -= capacity
-        if self._free_bytes + capacity <= POOL_KEEPS_BYTES:
-            self._free.setdefault(capacity, []).append(buffer)
-            self._free_bytes += capacity
+        free = self._free.setdefault(capacity, [])
+        free.append(buffer)
+        self._free_bytes += capacity
         waiting, self._waiting = self._waiting, []
         for retry in waiting:
             retry()
+        if free and self._free_bytes > POOL_KEEPS_BYTES:
+            self._free_bytes -= len(free.pop())
 
     def free_unused(self) -> None:
         """Free the unused buffers, which only avoid page faults during bursts."""

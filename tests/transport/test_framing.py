@@ -215,6 +215,14 @@ def test_a_connection_without_a_buffer_stalls_until_there_is_one():
     assert buffers.taken_bytes == 0
 
 
+def test_large_frames_leave_room_for_those_of_usual_producers():
+    buffers = FrameBuffers(128 * MEBIBYTE)
+    large = [buffers.take(16 * MEBIBYTE) for _ in range(8)]
+    assert [each is not None for each in large] == [True] * 6 + [False] * 2
+    usual = [buffers.take(MEBIBYTE + 100) for _ in range(17)]
+    assert [each is not None for each in usual] == [True] * 16 + [False]
+
+
 def test_one_frame_always_gets_a_buffer_despite_the_limit():
     buffers = FrameBuffers(1000)
     frame = frame_of(MEBIBYTE)
@@ -231,6 +239,19 @@ def test_each_wait_calls_back_once():
         assert buffer is not None
         buffers.give_back(buffer)
     assert asked == [1]
+
+
+def test_a_waiting_connection_gets_the_returned_buffer_instead_of_more_memory():
+    size = 2 * POOL_KEEPS_BYTES
+    buffers = FrameBuffers(size)
+    first = buffers.take(size)
+    assert first is not None
+    taken: list[bytearray | None] = []
+    buffers.wait(lambda: taken.append(buffers.take(size)))
+    buffers.give_back(first)
+    assert taken[0] is first
+    buffers.give_back(first)  # Nobody waits, and it is too large for the pool.
+    assert buffers.take(size) is not first
 
 
 def test_a_callback_can_wait_again():
