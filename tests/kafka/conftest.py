@@ -31,6 +31,17 @@ def kafka_with_groups(apache_kafka: ApacheKafka) -> ApacheKafka:
     return apache_kafka
 
 
+@pytest.fixture
+def empty_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKafka]:
+    """A node for one test. The shared one cannot be emptied while killed members are in groups."""
+    _need_apache_kafka()
+    node = ApacheKafka(tmp_path_factory.mktemp("empty-kafka"))
+    try:
+        yield node.start()
+    finally:
+        node.stop()
+
+
 @pytest.fixture(scope="package")
 def kafka_tools() -> Iterator[KafkaTools]:
     """Apache Kafka's consumer and DumpLogSegments."""

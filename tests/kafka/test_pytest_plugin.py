@@ -2,16 +2,14 @@
 
 from pathlib import Path
 
-from minikafka.testing.external import ExternalKafka
 from minikafka.testing.pytest_plugin import EXTERNAL
 
 from ..testing.test_pytest_plugin import RECORDS, run_pytest
 from .apache_kafka import ApacheKafka
 
 
-def test_the_same_tests_run_against_apache_kafka(tmp_path: Path, apache_kafka: ApacheKafka):
-    ExternalKafka(apache_kafka.bootstrap_servers).reset()  # Other tests use this node as well.
-    external = {EXTERNAL: apache_kafka.bootstrap_servers}
+def test_the_same_tests_run_against_apache_kafka(tmp_path: Path, empty_kafka: ApacheKafka):
+    external = {EXTERNAL: empty_kafka.bootstrap_servers}
     output = run_pytest(tmp_path, RECORDS, "-rs", **external)
     assert "3 passed, 1 skipped" in output
     assert "`kill` needs" in output
