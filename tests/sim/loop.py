@@ -17,6 +17,8 @@ from itertools import count, groupby
 from random import Random
 from typing import Any, NoReturn
 
+from minikafka.client.process_end import sigterm
+
 from .network import Network
 from .process import PROCESS, Process
 from .trace import Trace
@@ -174,6 +176,10 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         self.close()
         for process in self.processes:
             process.close_tasks()
+        # Producers of killed processes were never closed, and would keep this simulation in memory.
+        for producer, (loop, _) in list(sigterm._in_loop.items()):
+            if loop is self:
+                sigterm.discard(producer)
 
 
 def _make_task(loop: Any, coroutine: Any, **options: Any) -> asyncio.Task[Any]:

@@ -1,6 +1,8 @@
 """Tests a simulated machine with a real node: each way to end it, and the restart."""
 
 import asyncio
+import gc
+import weakref
 from collections.abc import Awaitable, Callable
 from random import Random
 
@@ -77,6 +79,21 @@ def test_acknowledged_records_survive_a_restart(way):
         assert served.machine.lives == 2
 
     Served().run(test)
+
+
+def test_a_producer_that_is_never_closed_does_not_keep_its_simulation_in_memory():
+    async def test(served: Served) -> None:
+        await Producer(bootstrap_servers=ADDRESS, random=Random(2)).start()
+
+    def run() -> weakref.ref[SimulatedLoop]:
+        served = Served()
+        served.run(test)
+        return weakref.ref(served.loop)
+
+    first = run()
+    run()  # The client keeps its last loop until the next one.
+    gc.collect()
+    assert first() is None
 
 
 def test_a_paused_node_responds_after_it_continues():
