@@ -28,7 +28,7 @@ BIN := $(VENV)/bin
 INSTALL := rm -rf build && $(BIN)/pip install --quiet --disable-pip-version-check --editable
 NPM_INSTALL := npm install --silent --ignore-scripts
 PROGRAMS := .ci/programs
-LONG_RUN := $(BIN)/pytest --long -s
+LONG_RUN := $(BIN)/pytest --long -s -o faulthandler_timeout=0
 
 # The jars of Apache Kafka, for tests/kafka. They are outside the checkout, so that several checkouts
 # share them; tests/kafka/apache_kafka.py has the same default.
