@@ -1,6 +1,7 @@
 """Apache Kafka, for all tests in this folder."""
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -10,17 +11,12 @@ from .apache_kafka import GROUP_SETTINGS, ApacheKafka, KafkaTools, missing
 @pytest.fixture(scope="package")
 def apache_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKafka]:
     """A node of Apache Kafka."""
-    _need_apache_kafka()
-    node = ApacheKafka(
+    yield from _running(
         tmp_path_factory.mktemp("apache-kafka"),
         is_secure=True,
         group_share_heartbeat_interval_ms="100",
         **GROUP_SETTINGS,
     )
-    try:
-        yield node.start()
-    finally:
-        node.stop()
 
 
 @pytest.fixture(scope="module")
@@ -34,12 +30,7 @@ def kafka_with_groups(apache_kafka: ApacheKafka) -> ApacheKafka:
 @pytest.fixture
 def empty_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKafka]:
     """A node for one test. The shared one cannot be emptied while killed members are in groups."""
-    _need_apache_kafka()
-    node = ApacheKafka(tmp_path_factory.mktemp("empty-kafka"))
-    try:
-        yield node.start()
-    finally:
-        node.stop()
+    yield from _running(tmp_path_factory.mktemp("empty-kafka"))
 
 
 @pytest.fixture(scope="package")
@@ -49,6 +40,15 @@ def kafka_tools() -> Iterator[KafkaTools]:
     tools = KafkaTools()
     yield tools
     tools.close()
+
+
+def _running(directory: Path, **options) -> Iterator[ApacheKafka]:
+    _need_apache_kafka()
+    node = ApacheKafka(directory, **options)
+    try:
+        yield node.start()
+    finally:
+        node.stop()
 
 
 def _need_apache_kafka() -> None:
