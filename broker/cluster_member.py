@@ -6,6 +6,7 @@
     ReplicaFetcher         fetches the partitions that this node follows
     IsrChanges             asks the controller for the ISRs that the leaders on this node propose
     LeaderlessPartitions   reports the ends of the logs that have no leader
+    FaultyReplicas         gives up replicas that are damaged or have no room
     timer                  removes slow followers from ISRs, twice in `replica.lag.time.max.ms`
 
 The start waits until there is a quorum, and logs every few seconds what it is waiting for.
@@ -39,6 +40,7 @@ from .controller.configs import LiveConfig
 from .controller.controller import Controller, ControllerUnavailable
 from .controller.features import ANNOUNCED_FEATURES, FORMAT_WITH_VOTER_CHANGES
 from .controller.records import BrokerState
+from .faulty_replicas import FaultyReplicas
 from .leaderless import LeaderlessPartitions
 from .process import WallClock
 from .raft.messages import NO_NODE
@@ -270,7 +272,7 @@ class ClusterMember:
         self._changes: IsrChanges | None = None
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._delay_log: asyncio.Task[None] | None = None
-        self._reporting: asyncio.Task[None] | None = None
+        self._reporting: list[asyncio.Task[None]] = []
 
     @property
     def broker_epoch(self) -> int:
@@ -391,7 +393,10 @@ class ClusterMember:
         leaderless = LeaderlessPartitions(
             config.node_id, lambda: session.epoch, self._controller, replicas
         )
-        self._reporting = self._loop.create_task(leaderless.run())
+        faulty = FaultyReplicas(
+            config.node_id, lambda: session.epoch, self._controller, replicas, self._replica_host
+        )
+        self._reporting = [self._loop.create_task(each.run()) for each in (leaderless, faulty)]
 
     async def leave(self) -> None:
         """Hand over the leadership of this node's partitions to other brokers before a shutdown."""
@@ -406,7 +411,8 @@ class ClusterMember:
     async def stop(self) -> None:
         """Stop the heartbeats, the replication and all timers."""
         self._delay_log = await _cancelled(self._delay_log)
-        self._reporting = await _cancelled(self._reporting)
+        while self._reporting:
+            await _cancelled(self._reporting.pop())
         for timer in self._timers.values():
             timer.cancel()
         for part in (self._fetcher, self._changes, self._session):

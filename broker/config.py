@@ -411,6 +411,14 @@ class BrokerConfig:
         "while a replica is out of sync; a replica that misses some copies the partition again",
         minimum=0,
     )
+    log_verify_interval_ms: int = option(
+        7 * DAY_MS,
+        "time between the starts of two background passes, which verify the files of all replicas",
+        minimum=1,
+    )
+    log_verify_max_bytes_per_second: int = option(
+        32 << 20, "maximum rate at which the background pass reads", minimum=1024, is_dynamic=True
+    )
     log_cleaner_min_cleanable_ratio: float = option(
         0.5,
         "minimum ratio of uncompacted bytes to log size that triggers compaction",

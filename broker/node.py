@@ -58,9 +58,8 @@ from .handlers.context import Context
 from .handlers.forwarding import answer_forwarded
 from .installation import how_to_install
 from .log import checkpoints
-from .log.files import Files, StorageError, StorageFailed
+from .log.files import CorruptLog, Files, StorageError, StorageFailed
 from .log.log import FlushMode
-from .log.scan import CorruptLog
 from .network.control_port import ControlContext, ControlServer
 from .network.server import Server
 from .options import ConfigError, warn_of_no_effect

@@ -6,11 +6,11 @@
                              their topic or because they have moved to other nodes
     with each checkpoint     retries the partitions that were unavailable because the disk was full
 
-A damaged partition is unavailable, and nothing in it is changed. If it has other replicas, the
-damaged one is kept under another name and fetched again from the leader. This happens only after
-the controller has removed this replica from ISR and ELR; otherwise it could be elected without its
-records. A node with such a replica registers as one that may have lost records
-(`has_damaged_replica`).
+Nothing in a damaged partition is changed. It is unavailable if it cannot be opened, or has no other
+replica. If it has others, the damaged one is kept under another name and fetched again from the
+leader. This happens only after the controller has removed this replica from ISR and ELR; otherwise
+it could be elected without its records. A node that finds such a replica at its start registers as
+one that may have lost records (`has_damaged_replica`).
 """
 
 import asyncio
@@ -31,9 +31,8 @@ from .controller.records import (
 )
 from .coordinator.coordinators import Coordinators
 from .log.checkpoints import CorruptCheckpoint
-from .log.files import StorageError, StorageFailed
+from .log.files import CorruptLog, StorageError, StorageFailed
 from .log.offset_checkpoints import LogName, directory_name
-from .log.scan import CorruptLog
 from .raft.messages import NO_NODE
 from .raft.metadata_log import METADATA_LOG
 from .raft.records import MetadataRecord
@@ -48,6 +47,9 @@ DELETE_BATCH_SIZE = 50
 """Number of partitions to delete before other tasks run."""
 MAX_NAMES_LOGGED = 5
 """Maximum number of deleted partitions that one log line names."""
+REPLACE_MS = 10_000
+"""Minimum time between two replacements of a replica: its disk may damage each new copy."""
+SELF_REPAIR = "the node copies it again as soon as another replica leads"
 
 log = logging.getLogger("minikafka.hosting")
 
@@ -79,6 +81,8 @@ class ReplicaHost:
         self._replicas = replicas
         self._coordinators = coordinators
         self._fail = fail
+        self._replaced_ms: dict[LogName, int] = {}
+        replicas.on_damage = self._on_damage
 
     async def remove_deleted(
         self, find_deleted_topics: Callable[[Set[bytes]], Awaitable[Set[tuple[str, bytes]]]]
@@ -249,47 +253,90 @@ class ReplicaHost:
     def _open_and_add(self, topic: TopicImage, image: PartitionImage, config: TopicConfig) -> None:
         """Open a partition, or log why it is unavailable."""
         identity = PartitionIdentity(topic.name, topic.topic_id, image.index)
+        if self._is_damaged(identity.log_name):
+            self.replace_damaged([identity.log_name])
+            return
         try:
-            if self._is_damaged(identity.log_name) and not self._replace_damaged(identity, image):
-                return
-            opened = self._open(identity, image, config)
+            opened = self._store.open(identity, config)
             self._set_role(opened, image)
         except StorageFailed:
             raise
         except (CorruptLog, CorruptCheckpoint) as error:
-            directory = self._store.directory(identity.log_name)
-            remedy = f"stop the node, then run `minikafka log repair --dry-run {directory}`"
-            self._mark_unavailable(identity, ErrorCode.CORRUPT_MESSAGE, f"{error}; {remedy}")
+            self.has_damaged_replica |= len(image.replicas) > 1
+            self._replicas.faults.damaged_replicas += 1
+            self._mark_damaged(identity.log_name, error, len(image.replicas))
+            self.replace_damaged([identity.log_name])
         except StorageError as error:
             self._mark_unavailable(
-                identity, ErrorCode.KAFKA_STORAGE_ERROR, f"{error}; trying again soon"
+                identity.log_name, ErrorCode.KAFKA_STORAGE_ERROR, f"{error}; trying again soon"
             )
         else:
             opened.is_recreated = topic.name in self._image.deleted_names
             self._replicas.add(opened)
             self._notify_role_change(topic, opened)
 
-    def _open(
-        self, identity: PartitionIdentity, image: PartitionImage, config: TopicConfig
-    ) -> Partition:
-        """Open a partition; replace it by an empty one if it is damaged and that is allowed."""
-        try:
-            return self._store.open(identity, config)
-        except (CorruptLog, CorruptCheckpoint):
-            self.has_damaged_replica |= len(image.replicas) > 1
-            if not self._replace_damaged(identity, image):
-                raise
-            return self._store.open(identity, config)
+    def _on_damage(self, partition: Partition) -> None:
+        """Stop serving the only replica; otherwise let the controller decide."""
+        if partition.is_removed or partition.damage is None:
+            return
+        self._replicas.faults.damaged_replicas += 1
+        if len(partition.replicas) == 1:
+            self._remove(partition.log_name)
+            self._mark_damaged(partition.log_name, partition.damage, 1)
+            return
+        log.error("partition %s is damaged: %s; %s", partition, partition.damage, SELF_REPAIR)
+        if self.fetcher is not None:
+            self.fetcher.forget(partition)
+        self._replicas.faults.has_news.set()
 
-    def _replace_damaged(self, identity: PartitionIdentity, image: PartitionImage) -> bool:
-        """Rename a damaged replica, to fetch it again; return False if it could become leader."""
-        if image.leader == NO_NODE or self._node_id in (image.leader, *image.isr, *image.elr):
-            return False
-        aside = self._store.set_aside(identity.log_name)
+    def _mark_damaged(self, name: LogName, error: Exception, replica_count: int) -> None:
+        directory = self._store.directory(name)
+        command = f"stop the node, then run `minikafka log repair --skip --dry-run {directory}`"
+        remedy = command if replica_count == 1 else f"{SELF_REPAIR}. If none does, {command}"
+        self._mark_unavailable(name, ErrorCode.CORRUPT_MESSAGE, f"{error}; {remedy}")
+
+    def replace_damaged(self, names: Sequence[LogName]) -> None:
+        """Set damaged replicas aside and fetch them again, except those that could become leader.
+
+        If a replica has been open, the controller must have fenced its fetches first (see
+        `faulty_replicas.py`). Raises StorageFailed.
+        """
+        for name in names:
+            partition = self._replicas.find(*name)
+            if not (partition.damage if partition else self._is_damaged(name)):
+                continue
+            topic = self._image.topics.get(name[0])
+            image = topic.partitions.get(name[1]) if topic else None
+            if topic is None or image is None or image.leader == NO_NODE:
+                continue
+            if self._node_id in set(image.replicas) - {image.leader, *image.isr, *image.elr}:
+                self._replace(topic, image)
+
+    def _replace(self, topic: TopicImage, image: PartitionImage) -> None:
+        name, now_ms = (topic.name, image.index), self._replicas.now_ms()
+        self._replaced_ms = {
+            each: at_ms for each, at_ms in self._replaced_ms.items() if now_ms < at_ms + REPLACE_MS
+        }
+        if name in self._replaced_ms:
+            return
+        self._replaced_ms[name] = now_ms
+        self._remove(name)
+        try:
+            aside = self._store.set_aside(name)
+        except StorageFailed:
+            raise
+        except StorageError as error:
+            self._mark_damaged(name, error, len(image.replicas))
+            return
+        self._replicas.faults.replaced_replicas += 1
         log.error(
             "copying a damaged or missing replica from the leader; any old files are in %s", aside
         )
-        return True
+        self._open_and_add(topic, image, self._live.of_topic(topic))
+
+    def has_room(self) -> bool:
+        """Return whether the disk takes writes; raises StorageFailed."""
+        return self._store.has_room()
 
     def _is_known(self, name: LogName) -> bool:
         """Return whether this node has a replica of the partition, available or not."""
@@ -316,12 +363,13 @@ class ReplicaHost:
             self.fetcher.assign(partition)
         self._coordinators.role_changed(partition, len(topic.partitions))
 
-    def _mark_unavailable(self, identity: PartitionIdentity, code: ErrorCode, reason: str) -> None:
-        message = f"partition {directory_name(identity.log_name)} is unavailable: {reason}"
+    def _mark_unavailable(self, name: LogName, code: ErrorCode, reason: str) -> None:
+        message = f"partition {directory_name(name)} is unavailable: {reason}"
         unserved = Unserved(code, message)
-        if self._replicas.unserved.get(identity.log_name) != unserved:  # Retries are not logged.
+        if self._replicas.unserved.get(name) != unserved:  # Retries are not logged.
             log.error("%s", message)
-        self._replicas.unserved[identity.log_name] = unserved
+        self._replicas.unserved[name] = unserved
+        self._replicas.faults.has_news.set()
 
     def retry_unavailable(self) -> None:
         """Try again to open the partitions that could not be opened because the disk was full."""

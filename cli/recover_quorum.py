@@ -13,8 +13,7 @@ import click
 
 from ..broker.data_dir import LOCK_FILE
 from ..broker.log import checkpoints
-from ..broker.log.files import Files, StorageError
-from ..broker.log.scan import CorruptLog
+from ..broker.log.files import CorruptLog, Files, StorageError
 from ..broker.quorum_recovery import QuorumRecovery, forget_metadata
 from ..broker.raft.messages import UnknownRecord
 from ..broker.raft.peers import ForeignDirectory

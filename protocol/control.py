@@ -19,6 +19,7 @@ Nodes also send these requests; those below the line only to the active controll
     Heartbeat           ->  HeartbeatAnswer      keep its registration alive
     AlterPartition      ->  AlteredPartitions    change the in-sync replicas
     ReportLogEnds       ->  Done                 for partitions without a leader
+    ReportFaults        ->  Done                 give up damaged or full replicas
     ReserveProducerIds  ->  ReservedProducerIds
     CreateOffsetsTopic  ->  Done                 create a topic that a client needs
     CreateTransactionsTopic  ->  Done            the same for transactions
@@ -467,6 +468,24 @@ class ReportLogEnds:
     log_ends: tuple[LogEnd, ...]
 
 
+class FaultyReplica(NamedTuple):
+    """A replica that is damaged, or else cannot be written."""
+
+    topic_id: bytes
+    partition: int
+    is_damaged: bool
+
+
+@dataclass(frozen=True, slots=True)
+class ReportFaults:
+    """A broker's faulty replicas, which others should replace, and whether its disk is full."""
+
+    broker_id: int
+    broker_epoch: int
+    is_full: bool
+    replicas: tuple[FaultyReplica, ...]
+
+
 @dataclass(frozen=True, slots=True)
 class ReserveProducerIds:
     """Reserve a range of producer ids for this broker."""
@@ -558,8 +577,9 @@ NODE_REQUESTS: Final[Known] = {
     each.__name__: each
     for each in (
         *(Hello, Proof, WhoVotes),
-        *(RegisterBroker, Heartbeat, AlterPartition, ReportLogEnds, ReserveProducerIds),
-        *(CreateOffsetsTopic, CreateTransactionsTopic, AutoCreateTopics, Forward),
+        *(RegisterBroker, Heartbeat, AlterPartition, ReportLogEnds, ReportFaults),
+        *(ReserveProducerIds, CreateOffsetsTopic, CreateTransactionsTopic, AutoCreateTopics),
+        Forward,
     )
 }
 """Requests between nodes; those that change anything are handled only by the active controller."""

@@ -271,14 +271,16 @@ class SocketOutbox:
         head = self._queue[0]
         if isinstance(head, BYTES_LIKE):
             return os.writev(self._descriptor, self._vector())
-        sent = os.sendfile(
-            self._descriptor,
-            head.file.fileno(),
-            head.position + self._head_sent_bytes,
-            len(head) - self._head_sent_bytes,
-        )
-        if sent == 0 and len(head) > self._head_sent_bytes:
-            raise OSError("the file is shorter than the range to send")
+        start, size = self._head_sent_bytes, len(head) - self._head_sent_bytes
+        try:
+            sent = os.sendfile(self._descriptor, head.file.fileno(), head.position + start, size)
+            if sent == 0 < size:
+                raise OSError("the file is shorter than the range to send")
+        except (BlockingIOError, ConnectionError):
+            raise
+        except OSError:
+            _read_range(head, start, min(size, PIECE_BYTES))  # Its owner learns of a bad file.
+            raise
         return sent
 
     def _vector(self) -> list[Buffer]:

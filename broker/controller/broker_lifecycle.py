@@ -6,6 +6,7 @@
                              complete_registration, upgrade_format
     AlterPartition           alter_partition                               AlteredPartitions
     ReportLogEnds            elect_longest_logs                            Done
+    ReportFaults             remove_faulty                                 Done
     ReserveProducerIds       reserve_producer_ids                          ReservedProducerIds
     AutoCreateTopics         create_topic or create_internal_topic,        Done
                              for each that does not exist
@@ -35,6 +36,7 @@ from ...protocol.control import (
     Refused,
     RegisterBroker,
     Registered,
+    ReportFaults,
     ReportLogEnds,
     ReservedProducerIds,
     ReserveProducerIds,
@@ -56,6 +58,7 @@ from .command import CommandResult
 from .configs import LiveConfig
 from .controller import Command, Controller
 from .elections import balance, elect_longest_logs
+from .faults import remove_faulty
 from .features import upgrade_format
 from .image import BrokerImage, Image
 from .isr import alter_partition
@@ -79,11 +82,14 @@ class BrokerLifecycle:
         self._fencing_timer: asyncio.TimerHandle | None = None
         self._balancing_timer: asyncio.TimerHandle | None = None
         self._tasks: set[asyncio.Task[None]] = set()
+        self._full_brokers: set[int] = set()
+        """The brokers whose disks are full, as they have reported to this controller."""
         controller.request_handlers |= {
             RegisterBroker: self._register,
             Heartbeat: self._heartbeat,
             AlterPartition: self._alter_partition,
             ReportLogEnds: self._take_log_ends,
+            ReportFaults: self._take_faults,
             ReserveProducerIds: self._reserve_producer_ids,
             CreateOffsetsTopic: self._create_offsets_topic,
             CreateTransactionsTopic: self._create_transactions_topic,
@@ -111,6 +117,7 @@ class BrokerLifecycle:
     def end(self) -> None:
         """Stop: this node is no longer the active controller, or shuts down."""
         self._liveness = None
+        self._full_brokers.clear()
         for timer in (self._fencing_timer, self._balancing_timer):
             if timer is not None:
                 timer.cancel()
@@ -187,6 +194,18 @@ class BrokerLifecycle:
             lambda _: self._done(),
         )
 
+    async def _take_faults(self, request: ReportFaults, connection: Any) -> Any:
+        del connection
+        broker_id, full = request.broker_id, self._full_brokers
+        error_code = check_broker_epoch(self._controller.image, broker_id, request.broker_epoch)
+        if error_code:
+            return _refusal(error_code)
+        (full.add if request.is_full else full.discard)(broker_id)
+        return await self._execute(
+            lambda image: remove_faulty(image, self._live.config, request, full),
+            lambda _: self._done(),
+        )
+
     async def _alter_partition(self, request: AlterPartition, connection: Any) -> Any:
         del connection
         return await self._execute(
@@ -260,6 +279,7 @@ class BrokerLifecycle:
             return
         match record:
             case BrokerRegistered():
+                self._full_brokers.discard(record.broker_id)
                 broker = self._controller.image.brokers.get(record.broker_id)
                 if broker is not None and broker.epoch == record.epoch:
                     self._open_session(self._liveness, broker, offset)
@@ -330,8 +350,10 @@ class BrokerLifecycle:
         self._schedule_balancing()
 
     async def _balance_leaders(self) -> None:
-        log_ends = self._controller.log_ends
-        await self._controller.submit(lambda image: balance(image, self._live.config, log_ends))
+        log_ends, full = self._controller.log_ends, self._full_brokers
+        await self._controller.submit(
+            lambda image: balance(image, self._live.config, log_ends, full)
+        )
 
     def _start_task(self, work: Coroutine[Any, Any, None], purpose: str) -> None:
         task = asyncio.get_running_loop().create_task(work, name=purpose)

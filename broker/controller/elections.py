@@ -10,7 +10,7 @@ A partition without a replica in ISR or ELR gets a leader when all brokers have 
 their log (`elect_longest_logs`).
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Set
 from dataclasses import replace
 from itertools import islice
 
@@ -75,15 +75,19 @@ def elect_longest_logs(
     return CommandResult(records)
 
 
-def balance(image: Image, config: BrokerConfig, log_ends: LogEnds) -> CommandResult:
+def balance(
+    image: Image, config: BrokerConfig, log_ends: LogEnds, full_brokers: Set[int] = frozenset()
+) -> CommandResult:
     """Elect the preferred leaders that are available, and any leader for partitions without one.
 
     The latter is for topics that allowed unclean elections only after they had lost their leader.
+    No leadership returns to a broker whose disk is full.
     """
     changes = (
         record
         for topic, before in all_partitions(image)
         if before.leader != before.replicas[0]
+        if before.leader == NO_NODE or before.replicas[0] not in full_brokers
         for record in _election_records(
             image, config, topic, before, _election_type(before), log_ends
         )

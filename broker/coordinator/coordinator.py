@@ -15,8 +15,7 @@ from typing import Generic, TypeVar
 
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from ..log.files import StorageError
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, StorageError
 from ..replica.partition import Partition
 from .node_parts import NodeParts
 from .shard import Shard, partition_of

@@ -11,9 +11,8 @@ from ...protocol.api.fetch import (
     NodeEndpoint,
 )
 from ...protocol.errors import ErrorCode
-from ..log.files import StorageError
+from ..log.files import CorruptLog, StorageError
 from ..log.log import OffsetOutOfRange
-from ..log.scan import CorruptLog
 from ..replica.partition import Partition
 from .context import Context
 from .exchange import Exchange
@@ -59,7 +58,7 @@ def failed_read(
         return refusal(asked, ErrorCode.OFFSET_OUT_OF_RANGE, partition.log.log_start_offset)
     log.error("cannot read %s at offset %d: %s", partition, asked.fetch_offset, error)
     partition.counters.failed_fetches += 1
-    return refusal(asked, unreadable(error))
+    return refusal(asked, unreadable(partition, error))
 
 
 def diverging(partition: Partition, epoch: int, end_offset: int) -> FetchResponsePartition:

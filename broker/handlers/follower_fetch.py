@@ -163,8 +163,11 @@ class FollowerFetch:
         if error := partition.refuse_as_leader(asked.current_leader_epoch):
             return refusal(asked, error)
         max_bytes = min(asked.partition_max_bytes, left_bytes)
+        replica_id = self._session.owner[0]
         try:
-            records = log.read(asked.fetch_offset, max_bytes, log.written_offset, is_first)
+            records = leading.read_for(
+                partition, replica_id, asked.fetch_offset, max_bytes, is_first
+            )
         except READ_ERRORS as problem:
             return failed_read(asked, partition, problem)
         partition.end_watchers[followed] = None
@@ -177,7 +180,7 @@ class FollowerFetch:
             records=b"" if records is None else records,  # pyright: ignore[reportArgumentType]
         )
         if records is not None:
-            replica_id, is_empty = self._session.owner[0], asked.last_fetched_epoch == NO_EPOCH
+            is_empty = asked.last_fetched_epoch == NO_EPOCH
             purged = leading.purged_offset_for(partition, replica_id, is_empty=is_empty)
             answer.snapshot_id = SnapshotId(end_offset=purged)
             partition.counters.replicated_bytes_out += records.length

@@ -31,8 +31,7 @@ from ...protocol.api.list_offsets import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from ..log.files import StorageError
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, StorageError
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
 from .context import Context
@@ -112,7 +111,7 @@ async def _answer(
             answer.error_code = ErrorCode.CORRUPT_MESSAGE
         except (CorruptLog, StorageError) as error:
             log.error("cannot look up an offset by timestamp in %s: %s", partition, error)
-            answer.error_code = unreadable(error)
+            answer.error_code = unreadable(partition, error)
     return answer
 
 

@@ -29,8 +29,7 @@ from ...protocol.api.share_fetch import (
 )
 from ...protocol.errors import ErrorCode
 from ..controller.image import Image
-from ..log.files import StorageError
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, StorageError
 from ..share.partition import Delivery, SharePartition, Wanted
 from ..share.sessions import MAX_UNKNOWN_PARTITIONS, ShareSession
 from ..share.state import SharePartitionKey
@@ -238,7 +237,7 @@ class ShareFetch(ShareRequest):
                 message = "cannot read %s for a share group: %s"
                 self._context.refusals.warn(log, share.key, message, share.partition, error)
                 share.partition.counters.failed_fetches += 1
-                self._refuse(share.key, unreadable(error))
+                self._refuse(share.key, unreadable(share.partition, error))
                 continue
             if delivery is None:
                 continue

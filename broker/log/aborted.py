@@ -15,6 +15,8 @@ from bisect import bisect_left
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from ...protocol.crc32c import crc32c
+
 _ENTRY: Final = struct.Struct(">hqqqq")
 _VERSION: Final = 0
 _BLOCK: Final = 256
@@ -102,6 +104,14 @@ class AbortedTransactions:
         """Return the .txnindex file of the segment with these offsets."""
         first, after = self._index_of(start_offset), self._index_of(end_offset)
         return bytes(self._entries[first * _ENTRY.size : after * _ENTRY.size])
+
+    def checksum(self, start_offset: int, end_offset: int) -> int:
+        """Return the CRC-32C of the transactions that end in [start_offset, end_offset)."""
+        if not self._entries:
+            return 0
+        first, after = self._index_of(start_offset), self._index_of(end_offset)
+        with memoryview(self._entries) as entries:
+            return crc32c(entries[first * _ENTRY.size : after * _ENTRY.size])
 
     def _index_of(self, offset: int) -> int:
         """Return the index of the first transaction that ends at or above `offset`."""

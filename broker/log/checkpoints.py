@@ -56,7 +56,7 @@ from itertools import pairwise
 from typing import NamedTuple, TypeAlias, TypeVar, cast
 
 from ...protocol.crc32c import crc32c
-from .files import Files
+from .files import CorruptLog, Files
 
 RECOVERY_POINT = "recovery-point-offset-checkpoint"
 HIGH_WATERMARK = "replication-offset-checkpoint"
@@ -110,7 +110,7 @@ class ProducerEntry(NamedTuple):
 def load(files: Files, path: str, decode: Callable[[bytes], Content]) -> Content | None:
     """Return the decoded content of the file at `path`; None if it does not exist.
 
-    Raises CorruptCheckpoint, with the path, if the content is invalid.
+    Raises CorruptCheckpoint, with the path, if the content is invalid or unreadable.
     """
     try:
         return decode(files.read_bytes(path))
@@ -118,6 +118,8 @@ def load(files: Files, path: str, decode: Callable[[bytes], Content]) -> Content
         return None
     except CorruptCheckpoint as error:
         raise CorruptCheckpoint(f"cannot use {path}: {error}") from None
+    except CorruptLog as error:
+        raise CorruptCheckpoint(f"cannot use {path}: {error.reason}") from None
 
 
 def is_clean_shutdown(files: Files, directory: str) -> bool:

@@ -53,12 +53,10 @@ from ...protocol.batch import BatchHeader, read_header
 from ...protocol.primitives import Buffer
 from .aborted import AbortedTransaction, encode_aborted
 from .compaction import PAUSE, DirtyPart, Survival, TransactionFilter, group_segments
-from .files import File, Files, StorageError, StorageFailed
+from .files import File, StorageError, StorageFailed
 from .log import Log
-from .scan import CorruptLog, scan
 from .segment import CLEANED_ENDING, SWAP_ENDING, Batch, Segment
 
-NO_EPOCH = -1
 WRITE_BYTES = 256 * 1024
 """Compacted batches are collected until they have this size, and then written together."""
 
@@ -74,9 +72,8 @@ class _SegmentDeleted(Exception):
 class Round:
     """One compaction of one log. Run `steps`; then the log is compacted up to `cleaned_offset`."""
 
-    def __init__(self, files: Files, log: Log, part: DirtyPart, survival: Survival) -> None:
+    def __init__(self, log: Log, part: DirtyPart, survival: Survival) -> None:
         """Prepare a round; `survival.newest` must be empty, and start where the dirty part does."""
-        self._files = files
         self._log = log
         self._part = part
         self._survival = survival
@@ -139,11 +136,9 @@ class Round:
         self, group: Sequence[Segment], transactions: TransactionFilter
     ) -> Generator[Sequence[File | str], None, bool]:
         """Replace `group` by one compacted segment; return False if it is no longer in the log."""
-        log, interval_bytes = self._log, self._log.options.index_interval_bytes
+        log = self._log
         size_bytes = sum(segment.size_bytes for segment in group)
-        cleaned = Segment.create(
-            self._files, log.directory, group[0].base_offset, interval_bytes, CLEANED_ENDING
-        )
+        cleaned = log.create_segment(group[0].base_offset, CLEANED_ENDING)
         try:
             purged_offset = yield from self._write(cleaned, group, transactions)
             cleaned.next_offset = group[-1].next_offset
@@ -188,11 +183,8 @@ class Round:
         if not self._log.holds([segment]):
             raise _SegmentDeleted
         # A separate File, since the segment may rest or be deleted between two steps.
-        file = self._files.open(segment.path("log"))
-        for position, header in scan(file, segment.base_offset, NO_EPOCH):
-            if header.next_offset > segment.next_offset:
-                reason = f"a batch ends at offset {header.last_offset}, in the next segment"
-                raise CorruptLog(file.path, position, reason)
+        file = segment.open_file()
+        for position, header in segment.verified(file, 0, segment.base_offset):
             ends_segment = position + header.size_bytes == file.size_bytes
             yield file.pread(header.size_bytes, position), header, ends_segment
 

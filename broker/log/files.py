@@ -29,6 +29,7 @@ Invariants:
   that no batch ever follows half a batch (KAFKA-10778).
 - A failed fsync is final. The kernel may have marked the lost pages as clean, and then a second
   fsync succeeds without writing them. So every later flush raises StorageFailed immediately.
+- A failed read concerns one file. It raises CorruptLog, as wrong content does.
 - A File stays open while it is referenced: a response or a flush can finish after the segment was
   deleted.
 - Directories have mode 0700, files 0600. A directory may be a symbolic link, a file may not.
@@ -83,6 +84,16 @@ class DiskFull(StorageError):
 
 class StorageFailed(StorageError):
     """The disk failed: the content of the file is unknown, and the node must stop."""
+
+
+class CorruptLog(Exception):
+    """A file has invalid content at `position`, or the disk cannot read it. It was not changed."""
+
+    def __init__(self, path: str, position: int, reason: str) -> None:
+        super().__init__(f"{path} is corrupt at position {position}: {reason}")
+        self.path = path
+        self.position = position
+        self.reason = reason
 
 
 def storage_error(error: OSError, failure: str) -> StorageError:
@@ -146,13 +157,15 @@ SYSTEM_CALLS = SystemCalls()
 class File:
     """An open file, which can be appended to, read at any position, and truncated."""
 
-    __slots__ = ("_calls", "_descriptor", "path", "size_bytes")
+    __slots__ = ("_calls", "_descriptor", "has_failed", "path", "size_bytes")
 
     def __init__(self, path: str, descriptor: int, calls: SystemCalls = SYSTEM_CALLS) -> None:
         self.path = path
         self._descriptor = descriptor
         self._calls = calls
         self.size_bytes = calls.fstat(descriptor).st_size
+        self.has_failed = False
+        """Whether a read has failed, or has found fewer bytes than the file should have."""
 
     def append(self, chunks: Sequence[Buffer]) -> None:
         """Append all `chunks`, or raise StorageError and append none."""
@@ -178,14 +191,20 @@ class File:
         try:
             return self._calls.pread(self._descriptor, count, position)
         except OSError as error:
-            raise storage_error(error, f"cannot read {self.path}") from error
+            raise self._read_error(error, position) from error
 
     def pread_into(self, buffer: bytearray | memoryview, position: int) -> int:
         """Read into `buffer` from `position`; return the bytes read, fewer only at the end."""
         try:
             return self._calls.preadv(self._descriptor, [buffer], position)
         except OSError as error:
-            raise storage_error(error, f"cannot read {self.path}") from error
+            raise self._read_error(error, position) from error
+
+    def _read_error(self, error: OSError, position: int) -> StorageError | CorruptLog:
+        if error.errno in _SHORTAGE_ERRORS:
+            return storage_error(error, f"cannot read {self.path}")
+        self.has_failed = True
+        return CorruptLog(self.path, position, f"the disk cannot read it: {error.strerror}")
 
     def truncate(self, size_bytes: int) -> None:
         """Shorten the file to `size_bytes`; raises StorageFailed if that is not possible."""

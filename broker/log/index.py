@@ -19,6 +19,9 @@ crash loses them, and log recovery, which reads the segment anyway, rebuilds the
 closed segment are read at the first look-up. They are not memory-mapped, because a disk fault would
 then cause a signal instead of an error.
 
+The files have no checksum, so a look-up compares the entry that it uses with the batch in the log.
+If they differ, it begins earlier.
+
 The time index ignores batches without records: compaction has removed the record with their max
 timestamp.
 
@@ -28,7 +31,7 @@ closes them, so the files of a clean shutdown are the same.
 
 import struct
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
 from ...protocol.batch import BatchHeader
@@ -49,13 +52,15 @@ class TimestampOffset(NamedTuple):
 class OffsetIndex:
     """Maps an offset to the position in the .log file of a batch at or before it."""
 
-    __slots__ = ("_base_offset", "_entries")
+    __slots__ = ("_base_offset", "_entries", "is_right")
 
     ENTRY_BYTES: Final = _OFFSET_ENTRY.size
 
     def __init__(self, base_offset: int, entries: bytes = b"") -> None:
         self._base_offset = base_offset
         self._entries: bytes | bytearray = entries or bytearray()
+        self.is_right: Callable[[int, int], bool] | None = None
+        """Compares an entry (offset, position) with the log; None if no entry is from a file."""
 
     def __len__(self) -> int:
         return len(self._entries) // _OFFSET_ENTRY.size
@@ -71,13 +76,28 @@ class OffsetIndex:
 
     def floor(self, offset: int) -> int:
         """Return the position of the last indexed batch that ends at or before `offset`, or 0."""
-        index = bisect_right(range(len(self)), offset - self._base_offset, key=self._offset)
-        return self._position(index - 1) if index else 0
+        relative = offset - self._base_offset
+        return self._last_right(bisect_right(range(len(self)), relative, key=self._offset))
 
     def floor_position(self, position: int) -> int:
         """Return the position of the last indexed batch that begins at or before `position`."""
-        index = bisect_right(range(len(self)), position, key=self._position)
-        return self._position(index - 1) if index else 0
+        return self._last_right(bisect_right(range(len(self)), position, key=self._position))
+
+    def _last_right(self, count: int) -> int:
+        """Return the position in the last right one of the first `count` entries, or 0."""
+        for index in reversed(range(count)):
+            last_offset, position = self._base_offset + self._offset(index), self._position(index)
+            if self.is_right is None or self.is_right(last_offset, position):
+                return position
+        return 0
+
+    @property
+    def last(self) -> tuple[int, int] | None:
+        """The last entry: (last offset of a batch, its position)."""
+        index = len(self) - 1
+        if index < 0:
+            return None
+        return self._base_offset + self._offset(index), self._position(index)
 
     @property
     def last_position(self) -> int:
@@ -238,6 +258,16 @@ class Indexes:
     def finish(self) -> None:
         """Add an entry for the largest timestamp, as Kafka does when a segment is closed."""
         self.times.append(self.largest)
+
+    def has_same_entries(self, other: "Indexes") -> bool:
+        """Return whether the files of both would be equal."""
+        is_same_times = bytes(self.times) == bytes(other.times)
+        return is_same_times and bytes(self.offsets) == bytes(other.offsets)
+
+    def has_more_times_than(self, other: "Indexes") -> bool:
+        """Return whether only additional time entries differ: each clean shutdown adds one."""
+        is_longer = len(self.times) > len(other.times) and self.largest == other.largest
+        return is_longer and bytes(self.offsets) == bytes(other.offsets)
 
     def are_sound(self, log_bytes: int) -> bool:
         """Return whether both indexes can belong to a .log file of `log_bytes`."""

@@ -32,7 +32,8 @@ as in Kafka, so a log without timestamps rolls by size only.
 """
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Literal, NamedTuple, TypeAlias
 
 from ...protocol.batch import CONTROL_BIT, MAX_BATCH_OFFSETS, BatchHeader
@@ -40,10 +41,10 @@ from ...protocol.lazy_dataclass import dataclass
 from ...protocol.markers import Marker
 from . import time_lookup
 from .aborted import AbortedTransaction, AbortedTransactions
-from .files import File, Files, StorageError, StorageFailed
+from .files import CorruptLog, File, Files, StorageError, StorageFailed
 from .recovery import BeforeKeeping, Confirmed, load_segments
-from .scan import CorruptLog, OnProgress, ignore_progress
-from .segment import Batch, FileSlice, Segment
+from .scan import ANY_GAPS, Expectations, Gaps, OnProgress, ignore_progress
+from .segment import ALL_BYTES, Batch, FileSlice, Segment
 from .time_lookup import FoundOffset
 
 MAX_WARM_SEGMENTS = 4
@@ -99,11 +100,13 @@ def _ignore_roll(base_offset: int) -> None:
 
 
 def _ignore_damage(damage: CorruptLog) -> None:
-    """Do nothing before damaged records are moved out of the log: a default for `Log.open`."""
+    """Do nothing: the default of `Log.on_damage`, and of `before_keeping` in `Log.open`."""
 
 
 class Log:
-    """The log of one partition. `options` and `on_roll` may be replaced at any time.
+    """The log of one partition. `options`, `on_roll` and `on_damage` may be replaced at any time.
+
+    `on_damage(error)` is called before a read raises CorruptLog.
 
     `on_roll(base_offset)` is called for each new segment, after the write that started it. It is
     not called if that write fails, although an empty segment may stay.
@@ -114,6 +117,7 @@ class Log:
         "_directory",
         "_files",
         "_flushed_bytes",
+        "_is_damaged",
         "_is_in_doubt",
         "_segments",
         "_staged",
@@ -122,8 +126,10 @@ class Log:
         "_unread",
         "_warm",
         "aborted",
+        "expected",
         "log_end_offset",
         "log_start_offset",
+        "on_damage",
         "on_roll",
         "options",
         "recovery_point",
@@ -146,9 +152,11 @@ class Log:
         self._unflushed: list[File | str] = []
         self._unflushed_start = 0
         self._appended_bytes = self._flushed_bytes = 0
-        self._is_in_doubt = False
+        self._is_in_doubt = self._is_damaged = False
         self.options = options
         self.on_roll: Callable[[int], None] = _ignore_roll
+        self.on_damage: Callable[[CorruptLog], None] = _ignore_damage
+        self.expected = segments[0].expected
         self.log_start_offset = segments[0].base_offset
         """The offset of the first record that can be read."""
         self.written_offset = self.log_end_offset = segments[-1].next_offset
@@ -171,25 +179,28 @@ class Log:
         high_watermark: int = 0,
         clean: bool = False,
         log_start_offset: int = 0,
+        gaps: Gaps = ANY_GAPS,
         before_keeping: BeforeKeeping = _ignore_damage,
         on_progress: OnProgress = ignore_progress,
     ) -> "Log":
         """Open the log in `directory`, and create the directory if it is missing.
 
-        The offsets come from the checkpoints; `clean` says whether the last shutdown was clean.
-        `before_keeping` is called before log recovery moves valid batches out of the log. Raises
-        CorruptLog if confirmed records are missing: see `recovery`.
+        The offsets and `gaps` come from the checkpoints; `clean` says whether the last shutdown was
+        clean. `before_keeping` is called before log recovery moves valid batches out of the log.
+        Raises CorruptLog if confirmed records are missing: see `recovery`.
         """
         segments, aborted, unindexed_offset = load_segments(
             files,
             directory,
             options.index_interval_bytes,
-            Confirmed(recovery_point, high_watermark, log_start_offset),
+            Confirmed(recovery_point, high_watermark, log_start_offset, gaps=gaps),
+            Expectations(gaps),
             clean=clean,
             before_keeping=before_keeping,
             on_progress=on_progress,
         )
         self = cls(files, directory, options, segments)
+        segments[-1].unchecked_bytes = segments[-1].size_bytes
         self.aborted, self.unindexed_offset = aborted, unindexed_offset
         self.log_start_offset = max(self.log_start_offset, log_start_offset)
         self._confirm_earlier_writes(recovery_point, clean)
@@ -275,7 +286,7 @@ class Log:
         segments_before = len(self._segments)
         self._is_in_doubt = True  # An unexpected exception leaves it set.
         try:
-            self._write(staged)
+            self._write_unless_damaged(staged)
         except StorageError as error:
             self.truncate_to(self.written_offset)
             self._is_in_doubt = isinstance(error, StorageFailed)
@@ -284,6 +295,15 @@ class Log:
         for segment in self._segments[segments_before:]:
             self.on_roll(segment.base_offset)
         self._is_in_doubt = False
+
+    def _write_unless_damaged(self, staged: list[Batch]) -> None:
+        if self._is_damaged:  # Its file may even be deleted.
+            raise StorageError(f"{self._directory} is damaged")
+        try:
+            self._write(staged)
+        except CorruptLog as damage:
+            self.on_damage(damage)
+            raise StorageError(str(damage)) from damage
 
     def _write(self, staged: list[Batch]) -> None:
         """Append the batches, with one system call for each segment, and roll when one is full."""
@@ -336,14 +356,19 @@ class Log:
             self._files.fsync_directory(self._directory)
         base_offset = max(old.next_offset, last_offset - MAX_BATCH_OFFSETS + 1)
         index_paths = old.save_indexes() + self._save_aborted(old)
-        new = Segment.create(
-            self._files, self._directory, base_offset, self.options.index_interval_bytes
-        )
+        new = self.create_segment(base_offset)
         self._segments.append(new)
         old_file = old.path("log") if self.options.flush_mode == "os" else old.file
         self._unflushed += (old_file, *index_paths, self._directory)
         self._warm_up(old)
         return new
+
+    def create_segment(self, base_offset: int, ending: str = "") -> Segment:
+        """Create the file of an empty segment, which the caller adds to the log."""
+        interval_bytes = self.options.index_interval_bytes
+        return Segment.create(
+            self._files, self._directory, base_offset, interval_bytes, self.expected, ending
+        )
 
     def flush_next(self, path: str) -> None:
         """Include the file at `path`, and its name in the directory, in the next flush."""
@@ -376,26 +401,38 @@ class Log:
         self._unflushed_start += done
 
     def read(
-        self, offset: int, max_bytes: int, end_offset: int, at_least_one: bool = True
+        self,
+        offset: int,
+        max_bytes: int,
+        end_offset: int,
+        at_least_one: bool = True,
+        check: bool = False,
     ) -> FileSlice | None:
         """Return whole batches of one segment, from the batch with `offset`, below `end_offset`.
 
         They have at most `max_bytes`; with `at_least_one` the first batch may be larger. Returns
         None if there is no such batch yet, or none fits. Raises OffsetOutOfRange if `offset` is
         below the log start or above the log end.
+
+        With `check`, the batches are verified although this process has written or verified them
+        before. Raises CorruptLog.
         """
         if not self.log_start_offset <= offset <= self.log_end_offset:
             raise OffsetOutOfRange(offset, self.log_start_offset, self.log_end_offset)
-        active = self._segments[-1]
-        if offset >= active.base_offset:
-            return active.read(offset, max_bytes, end_offset, at_least_one)
-        for segment in self._segments[self._index_of(offset) :]:
-            if segment.base_offset >= end_offset:
-                return None
-            self._warm_up(segment)
-            file_slice = segment.read(offset, max_bytes, end_offset, at_least_one)
-            if file_slice is not None or segment.reaches(offset):
-                return file_slice
+        try:
+            active = self._segments[-1]
+            if offset >= active.base_offset:
+                return active.read(offset, max_bytes, end_offset, at_least_one, check)
+            for segment in self._segments[self._index_of(offset) :]:
+                if segment.base_offset >= end_offset:
+                    return None
+                self._warm_up(segment)
+                file_slice = segment.read(offset, max_bytes, end_offset, at_least_one, check)
+                if file_slice is not None or segment.reaches(offset):
+                    return file_slice
+        except CorruptLog as damage:
+            self.on_damage(damage)
+            raise
         return None
 
     def headers(self, from_offset: int) -> Iterator[BatchHeader]:
@@ -443,18 +480,22 @@ class Log:
     def offset_for_time(self, timestamp_ms: int, end_offset: int) -> FoundOffset | None:
         """Return the first record below `end_offset` with this timestamp or a later one."""
         start_offset, end_offset = self.log_start_offset, min(end_offset, self.written_offset)
-        found = time_lookup.first_at_or_after(
-            self._segments, timestamp_ms, start_offset, end_offset
-        )
-        self._rest_cold()
-        return found
+        with self._looking_up():
+            return time_lookup.first_at_or_after(
+                self._segments, timestamp_ms, start_offset, end_offset
+            )
 
     def max_timestamp(self, end_offset: int) -> FoundOffset | None:
         """Return the record with the largest timestamp below `end_offset`, the first of several."""
         start_offset, end_offset = self.log_start_offset, min(end_offset, self.written_offset)
-        found = time_lookup.latest(self._segments, start_offset, end_offset)
-        self._rest_cold()
-        return found
+        with self._looking_up():
+            return time_lookup.latest(self._segments, start_offset, end_offset)
+
+    def distrust(self) -> None:
+        """Refuse all further writes, and let reads verify their batches: the log is damaged."""
+        self._is_damaged = True
+        for segment in self._segments:
+            segment.unchecked_bytes = ALL_BYTES
 
     def _index_of(self, offset: int) -> int:
         """Return the index in `segments` of the one with `offset`; 0 if it is below the first."""
@@ -488,8 +529,14 @@ class Log:
                 segment.rest()
         self._unread = self._warm.copy()
 
-    def _rest_cold(self) -> None:
-        """Close the files of segments that a look-up opened, except recently read segments."""
+    @contextmanager
+    def _looking_up(self) -> Generator[None]:
+        """Report damage; then close the segments that were opened, except recently read ones."""
+        try:
+            yield
+        except CorruptLog as damage:
+            self.on_damage(damage)
+            raise
         for segment in self._segments[:-1]:
             if segment.is_open and segment not in self._warm:
                 segment.rest()
@@ -537,8 +584,7 @@ class Log:
         self.truncations += 1
         while self._segments:
             self._drop(self._segments.pop())
-        interval_bytes = self.options.index_interval_bytes
-        self._segments.append(Segment.create(self._files, self._directory, offset, interval_bytes))
+        self._segments.append(self.create_segment(offset))
         self._files.fsync_directory(self._directory)
         self.log_start_offset = self.recovery_point = offset
         self.written_offset = self.log_end_offset = offset

@@ -1,28 +1,51 @@
-"""The offsets of all logs in the four offset checkpoints of a data directory.
+"""The offsets of all logs in the four offset checkpoints of a data directory, and their manifest.
 
     recovery-point-offset-checkpoint    the recovery point: all records below it are on disk
     replication-offset-checkpoint       the high watermark, up to the recovery point
     log-start-offset-checkpoint         the log start, unless it is 0
     cleaner-offset-checkpoint           the end of the compacted part, unless it is 0
+    checkpoint-manifest                 all of these and more, with a checksum (see `manifest`)
 
 Only flushed records are included, so a log that ends below one of the first two offsets has lost
 records. A log that could not be opened keeps its offsets, because a repair needs them. A file is
 written only if its content changes.
 
+A start believes the manifest, unless it is damaged or missing, or two checkpoints contradict it.
+One fault cannot change two files, so the manifest is outdated then: an earlier release has run, for
+example. Without a manifest, a damaged checkpoint counts as empty.
+
 While the node runs, `save` flushes the new files without blocking the event loop. If a topic is
 deleted in the meantime, `forget` writes the current offsets, and `save` discards its older ones.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import TypeAlias
+import logging
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TypeAlias, TypeVar
 
 from . import checkpoints
-from .checkpoints import CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT, PartitionOffsets
-from .files import Files
+from .checkpoints import (
+    CLEANER,
+    HIGH_WATERMARK,
+    LOG_START,
+    RECOVERY_POINT,
+    CorruptCheckpoint,
+    PartitionOffsets,
+)
+from .files import TEMPORARY_ENDING, CorruptLog, File, Files
+from .manifest import MANIFEST, decode_manifest, encode_manifest
 from .recovery import Confirmed
+from .scan import Gaps
+
+_CHECKPOINTS = (RECOVERY_POINT, HIGH_WATERMARK, LOG_START, CLEANER)
+"""In the order of the fields of `Confirmed`."""
+_NO_OFFSETS = checkpoints.encode_offsets({})
+"""What a missing checkpoint stands for."""
 
 LogName: TypeAlias = tuple[str, int]
 """The name of a partition's log: (topic, partition)."""
+Content = TypeVar("Content")
+
+log = logging.getLogger("minikafka.store")
 
 
 def directory_name(name: LogName) -> str:
@@ -31,22 +54,30 @@ def directory_name(name: LogName) -> str:
 
 
 class OffsetCheckpoints:
-    """The offsets of each log, and the four checkpoint files that store them."""
+    """The offsets of each log, and the files that store them."""
 
     def __init__(self, files: Files, data_dir: str) -> None:
         self._files = files
         self._data_dir = data_dir
         self._changes = 0
-        loaded = [self._load(name) for name in (RECOVERY_POINT, HIGH_WATERMARK, LOG_START, CLEANER)]
-        self._rows = {
-            name: Confirmed(*(offsets.get(name, 0) for offsets in loaded))
-            for name in dict.fromkeys(name for offsets in loaded for name in offsets)
-        }
-        self._written = self._contents()
+        self.damaged_files = 0
+        """How often a file was found damaged; the next save replaces it."""
+        self._written = {name: self._read(name) for name in (*_CHECKPOINTS, MANIFEST)}
+        """The content of each file; None if it is unreadable, or a manifest that is missing."""
+        self._rows = self._load()
+        self._saved_rows = dict(self._rows)
+        self._must_compare = True
+        """Whether a file may differ from `_saved_rows`."""
 
     def find(self, name: LogName) -> Confirmed:
-        """Return the offsets of a log in the checkpoints; all 0 if it is unknown."""
-        return self._rows.get(name, Confirmed())
+        """Return what the checkpoints say about a log; the defaults if it is unknown or empty."""
+        row = self._rows.get(name, Confirmed())
+        # The files of Kafka or of a backup may have been copied into an empty log.
+        return row if row.end_offset else Confirmed(*row.offsets)
+
+    def saved_start(self, name: LogName) -> int:
+        """Return the log start offset that is on disk."""
+        return self._saved_rows.get(name, Confirmed()).log_start_offset
 
     async def save(self, rows: Mapping[LogName, Confirmed], unopened: Iterable[LogName]) -> None:
         """Save the offsets of all logs, without blocking the event loop.
@@ -55,83 +86,157 @@ class OffsetCheckpoints:
         """
         self._replace(rows, unopened)
         change, changed = self._changes, self._changed()
-        if not changed:
-            return
-        temporary = [
-            self._files.write_temporary(
-                f"{self._data_dir}/{name}", checkpoints.encode_offsets(offsets)
-            )
-            for name, offsets in changed.items()
-        ]
-        await self._files.flush(temporary)
+        temporary = self._write_temporary(changed)
+        if temporary:
+            await self._files.flush(temporary)
         if change == self._changes:
-            for name in changed:
-                self._files.rename(f"{self._data_dir}/{name}.tmp", f"{self._data_dir}/{name}")
-            self._written |= changed
-            await self._files.flush([self._data_dir])
+            self._rename(temporary, changed)
+            if temporary:
+                await self._files.flush([self._data_dir])
 
     def save_now(self, rows: Mapping[LogName, Confirmed], unopened: Iterable[LogName]) -> None:
         """Do the same as `save`, but block until the files are flushed: for the shutdown."""
         self._replace(rows, unopened)
         self._write()
 
-    def save_log_starts(self, starts: Mapping[LogName, int]) -> None:
-        """Save new start offsets of these logs, blocking. Only their checkpoint is written."""
-        self._changes += 1
-        for name, offset in starts.items():
-            self._rows[name] = self.find(name)._replace(log_start_offset=offset)
-        self._write(LOG_START)
+    def update(self, rows: Mapping[LogName, Confirmed]) -> None:
+        """Save new rows of some logs, blocking."""
+        self._rows |= rows
+        self._write()
 
     def lower(self, name: LogName, end_offset: int) -> None:
         """Lower the offsets of a log that are above `end_offset`, blocking."""
-        row = self.find(name)
-        saved = [offsets.get(name, 0) for offsets in self._written.values()]
-        if max(*row, *saved) > end_offset:
-            self._rows[name] = Confirmed(*(min(offset, end_offset) for offset in row))
-            self._changes += 1
-            self._write()
+        row, saved = self.find(name), self._saved_rows.get(name, Confirmed())
+        if max(*row.offsets, *saved.offsets) > end_offset:
+            first, second, third, fourth = (min(offset, end_offset) for offset in row.offsets)
+            self.update({name: Confirmed(first, second, third, fourth, row.gaps, row.topic_id)})
 
     def forget(self, names: Iterable[LogName]) -> None:
         """Remove deleted logs from the checkpoints, blocking.
 
         A new topic of the same name must not get their offsets.
         """
-        saved = self._written[RECOVERY_POINT]
-        known = [name for name in names if name in self._rows or name in saved]
-        if known:
+        if known := [name for name in names if name in self._rows or name in self._saved_rows]:
             for name in known:
                 self._rows.pop(name, None)
-            self._changes += 1
             self._write()
+
+    def remove_manifest(self) -> None:
+        """Remove the manifest until the next save. Unlike a save, this works on a full disk."""
+        self._changes += 1
+        self._files.unlink(self._path(MANIFEST))
+        self._files.fsync_directory(self._data_dir)
+        self._written[MANIFEST], self._must_compare = None, True
+
+    def verify(self) -> None:
+        """Read the files again; the next save replaces those that have changed."""
+        for name, content in self._written.items():
+            if content is not None and (found := self._read(name)) != content:
+                if found is not None or not self._files.exists(self._path(name)):
+                    self._report(f"{self._path(name)} has changed since it was written")
+                self._written[name], self._must_compare = None, True
 
     def _replace(self, rows: Mapping[LogName, Confirmed], unopened: Iterable[LogName]) -> None:
         kept = {name: self._rows[name] for name in unopened if name in self._rows}
         self._rows = {**kept, **rows}
         self._changes += 1
 
-    def _load(self, name: str) -> PartitionOffsets:
-        path = f"{self._data_dir}/{name}"
-        return checkpoints.load(self._files, path, checkpoints.decode_offsets) or {}
+    def _path(self, name: str) -> str:
+        return f"{self._data_dir}/{name}"
 
-    def _contents(self) -> dict[str, PartitionOffsets]:
-        """Return the current offsets for each checkpoint file, by file name."""
-        rows = self._rows.items()
+    def _read(self, name: str) -> bytes | None:
+        try:
+            return self._files.read_bytes(self._path(name))
+        except FileNotFoundError:
+            return None if name == MANIFEST else _NO_OFFSETS
+        except CorruptLog as error:
+            self._report(str(error))
+            return None
+
+    def _decode(self, name: str, decode: Callable[[bytes], Content]) -> Content | None:
+        content = self._written[name]
+        try:
+            return None if content is None else decode(content)
+        except CorruptCheckpoint as error:
+            self._report(f"cannot use {self._path(name)}: {error}")
+            return None
+
+    def _report(self, problem: str) -> None:
+        self.damaged_files += 1
+        log.warning("%s; the node does without it, and writes it again", problem)
+
+    def _load(self) -> dict[LogName, Confirmed]:
+        """Return the rows of the manifest if it is valid and up to date, else those of the rest."""
+        rows = self._decode(MANIFEST, decode_manifest)
+        if rows is not None:
+            expected = _encode_checkpoints(rows)
+            others = self._decode_all(
+                [name for name in _CHECKPOINTS if self._written[name] != expected[name]]
+            )
+            if len(others) < 2:
+                for name in others:
+                    self._report(f"{self._path(name)} differs from {MANIFEST}")
+                return _allow_later_removals(rows, others)
+        found = self._decode_all(_CHECKPOINTS)
         return {
-            RECOVERY_POINT: {name: row.recovery_point for name, row in rows},
-            HIGH_WATERMARK: {name: row.high_watermark for name, row in rows},
-            LOG_START: {name: row.log_start_offset for name, row in rows if row.log_start_offset},
-            CLEANER: {name: row.cleaned_offset for name, row in rows if row.cleaned_offset},
+            log_name: Confirmed(*(found.get(name, {}).get(log_name, 0) for name in _CHECKPOINTS))  # pyright: ignore[reportArgumentType]
+            for offsets in found.values()
+            for log_name in offsets
         }
 
-    def _changed(self) -> dict[str, PartitionOffsets]:
-        """Return the offsets for each checkpoint file that must be written again, by file name."""
-        contents = self._contents().items()
-        return {name: offsets for name, offsets in contents if offsets != self._written[name]}
+    def _decode_all(self, names: Sequence[str]) -> dict[str, PartitionOffsets]:
+        """Return the offsets in those of the named checkpoints that are valid."""
+        found = {name: self._decode(name, checkpoints.decode_offsets) for name in names}
+        return {name: offsets for name, offsets in found.items() if offsets is not None}
 
-    def _write(self, *names: str) -> None:
-        """Write the checkpoint files with changed offsets; if `names` are given, only these."""
-        for name, offsets in self._changed().items():
-            if not names or name in names:
-                path = f"{self._data_dir}/{name}"
-                self._files.write_atomically(path, checkpoints.encode_offsets(offsets))
-                self._written[name] = offsets
+    def _changed(self) -> dict[str, bytes]:
+        """Return the content of each file that must be written again, by file name."""
+        if self._rows == self._saved_rows and not self._must_compare:
+            return {}
+        contents = _encode_checkpoints(self._rows) | {MANIFEST: encode_manifest(self._rows)}
+        return {name: each for name, each in contents.items() if each != self._written[name]}
+
+    def _write(self) -> None:
+        """Write the files whose content has changed, blocking."""
+        self._changes += 1
+        changed = self._changed()
+        temporary = self._write_temporary(changed)
+        if temporary:
+            self._files.flush_now(temporary)
+        self._rename(temporary, changed)
+        if temporary:
+            self._files.fsync_directory(self._data_dir)
+
+    def _write_temporary(self, changed: Mapping[str, bytes]) -> list[File]:
+        return [self._files.write_temporary(self._path(name), changed[name]) for name in changed]
+
+    def _rename(self, temporary: Sequence[File], changed: Mapping[str, bytes]) -> None:
+        self._must_compare = True  # After an error, some of the files are new.
+        for file, name in zip(temporary, changed, strict=True):
+            self._files.rename(file.path, file.path.removesuffix(TEMPORARY_ENDING))
+            self._written[name] = changed[name]
+        self._saved_rows = dict(self._rows)
+        self._must_compare = None in self._written.values()
+
+
+def _encode_checkpoints(rows: Mapping[LogName, Confirmed]) -> dict[str, bytes]:
+    """Return the content of each of Kafka's checkpoints, by file name."""
+    items = rows.items()
+    offsets = {
+        RECOVERY_POINT: {name: row.recovery_point for name, row in items},
+        HIGH_WATERMARK: {name: row.high_watermark for name, row in items},
+        LOG_START: {name: row.log_start_offset for name, row in items if row.log_start_offset},
+        CLEANER: {name: row.cleaned_offset for name, row in items if row.cleaned_offset},
+    }
+    return {name: checkpoints.encode_offsets(each) for name, each in offsets.items()}
+
+
+def _allow_later_removals(
+    rows: dict[LogName, Confirmed], others: Mapping[str, PartitionOffsets]
+) -> dict[LogName, Confirmed]:
+    """Allow the gaps that a differing checkpoint explains: it may be newer than the manifest."""
+    starts, cleaned = others.get(LOG_START, {}), others.get(CLEANER, {})
+    for name in (starts.keys() | cleaned.keys()) & rows.keys():
+        explained = Gaps(cleaned.get(name, 0), starts.get(name, 0))
+        rows[name] = rows[name]._replace(gaps=rows[name].gaps.including(explained))
+    return rows

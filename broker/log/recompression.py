@@ -17,11 +17,10 @@ from ...protocol.batch import HEADER_BYTES, read_header
 from ...protocol.compression import CompressionType
 from ...protocol.rewrite import is_linked, unlink_blocks
 from .files import Files
-from .recovery import complete_swaps, list_segments
-from .scan import REPLAY_WINDOW_BYTES, scan, walk
-from .segment import CLEANED_ENDING, SWAP_ENDING, Segment
+from .recovery import list_segments, rewriting
+from .scan import REPLAY_WINDOW_BYTES, Expectations, scan, walk
+from .segment import Segment
 
-_INDEX_INTERVAL_BYTES = 4096
 _LZ4_FLAGS_BYTES = 8
 """How many bytes of a batch's compressed records to read, to get the flags of the lz4 frame."""
 _NO_EPOCH = -1
@@ -32,7 +31,7 @@ def segments_with_linked_blocks(files: Files, directory: str) -> Iterator[tuple[
 
     These are lz4 batches with linked blocks. Raises CorruptLog if a segment has invalid headers.
     """
-    for segment in list_segments(files, directory, _INDEX_INTERVAL_BYTES):
+    for segment in list_segments(files, directory, Expectations()):
         file, count = segment.file, 0
         for position, header in walk(file, 0, file.size_bytes, REPLAY_WINDOW_BYTES):
             if header.compression == CompressionType.lz4:
@@ -49,18 +48,9 @@ def recompress_segment(files: Files, directory: str, base_offset: int) -> None:
     In these cases the old segment stays.
     """
     old = files.open(f"{directory}/{base_offset:020d}.log")
-    files.unlink(f"{old.path}{CLEANED_ENDING}")  # left by a crash
-    new = Segment.create(files, directory, base_offset, _INDEX_INTERVAL_BYTES, CLEANED_ENDING)
-    try:
+    with rewriting(files, directory, base_offset) as new:
         for position, header in scan(old, base_offset, _NO_EPOCH):
             batch = unlink_blocks(old.pread(header.size_bytes, position), header)
             new.append([(memoryview(batch), read_header(batch))])
-        files.flush_now([new.file, *new.save_indexes()])
         with suppress(FileNotFoundError):  # Most segments have no aborted transactions.
             files.flush_now(new.save_aborted(files.read_bytes(f"{old.path[:-3]}txnindex")))
-    except BaseException:
-        new.delete()
-        raise
-    new.rename(SWAP_ENDING)
-    files.fsync_directory(directory)
-    complete_swaps(files, directory, files.list_directory(directory))

@@ -12,12 +12,12 @@ Records are *confirmed* if they are below the recovery point or the high waterma
 checkpoints. Confirmed records must not be missing:
 
     first damage                                             result
-    not in confirmed records, no valid batch after it        an incomplete write: the log is
-                                                             truncated there
-    not in confirmed records, valid batches after it         the same, but all bytes from there on
+    a torn write (`scan.is_torn`) after the confirmed        the log is truncated there
+        records, and no valid batch after it
+    other damage after the confirmed records                 the same, but all bytes from there on
                                                              are first copied to <base>.cut files
     in confirmed records                                     CorruptLog, no file is changed
-    none, but the log ends below the confirmed offset        CorruptLog, no file is changed
+    none, but the log ends too early or begins too late      CorruptLog, no file is changed
 
 A power failure can lose unconfirmed writes in any order. For example, a segment can be incomplete
 although the next one, begun before the first was flushed, is complete. So valid batches after the
@@ -38,25 +38,31 @@ import logging
 import os
 import re
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
+from contextlib import contextmanager
 from typing import NamedTuple, TypeAlias
 
 from ...protocol.batch import MAX_BATCH_OFFSETS
-from .aborted import AbortedTransactions, decode_aborted
-from .files import Files
+from .aborted import AbortedTransaction, AbortedTransactions, decode_aborted
+from .files import CorruptLog, Files
 from .scan import (
+    ANY_GAPS,
     REPLAY_WINDOW_BYTES,
     SCAN_WINDOW_BYTES,
-    CorruptLog,
+    Expectations,
+    Gaps,
     OnProgress,
     find_batch,
     ignore_progress,
+    is_torn,
     walk,
 )
-from .segment import SWAP_ENDING, Segment
+from .segment import CLEANED_ENDING, SWAP_ENDING, Segment
 
 log = logging.getLogger(__name__)
 
+INDEX_INTERVAL_BYTES = 4096
+"""The default of `index.interval.bytes`, for commands, which do not know the topic's."""
 BeforeKeeping: TypeAlias = Callable[[CorruptLog], None]
 """Called with the damage before valid batches are moved to .cut files; may raise to prevent it."""
 _LOG_NAME = re.compile(r"(\d{20})\.log", re.ASCII)
@@ -73,14 +79,35 @@ _KNOWN_NAME = re.compile(
 )
 
 
+class Checksums(NamedTuple):
+    """CRC-32C of what is derived from a log's records, between its start and its recovery point."""
+
+    leader_epochs: int
+    aborted: int
+    """Of the aborted transactions in the segments that log recovery would not read."""
+    last_aborted: int
+    """Of the other aborted transactions, which only a start after a clean shutdown believes."""
+
+
 class Confirmed(NamedTuple):
-    """The offsets of a log in the checkpoints; all 0 if the log is not in them."""
+    """What the checkpoints say about a log; the defaults if it is not in them.
+
+    Only their manifest has the fields after the four offsets.
+    """
 
     recovery_point: int = 0
     high_watermark: int = 0
     log_start_offset: int = 0
     cleaned_offset: int = 0
     """The log is compacted up to this offset."""
+    gaps: Gaps = ANY_GAPS
+    topic_id: bytes = b""
+    checksums: Checksums | None = None
+
+    @property
+    def offsets(self) -> tuple[int, int, int, int]:
+        """The offsets in Kafka's four checkpoints."""
+        return self[:4]
 
     @property
     def end_offset(self) -> int:
@@ -110,6 +137,7 @@ def load_segments(
     directory: str,
     index_interval_bytes: int,
     confirmed: Confirmed,
+    expected: Expectations,
     *,
     clean: bool,
     before_keeping: BeforeKeeping,
@@ -123,7 +151,7 @@ def load_segments(
     names = _list_names(files, directory)
     if complete_swaps(files, directory, names):
         names = files.list_directory(directory)
-    segments = _segments_named(files, directory, names, index_interval_bytes)
+    segments = _segments_named(files, directory, names, index_interval_bytes, expected)
     if not segments:
         if confirmed.end_offset > confirmed.log_start_offset:
             reason = (
@@ -134,17 +162,31 @@ def load_segments(
         files.make_directory(directory)
         _remove_leftovers(files, directory, names)
         start_offset = confirmed.log_start_offset
-        first = Segment.create(files, directory, start_offset, index_interval_bytes)
+        first = Segment.create(files, directory, start_offset, index_interval_bytes, expected)
         return LoadedLog([first], AbortedTransactions())
-    if clean:
+    if missing := missing_start(segments, confirmed):
+        raise missing
+    if clean and _activate_if_closed(segments, confirmed):
         recovered_offset = segments[-1].base_offset + 1
-        segments[-1].activate()
-        _check_end(segments, confirmed)
     else:
-        recovered_offset = segments[_first_unconfirmed(segments, confirmed)].base_offset
+        recovered_offset = segments[first_unconfirmed(segments, confirmed)].base_offset
         _recover(files, segments, confirmed, before_keeping, on_progress)
     _remove_leftovers(files, directory, names)
     return LoadedLog(segments, *_load_aborted(files, segments, names, recovered_offset))
+
+
+def _activate_if_closed(segments: list[Segment], confirmed: Confirmed) -> bool:
+    """Open the last segment after a clean shutdown; return False if it needs log recovery.
+
+    A log that ends after its checkpoint was not closed with the others, or has a flipped bit.
+    """
+    last = segments[-1]
+    last.activate()
+    _check_end(segments, confirmed)
+    if not confirmed.end_offset:  # The files may be Kafka's, whose gaps log recovery would cut.
+        last.check(last.next_offset, last.size_bytes)
+        return True
+    return last.next_offset == confirmed.end_offset
 
 
 def _load_aborted(
@@ -165,7 +207,7 @@ def _load_aborted(
         if segment.base_offset >= recovered_offset:
             is_complete = not (has_file or segment.has_markers)
         elif has_file:
-            found = decode_aborted(files.read_bytes(segment.path("txnindex")))
+            found = _read_aborted(files, segment)
             is_complete = found is not None and all(
                 segment.base_offset <= each.last_offset < segment.next_offset for each in found
             )
@@ -180,10 +222,17 @@ def _load_aborted(
     return aborted, None
 
 
-def list_segments(files: Files, directory: str, index_interval_bytes: int) -> list[Segment]:
+def _read_aborted(files: Files, segment: Segment) -> list[AbortedTransaction] | None:
+    try:
+        return decode_aborted(files.read_bytes(segment.path("txnindex")))
+    except CorruptLog:
+        return None
+
+
+def list_segments(files: Files, directory: str, expected: Expectations) -> list[Segment]:
     """Return the segments in `directory` by their file names; none if it does not exist."""
     names = _list_names(files, directory)
-    return _segments_named(files, directory, names, index_interval_bytes)
+    return _segments_named(files, directory, names, INDEX_INTERVAL_BYTES, expected)
 
 
 def _list_names(files: Files, directory: str) -> list[str]:
@@ -191,12 +240,16 @@ def _list_names(files: Files, directory: str) -> list[str]:
 
 
 def _segments_named(
-    files: Files, directory: str, names: list[str], index_interval_bytes: int
+    files: Files,
+    directory: str,
+    names: list[str],
+    index_interval_bytes: int,
+    expected: Expectations,
 ) -> list[Segment]:
     """Return a segment for each .log file, without opening it: there may be tens of thousands."""
     bases = [int(match[1]) for match in map(_LOG_NAME.fullmatch, names) if match]
     return [
-        Segment(files, directory, base, next_base, index_interval_bytes)
+        Segment(files, directory, base, next_base, index_interval_bytes, expected)
         for base, next_base in zip(bases, [*bases[1:], *bases[-1:]], strict=True)
     ]
 
@@ -212,7 +265,7 @@ def _recover(
 
     No file is changed before the scan has shown that all confirmed records are valid.
     """
-    first = _first_unconfirmed(segments, confirmed)
+    first = first_unconfirmed(segments, confirmed)
     damage = find_damage(segments, first, on_progress)
     if damage is None:
         _check_end(segments, confirmed)
@@ -225,7 +278,7 @@ def _recover(
         segment.rest()
 
 
-def _first_unconfirmed(segments: list[Segment], confirmed: Confirmed) -> int:
+def first_unconfirmed(segments: Sequence[Segment], confirmed: Confirmed) -> int:
     """Return the index of the first segment of which a part may not be on disk.
 
     That is the last one that begins below the recovery point. Even if it ends there, only its
@@ -239,6 +292,19 @@ def _first_unconfirmed(segments: list[Segment], confirmed: Confirmed) -> int:
 
 def _base_offset(segment: Segment) -> int:
     return segment.base_offset
+
+
+def missing_start(segments: Sequence[Segment], confirmed: Confirmed) -> CorruptLog | None:
+    """Return the damage if confirmed records before the first segment are missing.
+
+    A new log start is in the manifest before the segments below it are deleted.
+    """
+    first, start_offset = segments[0], confirmed.log_start_offset
+    may_begin = max(start_offset, confirmed.gaps.between_segments)
+    if first.base_offset <= may_begin or confirmed.end_offset <= start_offset:
+        return None
+    reason = f"offsets {start_offset} to {first.base_offset - 1} before this segment are missing"
+    return CorruptLog(first.path("log"), 0, reason)
 
 
 def _check_end(segments: list[Segment], confirmed: Confirmed) -> None:
@@ -259,7 +325,7 @@ def find_damage(
 
     The scanned segments have new indexes in memory, and their `next_offset` is set.
     """
-    leader_epoch = -1
+    leader_epoch: int | None = -1
     for index, segment in enumerate(segments[first:], first):
         leader_epoch, error = segment.recover(leader_epoch, on_progress)
         if index > first and (damage := _damage_between(segments, index)) is not None:
@@ -297,12 +363,14 @@ def _begins_after_gap(segment: Segment) -> bool:
 def _truncate_unconfirmed(
     files: Files, segments: list[Segment], damage: Damage, before_keeping: BeforeKeeping
 ) -> None:
-    """Truncate the log at the damage; first keep copies of the valid batches after it, if any."""
-    lost_bytes = bytes_after(segments, damage)
-    if _has_batches_after(segments, damage):
+    """Truncate the log at the damage; first keep a copy, unless it is only a torn write."""
+    lost_bytes, file = bytes_after(segments, damage), segments[damage.segment_index].file
+    if file.has_failed:
+        raise damage.error  # What cannot be read cannot be kept.
+    if _has_batches_after(segments, damage) or not is_torn(file, damage.error.position):
         before_keeping(damage.error)
         kept = ", ".join(truncate_at(files, segments, damage, keep=True))
-        message = "%s; log recovery cut %d bytes that contain valid batches, and kept them as %s"
+        message = "%s; log recovery cut %d bytes that may contain records, and kept them as %s"
         log.error(message, damage.error, lost_bytes, kept)
     else:
         truncate_at(files, segments, damage, keep=False)
@@ -347,14 +415,7 @@ def _keep(files: Files, segment: Segment, position: int, later: list[Segment]) -
 
     The copy and the renamed files end in .cut. The copy begins at `position`.
     """
-    kept: list[str] = []
-    if position < segment.size_bytes:
-        path = free_path(files, segment.path("cut"))
-        copy = files.open(path, create=True)
-        for piece_position in range(position, segment.size_bytes, SCAN_WINDOW_BYTES):
-            copy.append([segment.file.pread(SCAN_WINDOW_BYTES, piece_position)])
-        files.flush_now([copy])
-        kept.append(path)
+    kept = copy_to_cut(files, segment, position)
     for one in later:
         if one.size_bytes:
             path = free_path(files, one.path("cut"))
@@ -362,6 +423,18 @@ def _keep(files: Files, segment: Segment, position: int, later: list[Segment]) -
             kept.append(path)
     files.fsync_directory(os.path.dirname(segment.path("log")))
     return kept
+
+
+def copy_to_cut(files: Files, segment: Segment, position: int) -> list[str]:
+    """Copy a segment from `position` on to a flushed .cut file; return its path, if any."""
+    if position >= segment.size_bytes:
+        return []
+    path = free_path(files, segment.path("cut"))
+    copy = files.open(path, create=True)
+    for piece_position in range(position, segment.size_bytes, SCAN_WINDOW_BYTES):
+        copy.append([segment.file.pread(SCAN_WINDOW_BYTES, piece_position)])
+    files.flush_now([copy])
+    return [path]
 
 
 def free_path(files: Files, path: str) -> str:
@@ -372,6 +445,28 @@ def free_path(files: Files, path: str) -> str:
     while files.exists(path):
         path += ".cut"
     return path
+
+
+@contextmanager
+def rewriting(files: Files, directory: str, base_offset: int) -> Generator[Segment]:
+    """Yield an empty segment, which replaces the one with this base offset unless it stays empty.
+
+    This is for commands, while the node is not running. After an error the old segment stays.
+    """
+    files.unlink(f"{directory}/{base_offset:020d}.log{CLEANED_ENDING}")  # left by a crash
+    new = Segment.create(
+        files, directory, base_offset, INDEX_INTERVAL_BYTES, Expectations(), CLEANED_ENDING
+    )
+    try:
+        yield new
+        files.flush_now([new.file, *new.save_indexes(), directory])
+        if new.size_bytes:
+            new.rename(SWAP_ENDING)
+    finally:
+        if new.ending == CLEANED_ENDING:
+            new.delete()
+    files.fsync_directory(directory)
+    complete_swaps(files, directory, files.list_directory(directory))
 
 
 def complete_swaps(files: Files, directory: str, names: Sequence[str]) -> bool:

@@ -9,8 +9,11 @@ without these records:
                                                        <base>.cut files, and the log ends there
     the log ends below the offsets in the              the checkpoints are lowered to the end of
     checkpoints                                        the log
-    an unreadable leader-epoch-checkpoint or           the file is kept as <name>.cut; the next
-    partition.metadata                                 start creates it from the log and the topic
+    either of these, with `skips`                      the lost batches are replaced by empty ones,
+                                                       and later records stay (see `salvage`)
+    the first segments are missing                     the log starts at the next one
+    an unreadable leader-epoch-checkpoint, or a        the file is kept as <name>.cut; the next
+    wrong partition.metadata                           start creates it from the log and the topic
 
 Nothing is deleted. The first step removes the marker of a clean shutdown and the file `last-run`,
 so that the next start counts as one that may have lost records. It begins new leader epochs, from
@@ -22,11 +25,11 @@ directory id (see `raft/metadata_log`).
 """
 
 import os
-from collections.abc import Callable
-from typing import Any, NamedTuple
+from contextlib import suppress
+from typing import NamedTuple
 
-from . import checkpoints, last_run
-from .checkpoints import CorruptCheckpoint
+from . import checkpoints, last_run, salvage
+from .checkpoints import LEADER_EPOCHS, PARTITION_METADATA, CorruptCheckpoint
 from .files import Files
 from .offset_checkpoints import LogName, OffsetCheckpoints, directory_name
 from .recovery import (
@@ -35,14 +38,11 @@ from .recovery import (
     find_damage,
     free_path,
     list_segments,
+    missing_start,
     truncate_at,
 )
-
-_SMALL_FILES: tuple[tuple[str, Callable[[bytes], Any]], ...] = (
-    (checkpoints.LEADER_EPOCHS, checkpoints.decode_leader_epochs),
-    (checkpoints.PARTITION_METADATA, checkpoints.decode_partition_metadata),
-)
-_INDEX_INTERVAL_BYTES = 4096
+from .scan import Expectations
+from .segment import Segment
 
 
 class Finding(NamedTuple):
@@ -59,16 +59,20 @@ class LogRepair:
     Creating the object checks the log, and `mend` repairs it.
     """
 
-    def __init__(self, files: Files, data_dir: str, name: LogName) -> None:
-        """Check the log. Raises CorruptCheckpoint if an offset checkpoint cannot be read."""
+    def __init__(self, files: Files, data_dir: str, name: LogName, *, skips: bool = False) -> None:
+        """Check the log. With `skips`, the repair keeps the records after the damage."""
         self._files = files
         self._data_dir = data_dir
         self._directory = f"{data_dir}/{directory_name(name)}"
         self._name = name
         self._checkpoints = OffsetCheckpoints(files, data_dir)
-        self._segments = list_segments(files, self._directory, _INDEX_INTERVAL_BYTES)
+        self._confirmed = self._checkpoints.find(name)
+        self._unreadable = self._find_unreadable()
+        self._segments = self._list_segments()
+        self._holes: dict[Segment, list[salvage.Hole]] = {}
+        if skips:
+            self._holes = salvage.find_holes(self._list_segments(), self._confirmed.end_offset)
         self._damage = find_damage(self._segments, 0)
-        self._unreadable = dict(self._find_unreadable())
 
     @property
     def end_offset(self) -> int:
@@ -83,9 +87,14 @@ class LogRepair:
             Finding(path, problem, f"rename it to {path}.cut; the next start creates a new file")
             for path, problem in self._unreadable.items()
         ]
+        if self._segments and (missing := missing_start(self._segments, self._confirmed)):
+            remedy = f"start the log at offset {self._segments[0].base_offset}"
+            found.append(Finding(missing.path, str(missing), remedy))
+        if self._holes:
+            return found + [_describe_hole(each) for some in self._holes.values() for each in some]
         if self._damage is not None:
             found.append(self._describe(self._damage))
-        confirmed = self._checkpoints.find(self._name).end_offset
+        confirmed = self._confirmed.end_offset
         if self.end_offset < confirmed:
             lost = f"offsets {self.end_offset} to {confirmed - 1}"
             problem = f"{lost} are missing, although their records may have been acknowledged"
@@ -98,21 +107,59 @@ class LogRepair:
         self._files.unlink(f"{self._data_dir}/{checkpoints.CLEAN_SHUTDOWN}")
         last_run.remove(self._files, self._data_dir)
         kept = [self._set_aside(path) for path in self._unreadable]
+        if self._holes:
+            kept += self._fill_holes()
         if self._damage is not None:
             kept += truncate_at(self._files, self._segments, self._damage, keep=True)
+        if self._segments and missing_start(self._segments, self._confirmed):
+            start_offset = self._segments[0].base_offset
+            row = self._confirmed._replace(log_start_offset=start_offset, checksums=None)
+            self._checkpoints.update({self._name: row})
         self._checkpoints.lower(self._name, self.end_offset)
         return kept
 
-    def _find_unreadable(self) -> list[tuple[str, str]]:
-        """Return (path, problem) of each small file that cannot be read."""
-        found: list[tuple[str, str]] = []
-        for name, decode in _SMALL_FILES:
+    def _fill_holes(self) -> list[str]:
+        """Rewrite the segments with holes, and check the log again."""
+        self._files.unlink(f"{self._directory}/{LEADER_EPOCHS}")  # An epoch may begin in a hole.
+        self._confirmed = self._confirmed._replace(checksums=None)
+        self._checkpoints.update({self._name: self._confirmed})
+        holes, self._holes = self._holes, {}
+        kept = [path for each in holes.items() for path in salvage.fill_holes(self._files, *each)]
+        self._segments = self._list_segments()
+        self._damage = find_damage(self._segments, 0)
+        return kept
+
+    def _list_segments(self) -> list[Segment]:
+        """Return the segments that the node would read, with what it expects of their batches."""
+        confirmed, expected = self._confirmed, Expectations(self._confirmed.gaps)
+        path = f"{self._directory}/{LEADER_EPOCHS}"
+        with suppress(CorruptCheckpoint):
+            if epochs := checkpoints.load(self._files, path, checkpoints.decode_leader_epochs):
+                expected.has_right_epoch = lambda header: (
+                    header.partition_leader_epoch <= epochs[-1][0]
+                    or header.base_offset >= confirmed.recovery_point
+                )
+        segments = list_segments(self._files, self._directory, expected)
+        start_offset = confirmed.log_start_offset
+        return [each for each in segments[:-1] if each.next_offset > start_offset] + segments[-1:]
+
+    def _find_unreadable(self) -> dict[str, str]:
+        """Return the problem of each small file that cannot be used, by its path."""
+        found: dict[str, str] = {}
+        for name, decode in (
+            (LEADER_EPOCHS, checkpoints.decode_leader_epochs),
+            (PARTITION_METADATA, self._check_topic_id),
+        ):
             path = f"{self._directory}/{name}"
             try:
                 checkpoints.load(self._files, path, decode)
             except CorruptCheckpoint as error:
-                found.append((path, str(error)))
+                found[path] = str(error)
         return found
+
+    def _check_topic_id(self, data: bytes) -> None:
+        if self._confirmed.topic_id not in (checkpoints.decode_partition_metadata(data), b""):
+            raise CorruptCheckpoint("the topic id in it has changed")
 
     def _describe(self, damage: Damage) -> Finding:
         """Return the finding for damaged records, with the number of bytes after the damage."""
@@ -127,3 +174,10 @@ class LogRepair:
         self._files.rename(path, kept)
         self._files.fsync_directory(os.path.dirname(path))
         return kept
+
+
+def _describe_hole(hole: salvage.Hole) -> Finding:
+    remedy = "remove these bytes"
+    if hole.end_offset > hole.start_offset:
+        remedy = f"skip offsets {hole.start_offset} to {hole.end_offset - 1}"
+    return Finding(hole.damage.path, str(hole.damage), f"{remedy}; all later records stay")

@@ -8,9 +8,9 @@
 rebuild state from the headers.
 
 `scan` is for files that may be damaged, as in log recovery. The CRC does not cover the first 17
-bytes of a batch, so a scan also checks the rules of a valid log: offsets ascend (with gaps after
-compaction), leader epochs never decrease, the record count matches the offsets, and the batch ends
-within the file.
+bytes of a batch, so a scan also checks the rules of a valid log: offsets ascend, and have gaps only
+where the log's `Expectations` allow them; leader epochs never decrease; the record count matches
+the offsets; and the batch ends within the file.
 
 Both read through a Window: one read returns many small batches, and memory is bounded.
 
@@ -22,7 +22,7 @@ limited. Compaction does not use these limits, since it must be able to read eve
 """
 
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from ...protocol.batch import (
     CRC_END,
@@ -35,8 +35,9 @@ from ...protocol.batch import (
 from ...protocol.crc32c import crc32c
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record, iterate
-from .files import File
+from .files import CorruptLog, File
 
+MAX_OFFSET = 2**63 - 1
 WALK_WINDOW_BYTES = 8 * 1024
 REPLAY_WINDOW_BYTES = 64 * 1024
 SCAN_WINDOW_BYTES = 1024 * 1024
@@ -49,6 +50,10 @@ MAX_OPENED_RECORDS = 100_000
 MAX_OPENED_BYTES = 24 << 20
 """Maximum size of a batch's decompressed records. From 32 MiB on, glibc fetches new pages for each
 buffer, which takes five times longer."""
+SECTOR_BYTES = 512
+"""The smallest unit that a disk writes, completely or not at all."""
+MIN_HOLE_BYTES = 8
+"""Fewer zeros at the start of a batch may be the first bytes of its base offset."""
 _MAGIC_POSITION = 16
 _MAGIC_BYTE = bytes((MAGIC,))
 
@@ -63,14 +68,39 @@ def ignore_progress(offset: int) -> None:
     """Do nothing: the default of an OnProgress."""
 
 
-class CorruptLog(Exception):
-    """A log file has invalid content at `position`. The file was not changed."""
+class Gaps(NamedTuple):
+    """The offsets up to which a log may lack records. A gap that ends later is damage."""
 
-    def __init__(self, path: str, position: int, reason: str) -> None:
-        super().__init__(f"{path} is corrupt at position {position}: {reason}")
-        self.path = path
-        self.position = position
-        self.reason = reason
+    within_segments: int = MAX_OFFSET
+    """Compaction removes batches, but keeps the last one of each segment."""
+    between_segments: int = MAX_OFFSET
+    """Kafka's compaction removes that one too. This includes a gap before the first segment."""
+
+    def including(self, other: "Gaps") -> "Gaps":
+        """Return the gaps that either of the two allows."""
+        return Gaps(*map(max, self, other))
+
+    def up_to(self, end_offset: int) -> "Gaps":
+        """Return these gaps, but none after `end_offset`."""
+        return Gaps(*(min(offset, end_offset) for offset in self))
+
+
+ANY_GAPS = Gaps()
+NO_GAPS = Gaps(0, 0)
+
+
+class Expectations:
+    """What the batches of one log must satisfy, besides their checksums. Its segments share it."""
+
+    __slots__ = ("gaps", "has_right_epoch")
+
+    def __init__(self, gaps: Gaps = ANY_GAPS) -> None:
+        self.gaps = gaps
+        self.has_right_epoch: Callable[[BatchHeader], bool] = _any_epoch
+
+
+def _any_epoch(header: BatchHeader) -> bool:
+    return True
 
 
 class Window:
@@ -129,15 +159,22 @@ def walk(
 
 
 def scan(
-    file: File, base_offset: int, leader_epoch: int, position: int = 0
+    file: File,
+    base_offset: int,
+    leader_epoch: int | None,
+    position: int = 0,
+    *,
+    expected: Expectations | None = None,
+    window_bytes: int = SCAN_WINDOW_BYTES,
 ) -> Iterator[tuple[int, BatchHeader]]:
     """Yield (position, header) of the batches from `position`; CorruptLog at the first damage.
 
     `base_offset` is the smallest valid offset of the first batch. `leader_epoch` is that of the
-    batch before it; -1: none.
+    batch before it; -1: there is none; None: epochs may have any order.
     """
-    window = Window(file, _scan_window_bytes(file))
+    window = Window(file, min(window_bytes, _scan_window_bytes(file)))
     end_position, first_offset = file.size_bytes, base_offset
+    expected = expected or Expectations()
     while position < end_position:
         view = window.view(position, HEADER_BYTES)
         if len(view) < HEADER_BYTES:
@@ -157,10 +194,17 @@ def scan(
                 is_sound = _crc_matches(window, position, header)
             if not is_sound:
                 reason = "the CRC does not match"
+            elif header.base_offset > max(base_offset, expected.gaps.within_segments):
+                reason = f"offsets {base_offset} to {header.base_offset - 1} are missing"
+            elif not expected.has_right_epoch(header):
+                epoch = header.partition_leader_epoch
+                reason = f"offset {header.base_offset} was not written in leader epoch {epoch}"
         if reason is not None:
             raise CorruptLog(file.path, position, reason)
         yield position, header
-        base_offset, leader_epoch = next_offset, header.partition_leader_epoch
+        if leader_epoch is not None:
+            leader_epoch = header.partition_leader_epoch
+        base_offset = next_offset
         position += size_bytes
 
 
@@ -196,6 +240,28 @@ def find_batch(file: File, position: int, base_offset: int) -> int | None:
     return None
 
 
+def is_torn(file: File, position: int) -> bool:
+    """Return whether a part of the batch at `position` has never been written to the disk.
+
+    Such a part reads as zeros up to the end of its sector, which flipped bits do not. If the write
+    went on in a new segment, this one may also end before the batch does.
+    """
+    head = file.pread(HEADER_BYTES, position)
+    if len(head) < HEADER_BYTES:
+        return True
+    end = position + max(read_header(head).size_bytes, HEADER_BYTES)
+    end = min(end, find_batch(file, position, 0) or end)  # The length may be the damaged part.
+    if end > file.size_bytes:  # The file is too short, or only the length is wrong.
+        rest = Window(file, _scan_window_bytes(file)).crc32c(position + CRC_END, file.size_bytes)
+        return rest != read_header(head).crc
+    for sector in range(position - position % SECTOR_BYTES, end, SECTOR_BYTES):
+        start = max(sector, position)
+        part = file.pread(sector + SECTOR_BYTES - start, start)
+        if len(part) >= MIN_HOLE_BYTES and not any(part):
+            return True
+    return False
+
+
 def open_batch(
     batch: Buffer, header: BatchHeader, max_bytes: int = MAX_OPENED_BYTES
 ) -> Iterator[Record]:
@@ -218,7 +284,9 @@ def _scan_window_bytes(file: File) -> int:
     return min(SCAN_WINDOW_BYTES, max(file.size_bytes, HEADER_BYTES))
 
 
-def _defect(header: BatchHeader, offset: int, leader_epoch: int, rest_bytes: int) -> str | None:
+def _defect(
+    header: BatchHeader, offset: int, leader_epoch: int | None, rest_bytes: int
+) -> str | None:
     """Return the reason why a batch header is invalid, None if it is valid.
 
     `offset` is its smallest valid base offset. The file has `rest_bytes` from the header on.
@@ -234,7 +302,7 @@ def _defect(header: BatchHeader, offset: int, leader_epoch: int, rest_bytes: int
         return f"base offset {header.base_offset} follows offset {offset - 1}"
     if not 0 <= header.record_count <= header.last_offset_delta + 1:
         return f"{header.record_count} records have {header.last_offset_delta + 1} offsets"
-    if header.partition_leader_epoch < leader_epoch:
+    if leader_epoch is not None and header.partition_leader_epoch < leader_epoch:
         return f"leader epoch {header.partition_leader_epoch} follows {leader_epoch}"
     return None
 

@@ -15,6 +15,9 @@ short walk over batch headers find its start and its end. A consumer near the en
 neither: its next read begins where the last one ended. So each segment remembers the latest ends as
 *cursors*, and a read that begins at a cursor makes no system call.
 
+A segment that this process has not written is *unchecked* until `verification` has read it. A read
+then verifies its batches before it returns them, at the cost of reading them once more.
+
 Invariant: looking up an offset, by cursor or by index, returns the position of the first batch
 whose last offset is equal or larger. Batches can be read once they are written to the file.
 
@@ -28,15 +31,17 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import TypeAlias
 
-from ...protocol.batch import CONTROL_BIT, BatchHeader
+from ...protocol.batch import CONTROL_BIT, HEADER_BYTES, BatchHeader, read_header
 from ...protocol.markers import Marker, read_marker
 from .deletion import delete_file
-from .files import DiskFull, File, Files
+from .files import CorruptLog, DiskFull, File, Files
 from .index import NO_TIMESTAMP, Indexes, TimestampOffset
 from .scan import (
     PROGRESS_BATCHES,
     REPLAY_WINDOW_BYTES,
-    CorruptLog,
+    SCAN_WINDOW_BYTES,
+    WALK_WINDOW_BYTES,
+    Expectations,
     OnProgress,
     ignore_progress,
     scan,
@@ -44,6 +49,8 @@ from .scan import (
 )
 
 MAX_CURSORS = 32
+ALL_BYTES = 1 << 62
+"""The `unchecked_bytes` of a segment of which no batch is trusted."""
 INDEX_SUFFIXES = ("index", "timeindex", "txnindex")
 CLEANED_ENDING = ".cleaned"
 SWAP_ENDING = ".swap"
@@ -71,8 +78,17 @@ class FileSlice:
         return self.length
 
     def read(self, start: int = 0, size: int | None = None) -> bytes:
-        """Return the bytes of the batches in this slice, or `size` of them from `start` on."""
-        return self.file.pread(self.length - start if size is None else size, self.position + start)
+        """Return the bytes of the batches in this slice, or `size` of them from `start` on.
+
+        Raises CorruptLog if the file no longer has them.
+        """
+        file, position = self.file, self.position + start
+        size = self.length - start if size is None else min(size, self.length - start)
+        data = file.pread(size, position)
+        if len(data) < size:
+            file.has_failed = True
+            raise CorruptLog(file.path, position + len(data), "the file ends too early")
+        return data
 
 
 class Segment:
@@ -91,8 +107,10 @@ class Segment:
         "_size_bytes",
         "base_offset",
         "ending",
+        "expected",
         "has_markers",
         "next_offset",
+        "unchecked_bytes",
     )
 
     def __init__(
@@ -102,6 +120,7 @@ class Segment:
         base_offset: int,
         next_offset: int,
         index_interval_bytes: int,
+        expected: Expectations,
         ending: str = "",
     ) -> None:
         self._files = files
@@ -118,6 +137,9 @@ class Segment:
         self.next_offset = next_offset
         self.ending = ending
         """The ending of the file names while the segment is being compacted; otherwise empty."""
+        self.expected = expected
+        self.unchecked_bytes = ALL_BYTES
+        """Batches below this position may be damaged, so a read verifies them."""
         self.has_markers = False
         """Whether `recover` has found transaction markers."""
 
@@ -128,15 +150,19 @@ class Segment:
         directory: str,
         base_offset: int,
         index_interval_bytes: int,
+        expected: Expectations,
         ending: str = "",
     ) -> "Segment":
         """Create an empty, active segment; its name is durable after the next flush.
 
         With an `ending`, its files are not part of the log yet.
         """
-        segment = cls(files, directory, base_offset, base_offset, index_interval_bytes, ending)
+        segment = cls(
+            files, directory, base_offset, base_offset, index_interval_bytes, expected, ending
+        )
+        segment.unchecked_bytes = 0
         segment._file = files.open(segment.path("log"), create=True)
-        segment._indexes = Indexes(base_offset, index_interval_bytes)
+        segment._indexes = segment.new_indexes()
         if segment._file.size_bytes:
             raise CorruptLog(
                 segment.path("log"),
@@ -156,8 +182,20 @@ class Segment:
     def file(self) -> File:
         """The .log file, opened if necessary."""
         if self._file is None:
-            self._file = self._files.open(self.path("log"))
+            self._file = self.open_file()
         return self._file
+
+    def open_file(self) -> File:
+        """Open the .log file once more; CorruptLog if it is missing or its size has changed."""
+        try:
+            file = self._files.open(self.path("log"))
+        except FileNotFoundError:
+            raise CorruptLog(self.path("log"), 0, "the file is missing") from None
+        size_bytes = self._size_bytes if self._file is None else self._file.size_bytes
+        if size_bytes is not None and file.size_bytes != size_bytes:
+            reason = f"the file has {file.size_bytes} bytes instead of {size_bytes}"
+            raise CorruptLog(file.path, min(file.size_bytes, size_bytes), reason)
+        return file
 
     @property
     def indexes(self) -> Indexes:
@@ -230,12 +268,18 @@ class Segment:
         return position - start
 
     def read(
-        self, offset: int, max_bytes: int, end_offset: int, at_least_one: bool = True
+        self,
+        offset: int,
+        max_bytes: int,
+        end_offset: int,
+        at_least_one: bool = True,
+        check: bool = False,
     ) -> FileSlice | None:
         """Return whole batches from the one with `offset`, below `end_offset`.
 
         They have at most `max_bytes`; with `at_least_one` the first batch may be larger. Returns
-        None if there is no such batch, or none fits.
+        None if there is no such batch, or none fits. With `check`, or if they are unchecked, they
+        are verified first. Raises CorruptLog.
         """
         if offset >= end_offset or offset >= self.next_offset:
             if offset == self.next_offset:
@@ -250,10 +294,68 @@ class Segment:
             end = self._find(end_offset)
         if end - start > max_bytes:
             end_offset, end = self._shorten(start, end_offset, end, max_bytes, at_least_one)
+        file = self.file
+        if check or start < self.unchecked_bytes or file.has_failed:
+            self.check(offset, end)
         if end <= start:
             return None
         self._remember(end_offset, end)
-        return FileSlice(self.file, start, end - start, end_offset)
+        return FileSlice(file, start, end - start, end_offset)
+
+    def check(self, offset: int, end_position: int) -> None:
+        """Verify the batches from `offset` up to a position; raises CorruptLog.
+
+        No checksum covers a base offset, so the batches before and after them are included.
+        """
+        file, position = self.file, self.indexes.offsets.floor(offset)
+        header = self._header_at(position) if position else None
+        base_offset = self.base_offset if header is None else header.base_offset
+        window_bytes = max(end_position - position, 0) + WALK_WINDOW_BYTES
+        for found, _ in self.verified(file, position, base_offset, window_bytes):
+            if found >= end_position:
+                return
+
+    def verified(
+        self, file: File, position: int, base_offset: int, window_bytes: int = SCAN_WINDOW_BYTES
+    ) -> Iterator[tuple[int, BatchHeader]]:
+        """Yield (position, header) of the batches from the one with this position and base offset.
+
+        Raises CorruptLog at the first damage, and if the file ends before the segment does.
+        """
+        expected, size_bytes, next_offset = self.expected, file.size_bytes, self.next_offset
+        for found, header in scan(
+            file, base_offset, None, position, expected=expected, window_bytes=window_bytes
+        ):
+            base_offset = header.next_offset
+            if base_offset > next_offset:
+                reason = f"a batch ends at offset {header.last_offset}, after the segment"
+                raise CorruptLog(file.path, found, reason)
+            yield found, header
+        if next_offset > max(base_offset, expected.gaps.between_segments):
+            reason = f"offsets {base_offset} to {next_offset - 1} are missing"
+            raise CorruptLog(file.path, size_bytes, reason)
+
+    def _header_at(self, position: int) -> BatchHeader | None:
+        """Return the bytes at `position` as a header; None if the file does not have them."""
+        data = self.file.pread(HEADER_BYTES, position) if position >= 0 else b""
+        return read_header(data) if len(data) == HEADER_BYTES else None
+
+    def _is_offset_entry(self, last_offset: int, position: int) -> bool:
+        header = self._header_at(position)
+        return header is not None and header.last_offset == last_offset
+
+    def _is_time_entry(self, entry: TimestampOffset, indexes: Indexes) -> bool:
+        if entry.timestamp == NO_TIMESTAMP:
+            return True
+        for _, header in walk(self.file, indexes.offsets.floor(entry.offset), self.size_bytes):
+            if header.last_offset >= entry.offset:
+                return header.max_timestamp == entry.timestamp
+        return False
+
+    def offset_before(self, timestamp_ms: int) -> int:
+        """Return an offset below which all records are older than `timestamp_ms`."""
+        entry = self.indexes.times.floor(timestamp_ms)
+        return entry.offset if self._is_time_entry(entry, self.indexes) else self.base_offset
 
     def reaches(self, offset: int) -> bool:
         """Return whether the segment has a batch that ends at or after `offset`."""
@@ -317,7 +419,7 @@ class Segment:
         if self.file.size_bytes:
             self._walk_tail(self.indexes, self.file)
         else:
-            self._indexes = Indexes(self.base_offset, self._interval_bytes)
+            self._indexes = self.new_indexes()
             self.next_offset = self.base_offset
             self._are_indexes_saved = True  # If the files are missing, they are rebuilt.
 
@@ -332,6 +434,7 @@ class Segment:
         self._largest = None
         self._cursors.clear()
         file.truncate(position)
+        self.unchecked_bytes = min(self.unchecked_bytes, position)
         indexes.truncate(offset)
         self._walk_tail(indexes, file)
 
@@ -344,19 +447,19 @@ class Segment:
             self.next_offset = header.next_offset
 
     def recover(
-        self, leader_epoch: int, on_progress: OnProgress = ignore_progress
-    ) -> tuple[int, CorruptLog | None]:
+        self, leader_epoch: int | None, on_progress: OnProgress = ignore_progress
+    ) -> tuple[int | None, CorruptLog | None]:
         """Check every byte and rebuild the indexes in memory.
 
-        `leader_epoch` is that of the batch before the segment; -1: unknown. Returns the leader
+        `leader_epoch` is that of the batch before the segment, as in `scan`. Returns the leader
         epoch of the last valid batch, and the first damage or None. The indexes and `next_offset`
         cover the valid batches before the damage.
         """
-        self._indexes = indexes = Indexes(self.base_offset, self._interval_bytes)
+        self._indexes = indexes = self.new_indexes()
         self._are_indexes_saved = False
         self.next_offset = self.base_offset
         try:
-            batches = scan(self.file, self.base_offset, leader_epoch)
+            batches = scan(self.file, self.base_offset, leader_epoch, expected=self.expected)
             for count, (position, header) in enumerate(batches):
                 if not count % PROGRESS_BATCHES:
                     on_progress(header.base_offset)
@@ -407,32 +510,67 @@ class Segment:
             file.append([content])
         return [path]
 
-    def _read_indexes(self) -> Indexes | None:
-        """Return the indexes from their files; None if these are missing or damaged.
+    def new_indexes(self) -> Indexes:
+        """Return empty indexes for this segment."""
+        return Indexes(self.base_offset, self._interval_bytes)
 
-        Raises CorruptLog if the .log file ends within a batch: it was truncated by other means.
+    def replace_indexes(self, indexes: Indexes, *, is_closed: bool) -> bool:
+        """Use indexes of all verified batches; return whether the old ones were right.
+
+        The files of a closed segment are written if they differ, those of the active one later.
         """
+        was_open, self.unchecked_bytes = self.is_open, 0
+        old = self._load_indexes() if is_closed else self.indexes
+        if is_closed:
+            indexes.finish()
+        is_same = old is not None and old.has_same_entries(indexes)
+        self._indexes = indexes
+        if not is_same:
+            self._are_indexes_saved = False
+            if is_closed:
+                self.save_indexes()
+        if not was_open:
+            self.rest()
+        return is_same or (old is not None and old.has_more_times_than(indexes))
+
+    def _load_indexes(self) -> Indexes | None:
+        """Return the indexes as their files have them; None if one is missing or unreadable."""
         try:
             offsets = self._files.read_bytes(self.path("index"))
             times = self._files.read_bytes(self.path("timeindex"))
-        except FileNotFoundError:
+        except (FileNotFoundError, CorruptLog):
             return None
-        indexes = Indexes(self.base_offset, self._interval_bytes, offsets, times)
-        if not indexes.are_sound(self.size_bytes):
+        return Indexes(self.base_offset, self._interval_bytes, offsets, times)
+
+    def _read_indexes(self) -> Indexes | None:
+        """Return the indexes from their files; None if these are missing or do not fit the log."""
+        indexes = self._load_indexes()
+        if indexes is None or not indexes.are_sound(self.size_bytes):
             return None
-        end_position = 0
+        indexes.offsets.is_right = self._is_offset_entry
+        with suppress(CorruptLog):  # A scan decides whether the index or the log is damaged.
+            if self._ends_with(indexes):
+                self._are_indexes_saved = True
+                return indexes
+        return None
+
+    def _ends_with(self, indexes: Indexes) -> bool:
+        """Return whether the last entries of the indexes agree with the end of the .log file."""
+        last, largest = indexes.offsets.last, indexes.largest
+        end_position, is_largest_seen = 0, False
         for position, header in walk(self.file, indexes.offsets.last_position, self.size_bytes):
+            is_newer = header.record_count and header.max_timestamp > largest.timestamp
+            if is_newer or (last and position == last[1] and header.last_offset != last[0]):
+                return False
+            is_largest_seen |= (header.max_timestamp, header.last_offset) == largest
             end_position = position + header.size_bytes
-        if end_position != self.size_bytes:
-            reason = f"the last batch ends at position {end_position}, not at the end of the file"
-            raise CorruptLog(self.path("log"), self.size_bytes, reason)
-        self._are_indexes_saved = True
-        return indexes
+        is_complete = end_position == self.size_bytes
+        return is_complete and (is_largest_seen or self._is_time_entry(largest, indexes))
 
     def _rebuild_indexes(self) -> Indexes:
         """Build the indexes by a scan of the segment; CorruptLog if the scan finds damage."""
         next_offset = self.next_offset
-        _, damage = self.recover(-1)
+        _, damage = self.recover(None)
         self.next_offset = next_offset
         if damage is not None:
             self._indexes = None
@@ -447,6 +585,8 @@ class Segment:
         """
         if self._file is not None:
             self._size_bytes = self._file.size_bytes
+        if self._indexes is not None:
+            self._largest = self._indexes.largest
         self._file = self._indexes = None
         self._cursors.clear()
 

@@ -54,7 +54,7 @@ def first_at_or_after(
             return None
         if segment.next_offset <= start_offset or segment.largest.timestamp < timestamp_ms:
             continue
-        from_offset = max(segment.indexes.times.floor(timestamp_ms).offset, start_offset)
+        from_offset = max(segment.offset_before(timestamp_ms), start_offset)
         for position, header in segment.headers(from_offset):
             if header.base_offset >= end_offset:
                 return None

@@ -66,8 +66,7 @@ from ...protocol.primitives import ProtocolError
 from ..controller.controller import Controller
 from ..controller.records import public_fields
 from ..events import RecentEvents
-from ..log.files import StorageError
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, StorageError
 from ..log.segment import Segment as LogSegment
 from ..process import first_refused_descriptor
 from ..raft.cluster_secret import ClusterSecret

@@ -17,15 +17,15 @@ one, so no node has learned of them. Any other damage may be in an acknowledged 
 from collections.abc import Iterable, Iterator
 from functools import partial
 
-from ...protocol.batch import HEADER_BYTES, iterate_batches, read_header, validate_batch
+from ...protocol.batch import iterate_batches, read_header, validate_batch
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record as LogRecord
 from ...protocol.records import build_batch, iterate
-from ..log.files import File, Files
+from ..log.files import CorruptLog, Files
 from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
 from ..log.recovery import Confirmed
-from ..log.scan import CorruptLog, find_batch
+from ..log.scan import is_torn
 from ..process import WallClock
 from .messages import METADATA_TOPIC, Batch, UnknownRecord
 from .records import ClusterCreated, MetadataRecord, decode_only, encode
@@ -40,10 +40,6 @@ MAX_PROPOSAL_BYTES = (2 << 20) - (64 << 10)
 """Maximum size of the values of a proposal, whose batch must fit into a response to a follower."""
 RECORD_OVERHEAD_BYTES = 16
 """Maximum size of a stored record in addition to its value."""
-SECTOR_BYTES = 512
-"""The smallest unit that a disk writes, completely or not at all."""
-MIN_HOLE_BYTES = 8
-"""Fewer zeros at the start of a batch may be the first bytes of its base offset."""
 REMEDY = (
     "if the other nodes of its cluster are running, move the data directory away and start the "
     "node again, which then copies the metadata and its replicas from them; restore a single node "
@@ -197,26 +193,5 @@ def is_too_large(records: Iterable[MetadataRecord]) -> bool:
 
 
 def _refuse_unless_torn(files: Files, damage: CorruptLog) -> None:
-    if not _is_torn(files.open(damage.path), damage.position):
+    if not is_torn(files.open(damage.path), damage.position):
         raise damage
-
-
-def _is_torn(file: File, position: int) -> bool:
-    """Return whether a part of the batch at `position` has never been written to the disk.
-
-    Such a part reads as zeros up to the end of its sector, which flipped bits do not. If the write
-    went on in a new segment, this one may also end before the batch does.
-    """
-    head = file.pread(HEADER_BYTES, position)
-    if len(head) < HEADER_BYTES:
-        return True
-    end = position + max(read_header(head).size_bytes, HEADER_BYTES)
-    end = min(end, find_batch(file, position, 0) or end)  # The length may be the damaged part.
-    if end > file.size_bytes:
-        return True
-    for sector in range(position - position % SECTOR_BYTES, end, SECTOR_BYTES):
-        start = max(sector, position)
-        part = file.pread(sector + SECTOR_BYTES - start, start)
-        if len(part) >= MIN_HOLE_BYTES and not any(part):
-            return True
-    return False

@@ -23,8 +23,8 @@ from ..log.compaction import (
     TooManyKeys,
     find_dirty_part,
 )
-from ..log.files import Files, StorageError, StorageFailed
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, Files, StorageError, StorageFailed
+from ..log.scan import Gaps
 from ..process import WallClock
 from .manager import ReplicaManager
 from .partition import Partition
@@ -60,7 +60,9 @@ class Compactor:
             except StorageFailed as error:
                 self._replicas.on_failure(error)
                 return
-            except (StorageError, CorruptLog, TooManyKeys, OSError) as error:
+            except CorruptLog as damage:
+                self._replicas.found_damage(partition, damage)
+            except (StorageError, TooManyKeys, OSError) as error:
                 log.error("%s: log compaction failed: %s", partition, error)
             except Exception as error:
                 self._abandoned.add(partition)
@@ -74,11 +76,14 @@ class Compactor:
         dirtiest: tuple[Partition, DirtyPart] | None = None
         now_ms = self._clock.now_ms()
         for partition in self._replicas.partitions.values():
-            if partition in tried:
+            if partition in tried or partition.damage:
                 continue
             try:
                 part = _dirty_part(partition, now_ms)
-            except (StorageError, CorruptLog, OSError) as error:
+            except CorruptLog as damage:
+                self._replicas.found_damage(partition, damage)
+                continue
+            except (StorageError, OSError) as error:
                 log.error("%s: log compaction failed: %s", partition, error)
                 tried.add(partition)
                 continue
@@ -95,6 +100,7 @@ class Compactor:
         await partition.storage.save_epochs([partition])
         if partition.is_removed or partition.log.truncations != truncations:
             return
+        partition.storage.allow_gaps(partition, Gaps(part.end_offset, 0))
         survival = Survival(
             NewestOffsets(part.start_offset, max_keys),
             partition.producers.last_offsets(),
@@ -102,7 +108,7 @@ class Compactor:
             partition.config.delete_retention_ms,
             self._hold(partition),
         )
-        one_round = Round(self._files, partition.log, part, survival)
+        one_round = Round(partition.log, part, survival)
         one_round.on_purge = partition.note_purged
         await self._run_steps(one_round.steps(), partition)
         if not partition.is_removed and one_round.cleaned_offset > part.start_offset:

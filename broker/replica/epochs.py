@@ -17,6 +17,7 @@ starting node finds the missing ones in the log.
 from bisect import bisect_left, bisect_right
 from dataclasses import field
 
+from ...protocol.crc32c import crc32c
 from ...protocol.lazy_dataclass import dataclass
 
 UNDEFINED = -1
@@ -80,6 +81,13 @@ class LeaderEpochs:
         end_offset = self.entries[higher][1]
         floor = self.entries[higher - 1][0] if higher else epoch
         return floor, end_offset
+
+    def checksum(self, start_offset: int, end_offset: int) -> int:
+        """Return a CRC-32C of the epochs of the records in [start_offset, end_offset)."""
+        if start_offset >= end_offset:
+            return 0
+        later = [each for each in self.entries if start_offset < each[1] < end_offset]
+        return crc32c(f"{self.epoch_at(start_offset)} {later}".encode())
 
     def epoch_at(self, offset: int) -> int:
         """Return the leader epoch of the record at `offset`, or -1 if it is unknown."""

@@ -53,8 +53,7 @@ from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ..addresses import peer_address, peer_listener
 from ..config import BrokerConfig
-from ..log.files import Files, StorageError, StorageFailed
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, Files, StorageError, StorageFailed
 from ..process import WallClock
 from . import aside, following
 from .fetch_sessions import INITIAL_EPOCH, MAX_INT32, NO_SESSION
@@ -119,7 +118,7 @@ class ReplicaFetcher:
 
     def assign(self, partition: Partition) -> None:
         """Fetch a partition from its present leader; call this after each change of the leader."""
-        leader_id = NO_LEADER if partition.is_led_here else partition.leader_id
+        leader_id = NO_LEADER if partition.is_led_here or partition.damage else partition.leader_id
         for known_id, known in list(self._leaders.items()):
             if known_id != leader_id and partition in known.partitions:
                 self._remove(known_id, known, partition)
@@ -443,9 +442,10 @@ class LeaderFetcher:
         if answer.records:
             self.partitions[partition] = self.partitions.pop(partition)
         partition.write_error = None
+        is_in_isr = owner.config.node_id in partition.isr
         try:
             may_continue = apply_response(
-                partition, answer, owner.replicas.files, owner.clock.now_ms()
+                partition, answer, owner.replicas.files, owner.clock.now_ms(), is_in_isr
             )
             if partition.may_have_stale_copy and self._is_in_sync(partition, answer):
                 aside.remove_stale_copy(owner.replicas.files, partition)
@@ -454,7 +454,7 @@ class LeaderFetcher:
             may_continue = False
         except CorruptLog as error:
             owner.forget(partition)
-            owner.replicas.halt(partition, str(error))
+            owner.replicas.found_damage(partition, error)
             return
         except StorageFailed:
             raise
@@ -462,7 +462,7 @@ class LeaderFetcher:
             partition.write_error = error
             may_continue = False
         if partition.write_error is not None:
-            owner.replicas.log_write_error(partition)
+            owner.replicas.write_failed(partition)
         if not may_continue:
             pause_s = owner.config.replica_fetch_backoff_ms / 1000
             self.partitions[partition] = owner.loop.time() + pause_s
@@ -474,7 +474,11 @@ class LeaderFetcher:
 
 
 def apply_response(
-    partition: Partition, answer: FetchResponsePartition, files: Files, now_ms: int
+    partition: Partition,
+    answer: FetchResponsePartition,
+    files: Files,
+    now_ms: int,
+    is_in_isr: bool = False,
 ) -> bool:
     """Append the fetched records of a partition, or handle the error in the response.
 
@@ -502,7 +506,13 @@ def apply_response(
     purged_offset = answer.snapshot_id.end_offset
     try:
         return following.append_as_follower(
-            partition, records, answer.high_watermark, start_offset, now_ms, purged_offset
+            partition,
+            records,
+            answer.high_watermark,
+            start_offset,
+            now_ms,
+            purged_offset,
+            is_in_isr,
         )
     except StaleCopy as error:
         _copy_again(partition, f"its {error}", files)

@@ -18,16 +18,16 @@ from ...protocol.batch import (
     CONTROL_BIT,
     HEADER_BYTES,
     MAGIC,
+    MAX_BATCH_OFFSETS,
     BatchHeader,
     crc_matches,
     read_header,
 )
 from ...protocol.markers import read_marker
+from ..log.scan import MAX_OFFSET, Gaps
 from ..log.segment import Batch
 from .epochs import UNDEFINED
 from .partition import Partition
-
-MAX_OFFSET = 2**63 - 1
 
 
 class UnsoundBatch(Exception):
@@ -45,6 +45,7 @@ def append_as_follower(
     leader_log_start: int,
     now_ms: int,
     leader_purged: int = UNDEFINED,
+    is_in_isr: bool = False,
 ) -> bool:
     """Write fetched batches; False if there was no room on the disk for all of them.
 
@@ -58,6 +59,7 @@ def append_as_follower(
     if leader_purged == UNDEFINED:
         leader_purged = 0 if _continues_copy(partition, now_ms) else MAX_OFFSET
     _check_gaps(partition, batches, leader_purged)
+    _allow_gaps(partition, batches, leader_high_watermark, is_in_isr)
     is_written = _append_fetched(partition, batches, now_ms)
     partition.counters.replicated_bytes_in += len(records)
     log = partition.log
@@ -129,6 +131,31 @@ def _check_gaps(partition: Partition, batches: list[Batch], leader_purged: int) 
             if offset < leader_purged:
                 raise StaleCopy(f"tombstones or markers from offset {offset} on may be gone")
             partition.note_purged(header.next_offset)  # For a later time as leader.
+        offset = header.next_offset
+
+
+def _allow_gaps(
+    partition: Partition, batches: list[Batch], leader_high_watermark: int, is_in_isr: bool
+) -> None:
+    """Store that offsets are missing in the batches; UnsoundBatch if compaction cannot explain it.
+
+    The leader verifies what it sends to a replica outside the ISR. One in the ISR gets only records
+    above the high watermark, which are not compacted yet.
+    """
+    offset = partition.log.log_end_offset
+    for _, header in batches:
+        if header.base_offset > offset:
+            if is_in_isr and offset >= leader_high_watermark:
+                raise UnsoundBatch(
+                    f"{partition}: a batch has base offset {header.base_offset}, expected {offset}"
+                )
+            needed = Gaps(header.base_offset, 0)
+            if header.last_offset - offset >= MAX_BATCH_OFFSETS:  # No segment can span this gap.
+                needed = Gaps(header.base_offset, header.last_offset)
+            allowed = partition.log.expected.gaps
+            if allowed.including(needed) != allowed:  # One write serves all gaps of the copy.
+                ahead = Gaps(leader_high_watermark, 0)
+                partition.storage.allow_gaps(partition, needed.including(ahead))
         offset = header.next_offset
 
 

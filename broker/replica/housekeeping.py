@@ -19,12 +19,12 @@ damage.
 import asyncio
 import logging
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig
-from ..log.files import Files, StorageError, StorageFailed
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, Files, StorageError, StorageFailed
 from ..process import WallClock
 from .deleting import (
     count_deletable_segments,
@@ -38,7 +38,10 @@ from .store import PartitionStore
 
 if TYPE_CHECKING:
     from .compactor import Compactor
+    from .verifier import Verifier
 
+FIRST_PASS_MS = 1000
+"""Time from the start to the first background pass."""
 FIRST_CHECK_MS = 30_000
 """Time from the start to the first check of retention: soon, but not while the node starts."""
 WARNING_INTERVAL_S = 86_400
@@ -74,6 +77,7 @@ class Housekeeping:
         """Start to run retention and compaction at regular intervals."""
         loop = asyncio.get_running_loop()
         self._tasks.append(loop.create_task(self._delete_regularly(), name="log retention"))
+        self._tasks.append(loop.create_task(self._verify_regularly(), name="log verification"))
         if self._config.log_cleaner_enable:
             self._tasks.append(loop.create_task(self._compact_regularly(), name="log compaction"))
         for task in self._tasks:
@@ -124,6 +128,17 @@ class Housekeeping:
                 self._compactor = Compactor(self._files, self._replicas, self._clock, wait_ms)
             await self._compactor.compact_dirty_logs(self._config.log_cleaner_dedupe_buffer_size)
 
+    @cached_property
+    def verifier(self) -> "Verifier":
+        """The background pass."""
+        from .verifier import Verifier  # Imported on use, for a fast start.
+
+        return Verifier(self._config_now, self._replicas, self._store)
+
+    async def _verify_regularly(self) -> None:
+        await asyncio.sleep(FIRST_PASS_MS / 1000)
+        await self.verifier.run()
+
     @property
     def _config(self) -> BrokerConfig:
         return self._config_now()
@@ -140,11 +155,19 @@ class Housekeeping:
             partition, self._clock.now_ms()
         ):
             first = partition.log.segments[0]
+            if not await self.verifier.verify_oldest(partition) and partition.damage:
+                return
+            if partition.is_removed or not count_deletable_segments(
+                partition, self._clock.now_ms()
+            ):
+                return
             if len(partition.log.segments) == 1:
                 partition.log.roll()
             await self._replicas.flush(partition)
             if partition.is_removed or partition.log.segments[0] is not first:
                 continue  # Compaction has replaced the segment.
+            start_offset = max(partition.log.log_start_offset, first.next_offset)
+            self._store.before_deletion(partition, start_offset)
             delete_oldest_segment(partition)
             log.info(
                 "%s: retention deleted the records from offset %d to %d (%d bytes)",

@@ -9,7 +9,8 @@
                      is smaller than min.insync.replicas, so that replicas which have left the ISR
                      still have all acknowledged records (KIP-966)
     caught up        the follower has all records, or had them less than replica.lag.time.max.ms ago
-    shrink           followers that are not caught up leave the ISR
+    shrink           followers that are not caught up leave the ISR, and so do those whose log ends
+                     below the high watermark
     expand           a follower joins when it has all records up to the high watermark and to the
                      start of the leader epoch, if the controller will accept it: unfenced, not
                      shutting down, and fetching under its present registration (KIP-841, KIP-903)
@@ -86,6 +87,7 @@ class Follower:
         "caught_up_ms",
         "log_end_offset",
         "purged_offset",
+        "sent_offset",
     )
 
     def __init__(self, caught_up_ms: int) -> None:
@@ -97,6 +99,8 @@ class Follower:
         """The last time at which its end offset changed."""
         self.purged_offset: int | None = None
         """`Partition.purged_offset` since its log was empty; None if it was not since its start."""
+        self.sent_offset = UNKNOWN
+        """The offset from which it last got records."""
         self._fetched_ms = NEVER_MS
         self._leader_end_offset = 0
 
@@ -242,6 +246,11 @@ class InSync:
             return False
         self._propose(kept)
         return True
+
+    def propose_removal(self, replica_id: int) -> None:
+        """Propose to remove a follower that lacks acknowledged records, if it is in the ISR."""
+        if self.proposal is None and replica_id in self.isr:
+            self._propose(tuple(each for each in self.isr if each != replica_id))
 
     def answered(self, proposal: IsrProposal, error: ErrorCode) -> bool:
         """Apply the controller's response to `proposal`; return True if it must be sent again."""

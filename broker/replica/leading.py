@@ -2,6 +2,7 @@
 
     diverging_end       does the follower have records that this log lacks? Then it must truncate
     follower_fetched    otherwise its fetch offset confirms all records below it
+    read_for            the records that it gets next
     purged_offset_for   tells it where compaction may have removed tombstones or markers
     shrink_isr          followers that stop fetching leave the in-sync replicas
     isr_answered        the controller has the last word on each change of the in-sync replicas
@@ -11,6 +12,7 @@ The rules for the in-sync replicas are in `in_sync.py`, and the follower's side 
 
 from ...protocol.errors import ErrorCode
 from ..log.log import OffsetOutOfRange
+from ..log.segment import FileSlice
 from .epochs import UNDEFINED
 from .in_sync import IsrProposal
 from .partition import Partition
@@ -48,8 +50,30 @@ def follower_fetched(
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     error = in_sync.fetched(replica_id, broker_epoch, fetch_offset, end_offset, now_ms)
     if not error:
-        in_sync.propose_expansion(replica_id, partition.high_watermark)
+        if fetch_offset < partition.high_watermark:
+            in_sync.propose_removal(replica_id)
+        else:
+            in_sync.propose_expansion(replica_id, partition.high_watermark)
     return error
+
+
+def read_for(
+    partition: Partition, replica_id: int, offset: int, max_bytes: int, at_least_one: bool
+) -> FileSlice | None:
+    """Return the records for a follower; raises what `Log.read` does.
+
+    They are verified if it is outside the ISR, where it cannot tell a hole from a gap of
+    compaction, and if it got them before: it may have rejected them.
+    """
+    log, in_sync = partition.log, partition.in_sync
+    follower = in_sync.followers.get(replica_id) if in_sync else None
+    if in_sync is None or follower is None:
+        return None
+    check = offset == follower.sent_offset or replica_id not in in_sync.isr
+    records = log.read(offset, max_bytes, log.written_offset, at_least_one, check)
+    if records is not None:
+        follower.sent_offset = offset
+    return records
 
 
 def purged_offset_for(partition: Partition, replica_id: int, *, is_empty: bool) -> int:

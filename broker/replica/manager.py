@@ -17,6 +17,7 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable
+from functools import partial
 from math import inf
 from typing import NamedTuple, Protocol
 
@@ -24,7 +25,7 @@ from ...protocol.batch import HEADER_BYTES, BatchHeader, read_header
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import Buffer
 from ..durations import Durations
-from ..log.files import Files, StorageFailed
+from ..log.files import CorruptLog, DiskFull, Files, StorageFailed
 from ..log.log import FlushPoint
 from ..process import stopwatch_s
 from ..refusal_log import RefusalLog
@@ -60,6 +61,20 @@ class Unserved(NamedTuple):
     message: str | None = None
 
 
+class Faults:
+    """What is wrong with the replicas of a node, for the controller and for metrics."""
+
+    def __init__(self) -> None:
+        self.has_news = asyncio.Event()
+        """Set when a replica becomes faulty."""
+        self.is_full = False
+        """Whether a write has found no room; see `faulty_replicas.py`."""
+        self.damaged_replicas = self.replaced_replicas = 0
+        """How many were found damaged, and how many of them were set aside to be copied again."""
+        self.verified_bytes = self.passes = 0
+        """The work of the background pass, and how often it has finished."""
+
+
 def _raise_failure(error: StorageFailed) -> None:
     raise error
 
@@ -77,8 +92,11 @@ class ReplicaManager:
         self.unserved: dict[tuple[str, int], Unserved] = {}
         """Partitions that could not be opened: damaged, or no room on the disk."""
         self.on_failure = on_failure
-        self.on_isr_proposal: Callable[[Partition], None] = _ignore_proposal
+        self.on_isr_proposal: Callable[[Partition], None] = _ignore_partition
         """Called when a partition has a new `isr_proposal` for the controller."""
+        self.on_damage: Callable[[Partition], None] = _ignore_partition
+        """Called once for each replica that turns out to be damaged."""
+        self.faults = Faults()
         self.is_full = False
         """Whether a partition has more than MAX_UNFLUSHED_BYTES, so that appends must wait."""
         self.is_suspended = False
@@ -197,7 +215,7 @@ class ReplicaManager:
             self.on_failure(error)
             return
         if partition.write_error is not None:
-            self.log_write_error(partition)
+            self.write_failed(partition)
         if partition.log.needs_flush:
             self._dirty[partition] = None
             self.is_full |= partition.log.unflushed_bytes > MAX_UNFLUSHED_BYTES
@@ -428,6 +446,7 @@ class ReplicaManager:
         """Make a partition that was opened available to clients and followers."""
         self.partitions[partition.log_name] = partition
         self.unserved.pop(partition.log_name, None)
+        partition.log.on_damage = partial(self.found_damage, partition)
         for early in list(self._early_batches):
             target, header, rejected_ms = early
             if target in (partition.log_name, (partition.topic_id, partition.index)):
@@ -450,18 +469,24 @@ class ReplicaManager:
             self._notify_followers(partition)
         return partition
 
-    def halt(self, partition: Partition, reason: str) -> None:
-        """Stop serving a replica that only an administrator can repair; its files are kept."""
-        log.critical("%s", reason)
-        self.remove(*partition.log_name)
-        partition.log.release_files()
-        self.unserved[partition.log_name] = Unserved(ErrorCode.CORRUPT_MESSAGE, reason)
+    def found_damage(self, partition: Partition, damage: CorruptLog) -> None:
+        """Note that a replica is damaged. All detectors end here; `on_damage` has the remedy."""
+        if partition.damage is None and not partition.is_removed:
+            partition.damage = damage.with_traceback(None)
+            partition.log.distrust()
+            self._loop.call_soon(self.on_damage, partition)  # The caller may be in a request.
 
-    def log_write_error(self, partition: Partition) -> None:
-        """Log why records cannot be written; repeated errors are logged at intervals."""
+    def write_failed(self, partition: Partition) -> None:
+        """Log why records cannot be written, at intervals; report it if the disk is full."""
         error = partition.write_error
         message = "cannot write to partition %s, retrying with the next records: %s"
         self._refusals.warn(log, (partition.log_name, str(error)), message, partition, error)
+        if isinstance(error, DiskFull) and not (
+            self.faults.is_full and partition.full_in_epoch == partition.leader_epoch
+        ):
+            partition.full_in_epoch = partition.leader_epoch
+            self.faults.is_full = True
+            self.faults.has_news.set()
 
     async def flush(self, *partitions: Partition) -> None:
         """Flush all written records of these partitions; return when they are on disk."""
@@ -486,5 +511,5 @@ class ReplicaManager:
         self._timer = self._lease_timer = None
 
 
-def _ignore_proposal(partition: Partition) -> None:
-    """Do nothing with a proposed ISR: a node without a cluster has no followers."""
+def _ignore_partition(partition: Partition) -> None:
+    """Do nothing: the default of the callbacks."""

@@ -30,9 +30,10 @@ from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ...protocol.primitives import ZERO_UUID
 from ..config import TopicConfig
-from ..log.files import StorageError, StorageFailed
+from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.log import FlushMode, Log, LogOptions
-from ..log.recovery import Confirmed
+from ..log.recovery import Checksums, Confirmed, first_unconfirmed
+from ..log.scan import Gaps
 from ..log.segment import FileSlice
 from .counters import PartitionCounters
 from .epochs import UNDEFINED, LeaderEpochs
@@ -103,6 +104,10 @@ class ReplicaStorage(Protocol):
         """Rebuild the table of idempotent producers from the truncated log."""
         ...
 
+    def allow_gaps(self, partition: "Partition", gaps: Gaps) -> None:
+        """Store that the log may have these gaps; call this before it gets them."""
+        ...
+
 
 class Partition:
     """The local replica of a partition. Call `lead` or `follow` before use."""
@@ -159,6 +164,10 @@ class Partition:
         self.counters = PartitionCounters()
         self.write_error: StorageError | None = None
         """The error of the last write; None if it succeeded."""
+        self.full_in_epoch: int | None = None
+        """The last leader epoch in which a write has found no room."""
+        self.damage: CorruptLog | None = None
+        """The first damage that was found; see `ReplicaManager.found_damage`."""
         self.staged: list[AppendResult] = []
         """The results that turn into errors if the next `write` fails."""
         self.is_suspended = False
@@ -382,15 +391,30 @@ class Partition:
         return self.refuse_few(after_append=True)
 
     def read(
-        self, offset: int, max_bytes: int, at_least_one: bool, up_to: int | None = None
+        self,
+        offset: int,
+        max_bytes: int,
+        at_least_one: bool,
+        up_to: int | None = None,
+        check: bool = False,
     ) -> FileSlice | None:
         """Return whole batches from `offset` on, or None if there are none below `up_to`.
 
         `up_to` is the high watermark by default, where consumers stop. Raises OffsetOutOfRange
-        below the log start and above the log end.
+        below the log start and above the log end. `check` is as in `Log.read`.
         """
         end_offset = self.high_watermark if up_to is None else up_to
-        return self.log.read(offset, max_bytes, end_offset, at_least_one)
+        return self.log.read(offset, max_bytes, end_offset, at_least_one, check)
+
+    def has_right_epoch(self, header: BatchHeader) -> bool:
+        """Return whether a stored batch agrees with the table of leader epochs.
+
+        A single replica may have been copied from Kafka, with epochs that restart at 0 here.
+        """
+        epoch = self.epochs.epoch_at(header.last_offset)
+        if epoch in (header.partition_leader_epoch, UNDEFINED):
+            return True
+        return len(self.replicas) == 1 and header.partition_leader_epoch <= self.epochs.latest
 
     @property
     def confirmed(self) -> Confirmed:
@@ -404,7 +428,28 @@ class Partition:
             recovery_point = min(recovery_point, unsaved_offset)
         high_watermark = min(self.high_watermark, recovery_point)
         start_offset = self.log.log_start_offset
-        return Confirmed(recovery_point, high_watermark, start_offset, self.cleaned_offset)
+        return self.complete(
+            Confirmed(recovery_point, high_watermark, start_offset, self.cleaned_offset)
+        )
+
+    def complete(self, row: Confirmed) -> Confirmed:
+        """Return the offsets of a row of the checkpoints, with the fields for the manifest."""
+        checksums = checksums_of(self.log, self.epochs, row)
+        return Confirmed(*row.offsets, self.log.expected.gaps, self.topic_id, checksums)
+
+
+def checksums_of(log: Log, epochs: LeaderEpochs, row: Confirmed) -> Checksums:
+    """Return the checksums of what is derived from the records that a row confirms."""
+    start_offset, end_offset, aborted = row.log_start_offset, row.recovery_point, log.aborted
+    of_epochs = epochs.checksum(start_offset, end_offset)
+    if not aborted.has_files:
+        return Checksums(of_epochs, 0, 0)
+    last_offset = max(log.segments[first_unconfirmed(log.segments, row)].base_offset, start_offset)
+    return Checksums(
+        of_epochs,
+        aborted.checksum(start_offset, last_offset),
+        aborted.checksum(last_offset, end_offset),
+    )
 
 
 def log_options(config: TopicConfig, flush_mode: FlushMode) -> LogOptions:

@@ -12,7 +12,9 @@ that a start reads no more than the active segment. It has a checksum, and is wr
 flushed with the rolled segment. Torn snapshots, and those of a newer version, are ignored.
 
 Snapshots and transaction indexes are derived from the log, and another release may have derived
-less: 0.1.0 copies transactions without knowing them. So both are rebuilt after it has run.
+less: 0.1.0 copies transactions without knowing them. So both are rebuilt after it has run. The
+transaction indexes and the leader epochs have no checksums of their own. They are also rebuilt if
+they do not match those in the manifest of the checkpoints.
 """
 
 import asyncio
@@ -34,20 +36,31 @@ from ..log.checkpoints import (
     snapshot_name,
 )
 from ..log.deletion import DELETED_ENDING, delete_logs, free_name, remove_in_background
-from ..log.files import TEMPORARY_ENDING, File, Files, StorageError, StorageFailed
+from ..log.files import (
+    TEMPORARY_ENDING,
+    CorruptLog,
+    DiskFull,
+    File,
+    Files,
+    StorageError,
+    StorageFailed,
+)
 from ..log.log import FlushMode, Log
 from ..log.offset_checkpoints import LogName, OffsetCheckpoints, directory_name
-from ..log.scan import PROGRESS_BATCHES, CorruptLog
+from ..log.recovery import Confirmed
+from ..log.scan import PROGRESS_BATCHES, Expectations, Gaps
 from ..log.segment import Segment
 from ..process import WallClock
-from .epochs import LeaderEpochs
+from .epochs import UNDEFINED, LeaderEpochs
 from .in_sync import MAX_LAG_MS
-from .partition import Partition, log_options
+from .partition import Partition, checksums_of, log_options
 from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
 
 SNAPSHOT_ENDING = ".snapshot"
 STRAY_ENDING = "-stray"
 DAMAGED_ENDING = "-damaged"
+TRIAL_NAME = "trial-write"
+TRIAL_BYTES = 4 << 20
 KEPT_SNAPSHOTS = 2
 FILES_AT_ONCE = 50
 """Maximum number of files written between two flushes, so that the event loop is not blocked."""
@@ -100,7 +113,9 @@ class PartitionStore:
         """Whether the logs on disk are complete, so that `open` need not recover them."""
         self.is_foreign = is_foreign
         """Whether another release may have run last, so that `open` rebuilds the derived files."""
-        self._checkpoints = offset_checkpoints
+        self.checkpoints = offset_checkpoints
+        self.rebuilt_files = 0
+        """How often a damaged file was rebuilt from the log, or ignored."""
         self._max_lag_ms = max_lag_ms
         self._topic_names = topic_names
         self._saving_epochs = asyncio.Lock()
@@ -142,14 +157,16 @@ class PartitionStore:
         """
         directory = self.directory(identity.log_name)
         if self._load_topic_id(directory) not in (None, identity.topic_id):
+            if self.checkpoints.find(identity.log_name).topic_id == identity.topic_id:
+                path = f"{directory}/{checkpoints.PARTITION_METADATA}"
+                raise CorruptCheckpoint(f"cannot use {path}: the topic id in it has changed")
             if owner := self._find_other_owner(identity.log_name):
                 raise StorageError(
                     f"{directory} contains the records of topic {owner!r}, probably because file "
                     "names on this disk ignore case; delete one of the two topics"
                 )
             self._set_stray_aside(identity.log_name)
-        saved_epochs = self._load_epochs(directory)
-        confirmed = self._checkpoints.find(identity.log_name)
+        confirmed = self.checkpoints.find(identity.log_name)
         opened = Log.open(
             self._files,
             directory,
@@ -158,14 +175,18 @@ class PartitionStore:
             high_watermark=confirmed.high_watermark,
             clean=self.is_clean,
             log_start_offset=confirmed.log_start_offset,
+            gaps=confirmed.gaps,
             before_keeping=self._before_keeping,
             on_progress=partial(self._log_progress, "checking the records", directory),
         )
+        opened.expected.gaps = confirmed.gaps.up_to(opened.log_end_offset)
         self._write_identity(directory, identity)
-        epochs = self._take_epochs(directory, opened, saved_epochs, confirmed.recovery_point)
+        epochs = self._open_epochs(opened, confirmed)
         is_foreign = self.is_foreign and opened.log_end_offset > 0
         load = self._rebuild_producers if is_foreign else self._load_producers
         producers = load(opened, confirmed.high_watermark)
+        if not is_foreign and self._has_wrong_aborted(opened, epochs, confirmed):
+            producers = self._rebuild_producers(opened, confirmed.high_watermark)
         partition = Partition(
             identity.topic, identity.index, opened, config, producers, epochs, self
         )
@@ -174,6 +195,7 @@ class PartitionStore:
         partition.topic_id = identity.topic_id
         partition.max_lag_ms = self._max_lag_ms
         opened.on_roll = lambda offset: self._save_producers(opened, partition.producers, offset)
+        opened.expected.has_right_epoch = partition.has_right_epoch
         return partition
 
     @property
@@ -198,7 +220,7 @@ class PartitionStore:
         Offsets above it are removed from the checkpoints, and then from the leader epochs on disk:
         a start finds missing epochs only above the recovery point.
         """
-        self._checkpoints.lower(partition.log_name, offset)
+        self.checkpoints.lower(partition.log_name, offset)
         self._cut_saved_epochs(self.directory(partition.log_name), partition.epochs, offset)
 
     def after_truncation(self, partition: Partition) -> None:
@@ -224,12 +246,62 @@ class PartitionStore:
 
     def forget(self, names: Iterable[LogName]) -> None:
         """Remove deleted partitions from the checkpoints, which may need the space they used."""
-        self._checkpoints.forget(names)
+        self.checkpoints.forget(names)
 
     def save_log_starts(self, partitions: Iterable[Partition]) -> None:
         """Write the log start offsets of partitions to their checkpoint, durably."""
-        starts = {each.log_name: each.log.log_start_offset for each in partitions}
-        self._checkpoints.save_log_starts(starts)
+        self.checkpoints.update(
+            {each.log_name: self._row(each, each.log.log_start_offset) for each in partitions}
+        )
+
+    def before_deletion(self, partition: Partition, offset: int) -> None:
+        """Store that the segments below `offset` go, or the next start would miss them."""
+        if self.checkpoints.saved_start(partition.log_name) >= offset:
+            return
+        try:
+            self.checkpoints.update({partition.log_name: self._row(partition, offset)})
+        except DiskFull:
+            self.checkpoints.remove_manifest()
+
+    def allow_gaps(self, partition: Partition, gaps: Gaps) -> None:
+        """Store that the log may have these gaps; call this before it gets them."""
+        expected = partition.log.expected
+        before, wanted = expected.gaps, expected.gaps.including(gaps)
+        row = self.checkpoints.find(partition.log_name)
+        if wanted != before:
+            self.checkpoints.update({partition.log_name: row._replace(gaps=wanted)})
+            expected.gaps = wanted
+
+    def _row(self, partition: Partition, start_offset: int) -> Confirmed:
+        row = self.checkpoints.find(partition.log_name)
+        return partition.complete(row._replace(log_start_offset=start_offset))
+
+    def verify(self, partition: Partition) -> None:
+        """Write the topic id and the leader epochs of an open partition again if they are wrong."""
+        directory, epochs = partition.log.directory, partition.epochs
+        if self.find_topic_id(partition.log_name) != partition.topic_id:
+            path = f"{directory}/{checkpoints.PARTITION_METADATA}"
+            self._report(f"{path} does not contain the id of its topic")
+            data = checkpoints.encode_partition_metadata(partition.topic_id)
+            self._files.write_atomically(path, data)
+        saved = LeaderEpochs(self._load_epochs(directory) or [])
+        row = partition.confirmed
+        if checksums_of(partition.log, saved, row) != row.checksums:
+            self._report(f"{directory}/{checkpoints.LEADER_EPOCHS} does not match the log")
+            epochs.saved_epoch = UNDEFINED
+
+    def has_room(self) -> bool:
+        """Return whether TRIAL_BYTES can be written. The free space would not show a quota."""
+        path = f"{self._data_dir}/{TRIAL_NAME}"
+        try:
+            self._files.write_temporary(path, bytes(TRIAL_BYTES)).close()
+        except StorageFailed:
+            raise
+        except StorageError:
+            return False
+        finally:
+            self._files.unlink(path + TEMPORARY_ENDING)
+        return True
 
     def names_on_disk(self) -> list[LogName]:
         """Return the names of all logs in the data directory, whether the node uses them or not."""
@@ -251,7 +323,7 @@ class PartitionStore:
         """Rename a partition's directory, if it exists, so that an empty replica can replace it."""
         directory = self.directory(name)
         aside = free_name(self._files, directory, ending)
-        self._checkpoints.forget([name])
+        self.checkpoints.forget([name])
         if self._files.exists(directory):
             self._files.rename(directory, aside)
             self._files.fsync_directory(self._data_dir)
@@ -260,7 +332,7 @@ class PartitionStore:
     def _begin_directory(self, path: str, identity: PartitionIdentity) -> File:
         """Create an empty log; return its metadata file, which has to be flushed and renamed."""
         self._files.make_subdirectory(path)
-        Segment.create(self._files, path, 0, 0)
+        Segment.create(self._files, path, 0, 0, Expectations())
         data = checkpoints.encode_partition_metadata(identity.topic_id)
         return self._files.write_temporary(f"{path}/{checkpoints.PARTITION_METADATA}", data)
 
@@ -325,7 +397,37 @@ class PartitionStore:
 
     def _load_epochs(self, directory: str) -> list[tuple[int, int]] | None:
         path = f"{directory}/{checkpoints.LEADER_EPOCHS}"
-        return checkpoints.load(self._files, path, checkpoints.decode_leader_epochs)
+        try:
+            return checkpoints.load(self._files, path, checkpoints.decode_leader_epochs)
+        except CorruptCheckpoint:
+            return []
+
+    def _open_epochs(self, opened: Log, confirmed: Confirmed) -> LeaderEpochs:
+        """Return the leader epochs: from their file if it is right, and otherwise from the log."""
+        directory, recovery_point = opened.directory, confirmed.recovery_point
+        saved = self._load_epochs(directory)
+        if saved and confirmed.checksums is not None:
+            found = LeaderEpochs(saved).checksum(confirmed.log_start_offset, recovery_point)
+            saved = saved if found == confirmed.checksums.leader_epochs else []
+        if saved == [] and recovery_point > opened.log_start_offset:
+            path = f"{directory}/{checkpoints.LEADER_EPOCHS}"
+            self._report(f"{path} does not match the log")
+            self._files.unlink(path)
+        return self._take_epochs(directory, opened, saved, recovery_point)
+
+    def _has_wrong_aborted(self, opened: Log, epochs: LeaderEpochs, confirmed: Confirmed) -> bool:
+        """Return whether the transaction indexes that the log has loaded differ from the saved."""
+        saved, found = confirmed.checksums, checksums_of(opened, epochs, confirmed)
+        if saved is None:
+            return False
+        is_last_wrong = self.is_clean and saved.last_aborted != found.last_aborted
+        if is_wrong := is_last_wrong or saved.aborted != found.aborted:
+            self._report(f"the .txnindex files in {opened.directory} do not match the log")
+        return is_wrong
+
+    def _report(self, problem: str) -> None:
+        self.rebuilt_files += 1
+        log.warning("%s; the node repairs that", problem)
 
     def _take_epochs(
         self,
@@ -416,8 +518,9 @@ class PartitionStore:
                 continue
             if max_offset is not None and end_offset > max_offset:
                 continue
-            entries = decode_snapshot(self._files.read_bytes(path))
+            entries = self._read_snapshot(path)
             if entries is None:
+                self.rebuilt_files += 1
                 log.warning(
                     "ignoring %s, which is not a valid producer snapshot of version 1; "
                     "reading the log instead",
@@ -426,6 +529,12 @@ class PartitionStore:
             elif end_offset >= opened.log_start_offset:
                 return end_offset, _from_entries(entries)
         return opened.log_start_offset, {}
+
+    def _read_snapshot(self, path: str) -> list[ProducerEntry] | None:
+        try:
+            return decode_snapshot(self._files.read_bytes(path))
+        except CorruptLog:
+            return None
 
     def _replay(
         self, opened: Log, offset: int, saved: Mapping[int, Producer], high_watermark: int

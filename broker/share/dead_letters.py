@@ -25,9 +25,9 @@ from ...protocol.records import BatchBuilder, Record, RecordHeader
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
 from ..coordinator.shard import NO_DEADLINE_MS, AppendWait
-from ..log.files import StorageError
+from ..log.files import CorruptLog, StorageError
 from ..log.log import Log
-from ..log.scan import CorruptLog, open_batch
+from ..log.scan import open_batch
 from ..options import shown
 from ..refusal_log import RefusalLog
 from ..replica.appending import ALL_ACKS
@@ -185,7 +185,7 @@ def _originals(source: Log, runs: list[Run], *, copies: bool) -> Iterator[tuple[
 
 def _read_batch(source: Log, offset: int, *, copies: bool) -> tuple[int, dict[int, Record] | None]:
     """Return up to which offset the result holds, and the records by offset or None."""
-    part = source.read(offset, 1, source.written_offset)
+    part = source.read(offset, 1, source.written_offset, check=True)
     if part is None:
         return source.written_offset, None
     header = read_header(part.read(0, HEADER_BYTES))

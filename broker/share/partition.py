@@ -27,8 +27,7 @@ from ...protocol.control import ShareWindow, WindowRun
 from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
-from ..log.files import StorageError
-from ..log.scan import CorruptLog
+from ..log.files import CorruptLog, StorageError
 from ..log.segment import FileSlice
 from ..options import shown
 from ..replica.epochs import UNDEFINED

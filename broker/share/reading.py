@@ -46,6 +46,8 @@ def find(log: Log, offer: Offer, part: FileSlice, *, reads_committed: bool) -> F
         offset = next_offset
         if offset >= offer.end_offset:
             break
+    if gaps:  # The group never gets these offsets again, so they must not come from a flipped bit.
+        log.read(offer.first_offset, part.length, part.end_offset, check=True)
     records = None if start < 0 else FileSlice(part.file, start, end - start, offset)
     return Found(records, gaps, offset)
 
@@ -60,6 +62,7 @@ def _is_aborted(header: BatchHeader, aborted: list[AbortedTransaction]) -> bool:
 
 def last_gap(log: Log, offset: int, end_offset: int) -> Found:
     """Return the gap at `offset`, after a read has found no whole batch below `end_offset`."""
+    log.read(offset, 1, log.written_offset, check=True)
     header = next(log.headers(offset), None)
     gap_end = end_offset if header is None else min(header.base_offset, end_offset)
     return Found(None, [(offset, gap_end)] if gap_end > offset else [], gap_end)

@@ -44,7 +44,9 @@ from ...broker.log.checkpoints import (
     decode_snapshot,
     encode_uuid,
 )
-from ...broker.log.files import File, StorageError
+from ...broker.log.files import CorruptLog, File, StorageError
+from ...broker.log.manifest import MANIFEST, decode_manifest
+from ...broker.log.recovery import Confirmed
 from ...broker.raft.messages import METADATA_TOPIC
 from ..command import output_option
 from ..failure import Failure
@@ -158,7 +160,7 @@ def _lines(path: str, name: Name, selection: Selection, verify: bool) -> Iterato
             else:
                 form = SEGMENT_FILES.get(name.kind) or SMALL_FILES[name.kind]
                 yield from _dump_small_file(_read(file), form)
-    except StorageError as error:
+    except (StorageError, CorruptLog) as error:
         raise Failure(str(error)) from error
 
 
@@ -250,6 +252,10 @@ def _offsets(data: bytes) -> Rows:
     return [(*partition, offset) for partition, offset in decode_offsets(data).items()]
 
 
+def _manifest(data: bytes) -> Rows:
+    return [(*partition, *each.offsets) for partition, each in decode_manifest(data).items()]
+
+
 def _topic_id(data: bytes) -> Rows:
     return [(encode_uuid(decode_partition_metadata(data)),)]
 
@@ -287,6 +293,11 @@ SMALL_FILES: Final[dict[str, SmallFile]] = {
     HIGH_WATERMARK: _OFFSET_CHECKPOINT,
     LOG_START: _OFFSET_CHECKPOINT,
     CLEANER: _OFFSET_CHECKPOINT,
+    MANIFEST: SmallFile(
+        "partitions",
+        (("topic", 24), ("partition", 9), *((name, len(name)) for name in Confirmed._fields[:4])),
+        _manifest,
+    ),
     LEADER_EPOCHS: SmallFile(
         "epochs",
         (("leader_epoch", 12), ("start_offset", 0)),

@@ -10,9 +10,8 @@ import click
 
 from ...broker.data_dir import LOCK_FILE
 from ...broker.log.checkpoints import META_PROPERTIES
-from ...broker.log.files import Files, StorageError
+from ...broker.log.files import CorruptLog, Files, StorageError
 from ...broker.log.recompression import recompress_segment, segments_with_linked_blocks
-from ...broker.log.scan import CorruptLog
 from ...protocol.primitives import ProtocolError
 from ..failure import Failure
 from ..table import counted

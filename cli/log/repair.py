@@ -10,8 +10,8 @@ import re
 import click
 
 from ...broker.data_dir import LOCK_FILE
-from ...broker.log.checkpoints import META_PROPERTIES, CorruptCheckpoint
-from ...broker.log.files import Files, StorageError
+from ...broker.log.checkpoints import META_PROPERTIES
+from ...broker.log.files import CorruptLog, Files, StorageError
 from ...broker.log.repair import LogRepair
 from ...broker.raft.metadata_log import METADATA_DIRECTORY, REMEDY
 from ..failure import Failure
@@ -22,16 +22,18 @@ PARTITION_NAME = re.compile(r"(.+)-(\d{1,10})")
 @click.command()
 @click.argument("directory", metavar="DIR")
 @click.option("--dry-run", is_flag=True, help="Report damage without changing anything.")
-def repair(directory: str, dry_run: bool) -> None:
-    """Repair a damaged partition by truncating its log.
+@click.option("--skip", is_flag=True, help="Remove only the damaged batches; keep later records.")
+def repair(directory: str, dry_run: bool, skip: bool) -> None:
+    """Repair a damaged partition by truncating its log, or by skipping the damage.
 
     DIR is the directory of a partition. Stop the node first. The log will end before the first
     damaged batch. The rest stays next to it in .cut files, which the node does not serve but `log
-    dump` reads. A log without damage is not changed.
+    dump` reads. With --skip, empty batches replace the damaged and missing ones, and all other
+    records keep their offsets. A log without damage is not changed.
 
     \b
     Example:
-      minikafka log repair --dry-run minikafka-data/node-1/orders-0
+      minikafka log repair --skip --dry-run minikafka-data/node-1/orders-0
     """
     data_dir, name = os.path.split(os.path.abspath(directory))
     match = PARTITION_NAME.fullmatch(name)
@@ -45,9 +47,10 @@ def repair(directory: str, dry_run: bool) -> None:
     files = Files()
     try:
         lock = files.lock(f"{data_dir}/{LOCK_FILE}")
-        _repair(LogRepair(files, data_dir, (match[1], int(match[2]))), directory, dry_run)
+        log = LogRepair(files, data_dir, (match[1], int(match[2])), skips=skip)
+        _repair(log, directory, dry_run)
         lock.close()
-    except (StorageError, CorruptCheckpoint) as error:
+    except (StorageError, CorruptLog) as error:
         raise Failure(f"repair failed: {error}") from error
 
 

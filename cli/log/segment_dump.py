@@ -25,9 +25,9 @@ from typing import Any, Final, NamedTuple, cast
 import msgpack
 
 from ...broker.log.checkpoints import encode_uuid
-from ...broker.log.files import File
+from ...broker.log.files import CorruptLog, File
 from ...broker.log.index import NO_TIMESTAMP, OffsetIndex, TimeIndex, TimestampOffset
-from ...broker.log.scan import CorruptLog, find_batch, scan
+from ...broker.log.scan import find_batch, scan
 from ...protocol.batch import HEADER_BYTES, MAGIC, BatchHeader, read_header
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES, CompressionType
 from ...protocol.markers import read_marker

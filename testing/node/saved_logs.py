@@ -59,10 +59,10 @@ def save_log(partition: "Partition", snapshot: str) -> None:
     )
 
 
-def describe_offsets(partition: "Partition") -> Confirmed:
+def describe_offsets(partition: "Partition") -> tuple[int, int, int, int]:
     """Return the offsets with which the log is opened again."""
     log = partition.log
-    return Confirmed(
+    return (
         log.log_end_offset,
         partition.high_watermark,
         log.log_start_offset,

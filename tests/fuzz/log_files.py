@@ -6,8 +6,8 @@ valid batches (0 to 3) | hostile bytes        the last segment of a log that was
 from functools import cache
 
 from minikafka.broker.log.checkpoints import decode_snapshot, encode_snapshot
+from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.log import Log, LogOptions
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.protocol.batch import (
     HEADER_BYTES,
     LENGTH_END,

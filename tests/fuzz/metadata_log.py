@@ -5,8 +5,8 @@ from random import Random
 import msgpack
 
 from minikafka.broker.controller.controller import Controller
+from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.broker.process import WallClock
 from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY

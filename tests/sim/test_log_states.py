@@ -14,7 +14,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.log.scan import CorruptLog
+from minikafka.broker.log.files import CorruptLog
 from minikafka.protocol.records import iterate_batches
 
 from .. import effort

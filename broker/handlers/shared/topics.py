@@ -25,8 +25,7 @@ from ....protocol.primitives import ZERO_UUID
 from ...controller.controller import ControllerUnavailable
 from ...controller.image import BrokerImage, Image, PartitionImage, TopicImage
 from ...coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from ...log.files import StorageError
-from ...log.scan import CorruptLog
+from ...log.files import CorruptLog, StorageError
 from ...options import shown
 from ...raft.messages import NO_NODE
 from ...replica.manager import ReplicaManager, Unserved
@@ -98,10 +97,12 @@ def leader_of(
     return ErrorCode.NONE, leader, offline
 
 
-def unreadable(error: StorageError | CorruptLog) -> ErrorCode:
-    """Return the error code for a log that is damaged or that the disk fails to read."""
+def unreadable(partition: Partition, error: StorageError | CorruptLog) -> ErrorCode:
+    """Report a failed read; return its error code, a retriable one if others can take over."""
     if isinstance(error, CorruptLog):
-        return ErrorCode.CORRUPT_MESSAGE
+        partition.log.on_damage(error)
+        if len(partition.isr) == 1:
+            return ErrorCode.CORRUPT_MESSAGE
     return ErrorCode.KAFKA_STORAGE_ERROR
 
 

@@ -43,7 +43,6 @@ def dirty_part(log: Log, cleaned: int = 0, high_watermark: int | None = None) ->
 
 
 def round_of(
-    files: Files,
     log: Log,
     part: DirtyPart | None = None,
     *,
@@ -54,7 +53,7 @@ def round_of(
     """Return a compaction of the log that has not begun."""
     part = part or dirty_part(log)
     newest = NewestOffsets(part.start_offset, max_keys)
-    return Round(files, log, part, Survival(newest, last_offsets or {}, now_ms, DAY_MS))
+    return Round(log, part, Survival(newest, last_offsets or {}, now_ms, DAY_MS))
 
 
 def compact(files: Files, one_round: Round, between: Callable[[], None] = lambda: None) -> Round:

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.files import DiskFull, File, Files
+from minikafka.broker.log.files import CorruptLog, DiskFull, File, Files
 from minikafka.broker.log.index import Indexes
 from minikafka.broker.log.log import Log, LogOptions
-from minikafka.broker.log.scan import CorruptLog, scan
+from minikafka.broker.log.scan import scan
 from minikafka.protocol.primitives import Buffer
 from minikafka.protocol.records import (
     BatchBuilder,
@@ -83,7 +83,7 @@ def walk_through(log: Log, max_bytes: int = 1000) -> list[Record]:
 
 def test_the_newest_record_of_each_key_keeps_its_offset(files, log):
     before, active = records_in(log), log.segments[-1].base_offset
-    one_round = compact(files, round_of(files, log))
+    one_round = compact(files, round_of(log))
     assert one_round.cleaned_offset == active
     after = records_in(log)
     assert newest_values(after) == newest_values(before)
@@ -100,9 +100,9 @@ def test_the_newest_record_of_each_key_keeps_its_offset(files, log):
 def test_small_segments_are_merged(files, log):
     count = len(log.segments)
     sizes = [each.size_bytes for each in log.segments[:-1]]
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     first_bases = bases(log)
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     assert len(bases(log)) < len(first_bases) <= count
     assert bases(log)[0] == 0
     assert all(each.size_bytes <= max(OPTIONS.segment_bytes, *sizes) for each in log.segments)
@@ -110,7 +110,7 @@ def test_small_segments_are_merged(files, log):
 
 @pytest.mark.parametrize("max_bytes", [1, 200, 100_000])
 def test_a_consumer_reads_all_remaining_records(files, log, max_bytes):
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     left = records_in(log)
     assert walk_through(log, max_bytes) == left
     for start in range(20):
@@ -119,7 +119,7 @@ def test_a_consumer_reads_all_remaining_records(files, log, max_bytes):
 
 
 def test_look_ups_by_timestamp_find_the_remaining_records(files, log):
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     left = records_in(log)
     for timestamp in range(990, 1025):
         expected = next(((o, t) for o, t, *_ in left if t >= timestamp), None)
@@ -150,7 +150,7 @@ def test_an_empty_batch_has_no_timestamp(files, directory):
     log.roll()
     append(b"gone", 1000)
     log.roll()
-    compact(files, round_of(files, log, last_offsets={7: 1}))
+    compact(files, round_of(log, last_offsets={7: 1}))
     assert [each.record_count for each in log.headers(0)] == [1, 0, 1, 1]
     for again in (log, Log.open(files, directory, log.options, recovery_point=5)):
         assert again.max_timestamp(5) == (2, 7000, 0)
@@ -170,7 +170,7 @@ def test_lz4_that_java_cannot_read_is_recompressed(files, directory):
     append_pairs(log, (b"a", b"the active segment"), (b"f", b"value" * 60))
     append_pairs(log, (b"f", b"value" * 60))
     assert len(log.segments) > 1
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     batches = [
         each
         for segment in log.segments[:-1]
@@ -187,13 +187,13 @@ def test_a_gap_before_the_next_segment_counts_as_clean(files, tmp_path):
         batch = build_batch([Record(0, 0, b"k", b"v")], base_offset=base_offset, leader_epoch=0)
         (tmp_path / f"{base_offset:020d}.log").write_bytes(batch)
     log = Log.open(files, str(tmp_path), LogOptions(segment_bytes=1), clean=True)
-    one_round = compact(files, round_of(files, log))
+    one_round = compact(files, round_of(log))
     assert one_round.cleaned_offset == 60
     assert dirty_part(log, one_round.cleaned_offset).dirty_bytes == 0
 
 
 def test_the_indexes_match_the_new_segments(files, log, directory):
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     for segment in log.segments[:-1]:
         expected = Indexes(segment.base_offset, OPTIONS.index_interval_bytes)
         for position, header in scan(segment.file, segment.base_offset, -1):
@@ -209,7 +209,7 @@ def test_records_above_the_high_watermark_stay(files, log):
     before = records_in(log)
     part = dirty_part(log, high_watermark=bases(log)[2] - 1)
     assert part.end_offset == bases(log)[1]
-    compact(files, round_of(files, log, part))
+    compact(files, round_of(log, part))
     assert [each for each in records_in(log) if each.offset >= part.end_offset] == [
         each for each in before if each.offset >= part.end_offset
     ]
@@ -222,7 +222,7 @@ def test_several_rounds_with_little_memory_have_the_same_result(files, directory
     before, cleaned, rounds = records_in(log), 0, 0
     active = log.segments[-1].base_offset
     while (part := dirty_part(log, cleaned)).dirty_bytes:
-        cleaned = compact(files, round_of(files, log, part, max_keys=3)).cleaned_offset
+        cleaned = compact(files, round_of(log, part, max_keys=3)).cleaned_offset
         assert cleaned > part.start_offset
         rounds += 1
     assert rounds > 3
@@ -238,11 +238,11 @@ def test_tombstones_are_removed_after_delete_retention_ms(files, directory):
     append_pairs(log, (b"a", None))
     log.roll()
     append_pairs(log, (b"c", b"1"))
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     assert newest_values(records_in(log)) == {b"a": None, b"b": b"1", b"c": b"1"}
-    compact(files, round_of(files, log, now_ms=NOW_MS + DAY_MS - 1))
+    compact(files, round_of(log, now_ms=NOW_MS + DAY_MS - 1))
     assert newest_values(records_in(log)) == {b"a": None, b"b": b"1", b"c": b"1"}
-    compact(files, round_of(files, log, now_ms=NOW_MS + DAY_MS))
+    compact(files, round_of(log, now_ms=NOW_MS + DAY_MS))
     assert newest_values(records_in(log)) == {b"b": b"1", b"c": b"1"}
     assert len(walk_through(log)) == 2
 
@@ -252,18 +252,18 @@ def test_a_deleted_key_does_not_come_back_below_the_log_start(files, directory):
     log = Log.open(files, directory, OPTIONS)
     append_pairs(log, (b"a", b"1"))
     log.roll()
-    cleaned_offset = compact(files, round_of(files, log)).cleaned_offset
+    cleaned_offset = compact(files, round_of(log)).cleaned_offset
     append_pairs(log, (b"a", None))
     log.roll()
     append_pairs(log, (b"b", b"1"))
     log.roll()
     log.advance_start(2)
     part = dirty_part(log, cleaned_offset)
-    cleaned_offset = compact(files, round_of(files, log, part)).cleaned_offset
+    cleaned_offset = compact(files, round_of(log, part)).cleaned_offset
     append_pairs(log, (b"b", b"2"))
     log.roll()
     part = dirty_part(log, cleaned_offset)
-    compact(files, round_of(files, log, part, now_ms=NOW_MS + DAY_MS))
+    compact(files, round_of(log, part, now_ms=NOW_MS + DAY_MS))
     assert newest_values(records_in(log)) == {b"b": b"2"}
 
 
@@ -274,7 +274,7 @@ def test_the_last_sequence_number_of_a_producer_stays(files, directory):
     append_pairs(log, (b"a", b"2"))
     append_pairs(log, (b"a", b"2"))
     log.roll()
-    compact(files, round_of(files, log, last_offsets={7: 2}))
+    compact(files, round_of(log, last_offsets={7: 2}))
     headers = list(log.headers(0))
     assert [(each.producer_id, each.base_sequence, each.record_count) for each in headers] == [
         (7, 2, 0),
@@ -286,7 +286,7 @@ def test_a_file_slice_stays_readable_after_a_round(files, log):
     before = log.read(0, 1000, 20)
     assert before is not None
     data = before.read()
-    compact(files, round_of(files, log))
+    compact(files, round_of(log))
     assert before.read() == data
 
 
@@ -301,9 +301,8 @@ def test_readers_find_all_keys_at_each_step(files, log):
         for offset in (0, 7, 19):
             assert log.read(offset, 100, 20) is not None
         assert log.max_timestamp(20) == (19, 1019, 0)
-        log._rest_cold()
 
-    compact(files, round_of(files, log), read_everything)
+    compact(files, round_of(log), read_everything)
     assert steps > 20
 
 
@@ -311,7 +310,7 @@ def test_records_can_be_appended_during_a_round(files, log):
     def append_more() -> None:
         append_pairs(log, (b"key 0", b"more"))
 
-    compact(files, round_of(files, log), append_more)
+    compact(files, round_of(log), append_more)
     assert log.log_end_offset > 40
     assert newest_values(walk_through(log))[b"key 0"] == b"more"
 
@@ -326,7 +325,7 @@ def test_a_round_ends_if_its_segments_are_deleted(files, log, directory, stop_at
         if steps == stop_at and len(log.segments) > 1:
             log.delete_oldest()
 
-    one_round = compact(files, round_of(files, log), delete_oldest)
+    one_round = compact(files, round_of(log), delete_oldest)
     left = records_in(log)
     assert [each.offset for each in left] == sorted({each.offset for each in left})
     assert newest_values(left) == NEWEST
@@ -339,7 +338,7 @@ def test_a_round_ends_if_its_segments_are_deleted(files, log, directory, stop_at
 
 
 def test_a_round_ends_if_the_log_is_emptied(files, log):
-    steps = round_of(files, log).steps()
+    steps = round_of(log).steps()
     next(steps)
     log.restart_at(50)
     for step in steps:
@@ -350,7 +349,7 @@ def test_a_round_ends_if_the_log_is_emptied(files, log):
 @pytest.mark.parametrize("stop_at", range(0, 60, 3))
 def test_an_abandoned_round_leaves_a_valid_log(files, log, directory, stop_at):
     whole = newest_values(records_in(log))
-    steps = round_of(files, log).steps()
+    steps = round_of(log).steps()
     for _, step in zip(range(stop_at), steps, strict=False):
         files.flush_now(step)
     steps.close()
@@ -359,13 +358,13 @@ def test_an_abandoned_round_leaves_a_valid_log(files, log, directory, stop_at):
     log.close(sync=True)
     again = Log.open(files, directory, OPTIONS, recovery_point=20, clean=True)
     assert newest_values(walk_through(again)) == whole
-    compact(files, round_of(files, again))
+    compact(files, round_of(again))
     assert newest_values(walk_through(again)) == whole
 
 
 def abandon_at(files: Files, log: Log, stop_at: int) -> bool:
     """Begin a compaction and close it after `stop_at` steps; return whether it was unfinished."""
-    with closing(round_of(files, log).steps()) as steps:
+    with closing(round_of(log).steps()) as steps:
         for number, step in enumerate(steps):
             files.flush_now(step)
             if number == stop_at:
@@ -378,7 +377,7 @@ def test_compaction_can_be_repeated_after_it_was_abandoned_at_any_step(tmp_path)
     while is_unfinished:
         log = filled(files, str(tmp_path / f"orders-{stop_at}"))
         is_unfinished = abandon_at(files, log, stop_at)
-        compact(files, round_of(files, log))
+        compact(files, round_of(log))
         assert newest_values(walk_through(log)) == NEWEST
         assert log_names(log) == {f"{base:020d}.log" for base in bases(log)}
         stop_at += 1
@@ -392,7 +391,7 @@ def test_records_written_after_a_truncation_survive_a_compaction(tmp_path, offse
     while is_unfinished:
         log = filled(files, str(tmp_path / f"orders-{stop_at}"))
         is_unfinished = False
-        for number, step in enumerate(round_of(files, log).steps()):
+        for number, step in enumerate(round_of(log).steps()):
             files.flush_now(step)
             if number == stop_at:
                 is_unfinished = True
@@ -403,7 +402,7 @@ def test_records_written_after_a_truncation_survive_a_compaction(tmp_path, offse
                 expected = records_in(log)
         if is_unfinished:
             assert records_in(log) == expected
-            compact(files, round_of(files, log))
+            compact(files, round_of(log))
             assert newest_values(records_in(log)) == newest_values(expected)
             assert log_names(log) == {f"{base:020d}.log" for base in bases(log)}
         stop_at += 1
@@ -430,13 +429,13 @@ def test_a_failed_rename_loses_no_records(tmp_path):
         log = filled(files, directory)
         files.renames_left = count
         try:
-            compact(files, round_of(files, log))
+            compact(files, round_of(log))
             is_full = False
         except DiskFull:
             assert newest_values(walk_through(log)) == NEWEST
         files.renames_left = -1
         copy = shutil.copytree(directory, f"{directory}-killed")
-        compact(files, round_of(files, log))
+        compact(files, round_of(log))
         killed = Log.open(files, str(copy), OPTIONS, recovery_point=20)
         for each in (log, killed):
             assert newest_values(walk_through(each)) == NEWEST
@@ -455,7 +454,7 @@ def test_a_flipped_bit_ends_the_round(files, log, position):
     log.segments[1].rest()
     before = bases(log)
     with pytest.raises(CorruptLog):
-        compact(files, round_of(files, log))
+        compact(files, round_of(log))
     assert bases(log) == before
     assert not list(path.parent.glob("*.cleaned"))
 
@@ -479,7 +478,8 @@ def test_a_full_disk_changes_nothing(log, directory):
             return opened
 
     before = bases(log)
+    log._files = FullFiles()
     with pytest.raises(DiskFull):
-        compact(Files(), round_of(FullFiles(), log))
+        compact(Files(), round_of(log))
     assert bases(log) == before
     assert not list(Path(directory).glob("*.cleaned"))

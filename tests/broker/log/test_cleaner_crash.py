@@ -7,10 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.files import File, Files
+from minikafka.broker.log.files import CorruptLog, File, Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.recovery import complete_swaps
-from minikafka.broker.log.scan import CorruptLog
 
 from .appending import PromptFiles
 from .compacting import append_pairs, compact, newest_values, records_in, round_of
@@ -81,7 +80,7 @@ def test_the_log_is_valid_after_a_kill_at_any_moment(tmp_path):
     files = Recording(directory, copies)
     log = Log.open(files, str(directory), OPTIONS, recovery_point=RECORDS, clean=True)
     for _ in range(2):
-        compact(files, round_of(files, log))
+        compact(files, round_of(log))
     assert len(files.states) > 40
     for state in files.states:
         again = shutil.copytree(state, state.with_name(f"{state.name}-unclean"))
@@ -97,7 +96,7 @@ def test_the_log_is_valid_after_a_power_failure_at_any_moment(tmp_path):
     fill(files, directory).close(sync=True)
     log = Log.open(files, str(directory), OPTIONS, recovery_point=RECORDS, clean=True)
     flushed = [_listing(directory)]
-    steps = round_of(files, log).steps()
+    steps = round_of(log).steps()
     for step in steps:
         files.flush_now(step)
         if str(directory) in step:

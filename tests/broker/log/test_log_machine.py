@@ -150,7 +150,7 @@ class CompactedLogMachine(RuleBasedStateMachine):
         self.now_ms += days * DAY_MS
         before = [record for one in self.batches for record in one.records]
         part = dirty_part(self.log, self.cleaned_offset)
-        one_round = round_of(self.files, self.log, part, max_keys=max_keys, now_ms=self.now_ms)
+        one_round = round_of(self.log, part, max_keys=max_keys, now_ms=self.now_ms)
         flushes = 0
         with closing(one_round.steps()) as steps:
             for step in steps:

@@ -7,6 +7,7 @@ import pytest
 
 from minikafka.broker.log.checkpoints import HIGH_WATERMARK, RECOVERY_POINT, decode_offsets
 from minikafka.broker.log.files import Files
+from minikafka.broker.log.manifest import MANIFEST
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
 
@@ -28,7 +29,7 @@ async def test_a_save_keeps_the_offsets_of_unopened_logs(tmp_path):
     await offsets.save({}, [BILLS, ("unknown", 0)])
     assert saved(tmp_path).find(BILLS) == Confirmed(3, 3)
     assert saved(tmp_path).find(ORDERS) == Confirmed()
-    assert sorted(path.name for path in tmp_path.iterdir()) == [RECOVERY_POINT, HIGH_WATERMARK]
+    assert {path.name for path in tmp_path.iterdir()} == {MANIFEST, RECOVERY_POINT, HIGH_WATERMARK}
 
 
 async def test_a_log_deleted_during_a_save_does_not_come_back(tmp_path):

@@ -4,10 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.files import DiskFull, Files
+from minikafka.broker.log.files import CorruptLog, DiskFull, Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.recompression import recompress_segment, segments_with_linked_blocks
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.protocol.compression import CompressionType
 from minikafka.protocol.records import (
     Record,

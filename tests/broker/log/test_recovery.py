@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.log import Log, LogOptions
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.protocol.records import read_header
 
 from .appending import PromptFiles, two_records
@@ -64,15 +64,17 @@ def test_an_incomplete_last_batch_is_truncated(tmp_path, caplog):
     assert {record.levelno for record in caplog.records} == {logging.WARNING}
 
 
-def test_a_last_batch_with_any_damaged_byte_is_truncated(tmp_path):
-    """Except in base offset and leader epoch: the result looks like a gap or a new epoch."""
+def test_a_last_batch_with_any_damaged_byte_is_kept_beside_the_log(tmp_path):
+    """It is no torn write. In base offset and leader epoch it looks like a gap or a new epoch."""
     kept = len(VALID) - len(two_records(4))
     for position in [*range(kept + 8, kept + 12), *range(kept + 16, len(VALID))]:
         damaged = bytearray(VALID)
         damaged[position] ^= 0x40
         write(tmp_path, (0, bytes(damaged)))
         assert recover(tmp_path, 4).log_end_offset == 4
-        assert content(tmp_path) == {LOG: VALID[:kept]}
+        cut = tmp_path / LOG.replace(".log", ".cut")
+        assert content(tmp_path) == {LOG: VALID[:kept], cut.name: damaged[kept:]}
+        cut.unlink()
 
 
 @pytest.mark.parametrize("tail", [bytes(3), bytes(5000), b"\x02" * 5000, b"x" * 100])

@@ -5,12 +5,11 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.log import checkpoints, last_run
-from minikafka.broker.log.files import Files
+from minikafka.broker.log.files import CorruptLog, Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.log.repair import LogRepair
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.protocol.records import read_header
 
 from .appending import two_records
@@ -131,7 +130,7 @@ def test_after_an_interrupted_repair_the_log_is_still_refused(data_dir):
     path.write_bytes(two_records(0) + two_records(2) + two_records(4)[:-1] + b"?")
 
     class Interrupted(Files):
-        def write_atomically(self, path: str, data: object) -> None:
+        def write_temporary(self, path: str, data: object) -> None:
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):

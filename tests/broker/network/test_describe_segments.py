@@ -6,8 +6,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.log.files import StorageError
-from minikafka.broker.log.scan import CorruptLog
+from minikafka.broker.log.files import CorruptLog, StorageError
 from minikafka.broker.network.control_port import describe_segments
 from minikafka.protocol.control import DescribeSegments, Refused
 

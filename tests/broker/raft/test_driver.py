@@ -10,8 +10,8 @@ from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.records import ProducerIdsReserved
 from minikafka.broker.log.checkpoints import CorruptCheckpoint
+from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.broker.raft import metadata_log
 from minikafka.broker.raft.driver import QUORUM_STATE
 from minikafka.broker.raft.link import ControllerUnavailable

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY, SECTOR_BYTES, MetadataLog
 from minikafka.protocol.records import Record, build_batch
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from minikafka.broker.config import TopicConfig
-from minikafka.broker.log.files import DiskFull, StorageError
+from minikafka.broker.log.files import CorruptLog, DiskFull, StorageError
 from minikafka.broker.replica import deleting, following
 from minikafka.protocol.errors import ErrorCode
 
@@ -198,7 +198,7 @@ def test_no_crash_destroys_a_record(shared: int, way: Way) -> None:
         fault = world.brokers[2].disk.fault = Fault(ANY, nth, EIO, stays=True)
         try:
             world.fetch(2)
-        except StorageError:
+        except (StorageError, CorruptLog):
             world.crash(2, way)
             world.restart(2)
         if not fault.struck:

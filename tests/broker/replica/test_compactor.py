@@ -279,11 +279,13 @@ async def test_a_damaged_log_is_left_alone_and_the_others_are_compacted(
         data = bytearray(path.read_bytes())
         data[100] ^= 1
         path.write_bytes(data)
+        damaged = node.partition("orders")
         await node.node._housekeeping.compact_dirty_logs()
-        assert node.partition("orders").cleaned_offset == 0
+        assert damaged.cleaned_offset == 0
+        assert damaged.is_removed
         assert node.partition("zebras").cleaned_offset > 0
         assert path.read_bytes() == data
-        assert "orders-0: log compaction failed" in caplog.text
+        assert str(path) in caplog.text
 
 
 async def test_an_internal_error_in_one_log_does_not_stop_the_others(
@@ -351,7 +353,8 @@ def test_topics_are_compacted_regularly(tmp_path: Path) -> None:
 def test_the_cleaner_can_be_turned_off(tmp_path: Path) -> None:
     async def test(loop: SteppedLoop) -> None:
         async with serving(tmp_path, log_cleaner_enable=False) as node:
-            assert len(node.node._housekeeping._tasks) == 1
+            assert "log compaction" not in [each.get_name() for each in asyncio.all_tasks()]
+            assert "log retention" in [each.get_name() for each in node.node._housekeeping._tasks]
             del loop
 
     run_stepped(test)

@@ -18,7 +18,7 @@ from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.replica import appending, aside, fetcher
 from minikafka.broker.replica.fetcher import BURST_S, ReplicaFetcher, Throttle
-from minikafka.broker.replica.manager import ReplicaManager, Unserved
+from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
@@ -304,7 +304,7 @@ async def test_a_truncation_that_waits_for_disk_space_does_not_delay_others(
         assert values(partition) == [b"a", b"x", b"y"]
         monkeypatch.undo()
         errors: list[Partition] = []
-        monkeypatch.setattr(follower.replicas, "log_write_error", errors.append)
+        monkeypatch.setattr(follower.replicas, "write_failed", errors.append)
         await until(lambda: values(partition) == [b"a"])
         assert not errors
 
@@ -342,11 +342,8 @@ async def test_a_damaged_log_stays_unchanged_and_others_continue(tmp_path: Path)
             file.write(b"damage" * 10)
         before = path.read_bytes()
         follower.follow(0, lead_with_follower(leader, leader_epoch=2))
-        await until(lambda: partition.is_removed)
+        await until(lambda: partition.damage is not None)
         assert path.read_bytes() == before
-        unserved = follower.replicas.look_up("orders", 0)
-        assert isinstance(unserved, Unserved)
-        assert unserved.error_code is ErrorCode.CORRUPT_MESSAGE
         other = follower.follow(1, lead_with_follower(leader, 1))
         await leader.produce("orders", batch_of(b"a"), index=1, acks=1)
         await until(lambda: values(other) == [b"a"])

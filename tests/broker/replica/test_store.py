@@ -11,9 +11,8 @@ from minikafka.broker.controller.image import PartitionImage
 from minikafka.broker.log import checkpoints
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.deletion import MAX_NAME_BYTES
-from minikafka.broker.log.files import DiskFull, File, Files, StorageError
+from minikafka.broker.log.files import CorruptLog, DiskFull, File, Files, StorageError
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
-from minikafka.broker.log.scan import CorruptLog
 from minikafka.broker.process import WallClock
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import Partition
@@ -48,7 +47,7 @@ def lead(partition: Partition, leader_epoch: int = 0) -> Partition:
 def checkpoint(store: PartitionStore, partition: Partition) -> None:
     """Write the checkpoints of a node with this partition."""
     asyncio.run(store.save_epochs([partition]))
-    store._checkpoints.save_now({partition.log_name: partition.confirmed}, [])
+    store.checkpoints.save_now({partition.log_name: partition.confirmed}, [])
 
 
 def send(partition: Partition, sequence: int, epoch: int = 0) -> tuple[ErrorCode, int]:
@@ -352,12 +351,6 @@ def test_epochs_of_a_torn_end_are_removed(tmp_path: Path) -> None:
     partition = lead(store_of(tmp_path).open(ORDERS, CONFIG), 5)
     assert partition.log.log_end_offset == 0
     assert partition.epochs.entries[-1] == (5, partition.log.log_end_offset)
-
-
-def test_an_unreadable_checkpoint_is_an_error(tmp_path: Path) -> None:
-    (tmp_path / checkpoints.RECOVERY_POINT).write_bytes(b"nonsense")
-    with pytest.raises(checkpoints.CorruptCheckpoint):
-        store_of(tmp_path)
 
 
 def test_the_checkpoint_stays_below_an_unsaved_epoch(tmp_path: Path) -> None:

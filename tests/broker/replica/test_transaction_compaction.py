@@ -10,6 +10,7 @@ from minikafka.broker.controller.image import PartitionImage
 from minikafka.broker.log.cleaner import Round
 from minikafka.broker.log.compaction import NewestOffsets, Survival
 from minikafka.broker.log.files import Files
+from minikafka.broker.log.scan import Gaps
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity
 from minikafka.client.consume.subscription import AbortedTransactions
@@ -83,7 +84,8 @@ def compact_once(partition: Partition, now_ms: int, files: Files = FILES) -> Non
         now_ms,
         DAY_MS,
     )
-    compact(files, Round(files, partition.log, part, survival))
+    partition.storage.allow_gaps(partition, Gaps(part.end_offset, 0))
+    compact(files, Round(partition.log, part, survival))
 
 
 def count_batches(partition: Partition) -> tuple[int, int]:

@@ -9,6 +9,7 @@ from minikafka.broker.config import TopicConfig
 from minikafka.broker.controller.image import PartitionImage
 from minikafka.broker.log.files import DiskFull, File, Files, StorageError, StorageFailed
 from minikafka.broker.log.log import Log, LogOptions
+from minikafka.broker.log.scan import Gaps
 from minikafka.broker.replica.epochs import LeaderEpochs
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import Producers
@@ -82,6 +83,10 @@ class NoStorage:
 
     def before_truncation(self, partition: Partition, offset: int) -> None:
         """Do nothing: there are no checkpoints."""
+
+    def allow_gaps(self, partition: Partition, gaps: Gaps) -> None:
+        """Keep the gaps in memory."""
+        partition.log.expected.gaps = partition.log.expected.gaps.including(gaps)
 
     def after_truncation(self, partition: Partition) -> None:
         """Restore the producers from the log."""

@@ -1,0 +1,103 @@
+"""The background pass, which finds damage before the records are needed.
+
+It begins soon after the start, with the logs that this process has not written, and then reads all
+logs every `log.verify.interval.ms`. It rests between its steps, so that it stays below
+`log.verify.max.bytes.per.second`. `log/verification.py` has the checks, and
+`ReplicaManager.found_damage` the reaction.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Generator
+from contextlib import closing
+
+from ..config import BrokerConfig
+from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.verification import Verification
+from .manager import ReplicaManager
+from .partition import Partition
+from .store import PartitionStore
+
+log = logging.getLogger("minikafka.verifier")
+
+
+class Verifier:
+    """Verifies the files of all replicas on a node, one after the other."""
+
+    def __init__(
+        self,
+        config_now: Callable[[], BrokerConfig],
+        replicas: ReplicaManager,
+        store: PartitionStore,
+    ) -> None:
+        self._config_now = config_now
+        self._replicas = replicas
+        self._store = store
+        self._loop = asyncio.get_running_loop()
+
+    async def run(self) -> None:
+        """Verify regularly until the task is cancelled."""
+        is_first = True
+        while True:
+            began_s = self._loop.time()
+            await self.verify_all(only_unchecked=is_first)
+            is_first = False
+            interval_s = self._config_now().log_verify_interval_ms / 1000
+            await asyncio.sleep(max(began_s + interval_s - self._loop.time(), 0))
+
+    async def verify_all(self, *, only_unchecked: bool = False) -> None:
+        """Make one pass over the checkpoints and the replicas."""
+        await self._run_steps(self._verify_checkpoints(), None)
+        for partition in list(self._replicas.partitions.values()):
+            if not only_unchecked or any(each.unchecked_bytes for each in partition.log.segments):
+                await self._run_steps(self._verify(partition), partition)
+        self._replicas.faults.passes += 1
+
+    async def verify_oldest(self, partition: Partition) -> bool:
+        """Verify the first segment at full speed if it is unchecked; return whether it is intact.
+
+        Retention needs that before it believes the segment's time index.
+        """
+        first = partition.log.segments[0]
+        if first.unchecked_bytes:
+            steps = Verification(partition.log, self._count_repair).of_segment(first)
+            await self._run_steps(steps, partition, is_limited=False)
+        return not first.unchecked_bytes or first.next_offset <= partition.log.log_start_offset
+
+    def _verify_checkpoints(self) -> Generator[int]:
+        self._store.checkpoints.verify()
+        yield 0
+
+    def _verify(self, partition: Partition) -> Generator[int]:
+        verification = Verification(partition.log, self._count_repair)
+        yield from verification.of_log(is_compacted=partition.config.is_compacted)
+        self._store.verify(partition)
+        yield 0
+
+    def _count_repair(self) -> None:
+        self._store.rebuilt_files += 1
+
+    async def _run_steps(
+        self,
+        steps: Generator[int, None, object],
+        owner: Partition | None,
+        *,
+        is_limited: bool = True,
+    ) -> None:
+        """Run the steps while their replica is open and not known to be damaged."""
+        try:
+            with closing(steps):
+                while owner is None or not (owner.is_removed or owner.damage):
+                    began_s = self._loop.time()
+                    if (work_bytes := next(steps, None)) is None:
+                        return
+                    self._replicas.faults.verified_bytes += work_bytes
+                    rate = self._config_now().log_verify_max_bytes_per_second
+                    rest_s = began_s + work_bytes / rate - self._loop.time()
+                    await asyncio.sleep(max(rest_s, 0) if is_limited else 0)
+        except CorruptLog:
+            return  # The log has reported it.
+        except StorageFailed as error:
+            self._replicas.on_failure(error)
+        except StorageError as error:
+            log.warning("cannot verify %s: %s", owner or "the checkpoints", error)
