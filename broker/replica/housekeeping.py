@@ -145,13 +145,14 @@ class Housekeeping:
             await self._replicas.flush(partition)
             if partition.is_removed or partition.log.segments[0] is not first:
                 continue  # Compaction has replaced the segment.
+            size_bytes = first.size_bytes  # It may have to look at the file.
             delete_oldest_segment(partition)
             log.info(
                 "%s: retention deleted the records from offset %d to %d (%d bytes)",
                 partition,
                 first.base_offset,
                 first.next_offset - 1,
-                first.size_bytes,
+                size_bytes,
             )
             self._replicas.start_moved(partition)
 

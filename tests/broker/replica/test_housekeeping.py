@@ -189,6 +189,18 @@ async def test_segments_below_the_log_start_are_deleted(node: ServedNode) -> Non
     assert (bases(node), partition.log.log_start_offset) == ([4], 5)
 
 
+async def test_one_check_after_a_restart_deletes_all_segments_below_the_log_start(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with serving(tmp_path) as node:
+        await fill(node, [NOW_MS] * 9, retention_ms="-1")
+    async with serving(tmp_path) as node:
+        node.node._housekeeping.delete_records([(node.partition("orders"), 8)])
+        await node.node._housekeeping.delete_old_segments()
+        assert bases(node) == [8]
+    assert "retention cannot" not in caplog.text
+
+
 async def test_a_topic_that_is_only_compacted_keeps_old_records(tmp_path: Path) -> None:
     clock = SetClock()
     async with serving(tmp_path, clock=clock) as node:
