@@ -12,6 +12,9 @@ timestamp in the future keeps its segment, and all later ones, until that time h
 clock is wrong too; `housekeeping` warns of such segments. Records at or above the high watermark
 are never deleted. The active segment can be deleted too: the caller rolls the log first.
 
+Only the leader applies these rules. Other replicas delete what is below the log start, which they
+get from the leader: `count_below_start`.
+
 Not supported: retention in tiered storage.
 """
 
@@ -71,6 +74,17 @@ def count_deletable(
         while count < committed and segments[count].newest_ms < oldest_ms:
             count += 1
     return count
+
+
+def count_below_start(segments: Sequence[RetainedSegment], log_start_offset: int) -> int:
+    """Return the number of segments that have records, and only below the log start.
+
+    That may include the active one: the leader has then deleted all its records.
+    """
+    count = 0
+    while count < len(segments) and segments[count].next_offset <= log_start_offset:
+        count += 1
+    return count - (count == len(segments) and not segments[-1].size_bytes)
 
 
 def _count_committed(segments: Sequence[RetainedSegment], high_watermark: int) -> int:

@@ -1,11 +1,14 @@
 """Deleting the oldest records of a partition, by DeleteRecords and by retention.
 
+Only a leader with a lease moves the log start. If a follower did, it would stay in sync without the
+records, and pass the loss on when it becomes the leader.
+
 The log start never passes the high watermark, and the leader epochs below it are forgotten.
 `housekeeping.py` decides when to delete, and makes each step durable.
 """
 
 from ...protocol.errors import ErrorCode
-from ..log.retention import UNLIMITED, Retention, count_deletable
+from ..log.retention import UNLIMITED, Retention, count_below_start, count_deletable
 from .partition import Partition
 
 TO_HIGH_WATERMARK = -1
@@ -32,12 +35,15 @@ def delete_records(partition: Partition, offset: int) -> ErrorCode:
 def count_deletable_segments(partition: Partition, now_ms: int) -> int:
     """Return the number of segments at the start of the log that retention may delete."""
     config, log = partition.config, partition.log
-    retention = Retention()
-    if config.allows_deletion:
-        retention = Retention(config.retention_ms, config.retention_bytes)
-    count = count_deletable(
-        log.segments, retention, log.log_start_offset, partition.high_watermark, now_ms
-    )
+    if partition.is_leader:
+        retention = Retention()
+        if config.allows_deletion:
+            retention = Retention(config.retention_ms, config.retention_bytes)
+        count = count_deletable(
+            log.segments, retention, log.log_start_offset, partition.high_watermark, now_ms
+        )
+    else:
+        count = count_below_start(log.segments, log.log_start_offset)
     is_settled = log.log_end_offset == partition.high_watermark
     return count if is_settled else min(count, len(log.segments) - 1)
 

@@ -6,6 +6,8 @@
     every log.cleaner.backoff.ms             compact the dirtiest logs (see `compactor`)
     DeleteRecords                            move the log start, durably
 
+Age and size count only on the leader of a partition: see `deleting`.
+
 Segments are deleted one by one, with a flush in between, during which the event loop can do other
 work. A response that is being sent keeps the segment's file open, so its bytes remain available.
 Therefore files are removed at once, while Kafka keeps them for `file.delete.delay.ms`.
@@ -136,14 +138,14 @@ class Housekeeping:
             await asyncio.sleep(interval_ms / 1000)
 
     async def _delete_old_segments(self, partition: Partition) -> None:
-        while not partition.is_removed and count_deletable_segments(
-            partition, self._clock.now_ms()
-        ):
+        while self._has_deletable_segment(partition):
             first = partition.log.segments[0]
             if len(partition.log.segments) == 1:
                 partition.log.roll()
             await self._replicas.flush(partition)
-            if partition.is_removed or partition.log.segments[0] is not first:
+            if not self._has_deletable_segment(partition) or len(partition.log.segments) == 1:
+                continue  # The role has changed in the meantime, or the log was truncated.
+            if partition.log.segments[0] is not first:
                 continue  # Compaction has replaced the segment.
             size_bytes = first.size_bytes  # It may have to look at the file.
             delete_oldest_segment(partition)
@@ -155,6 +157,12 @@ class Housekeeping:
                 size_bytes,
             )
             self._replicas.start_moved(partition)
+
+    def _has_deletable_segment(self, partition: Partition) -> bool:
+        self._replicas.check_lease()
+        if partition.is_removed:
+            return False
+        return count_deletable_segments(partition, self._clock.now_ms()) > 0
 
     def _warn_of_future(self, partition: Partition) -> bool:
         """Log a warning and return True if wrong timestamps keep retention from deleting."""

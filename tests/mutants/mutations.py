@@ -1135,6 +1135,13 @@ MUTATIONS = (
         "tests/broker/share/test_state.py",
     ),
     _mutation(
+        "log start: a follower applies retention by itself",
+        "broker/replica/deleting.py",
+        "    if partition.is_leader:",
+        "    if True:",
+        "tests/sim/test_log_start.py",
+    ),
+    _mutation(
         "share group: a partition is assigned before it has a state",
         "broker/group/share_group.py",
         " if each in self.initialized]",

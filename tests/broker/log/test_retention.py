@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.log.retention import Retention, count_deletable
+from minikafka.broker.log.retention import Retention, count_below_start, count_deletable
 
 NOW_MS = 1_000_000
 AGE = Retention(retention_ms=1000)
@@ -116,3 +116,20 @@ def test_the_first_remaining_segment_is_within_all_limits(
         assert age < 0 or NOW_MS - kept[0].newest_ms <= age
         assert size < 0 or sum(one.size_bytes for one in kept[1:]) < size
         assert len(kept) == 1 or kept[1].base_offset > log_start
+
+
+@pytest.mark.parametrize(
+    ("sizes", "log_start", "expected"),
+    [
+        ((5, 5), 9, 0),
+        ((5, 5), 10, 1),
+        ((5, 5), 19, 1),
+        ((5, 5), 20, 2),
+        ((5, 0), 10, 1),
+        ((0,), 0, 0),
+    ],
+)
+def test_a_follower_deletes_only_segments_below_the_log_start(
+    sizes: tuple[int, ...], log_start: int, expected: int
+) -> None:
+    assert count_below_start(pieces(*((size, 0) for size in sizes)), log_start) == expected

@@ -1,0 +1,61 @@
+"""The log start of a partition moves only on its leader, and the followers take it from there."""
+
+from dataclasses import replace
+
+from .three_nodes import ThreeNodes
+
+
+def expire_everything(nodes: ThreeNodes, node_id: int) -> None:
+    """Let the replica on one node believe that its records are too old, and too many."""
+    replica = nodes.replica(node_id)
+    replica.configure(replace(replica.config, retention_ms=1, retention_bytes=1))
+
+
+def test_a_follower_deletes_nothing_that_its_leader_keeps():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        expire_everything(nodes, 3)
+        await nodes.checks()
+        assert nodes.first_stored() == [0, 0, 0]
+
+    ThreeNodes().run(test)
+
+
+def test_idle_followers_free_their_disks_after_the_leader():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        sessions = nodes.machines[1].node._replicas.follower_sessions.by_follower
+        await nodes.until(lambda: not any(each.moved for each in sessions.values()))
+        expire_everything(nodes, 1)
+        await nodes.until(lambda: nodes.first_stored() == [10, 10, 10])
+        assert (await (await nodes.producer.send("orders", b"next"))).offset == 10
+
+    ThreeNodes().run(test)
+
+
+def test_a_leader_without_a_lease_deletes_nothing():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        for each in (2, 3):
+            nodes.machines[each].pause()
+        await nodes.until(lambda: nodes.replica(1).is_suspended)
+        assert nodes.replica(1).is_led_here
+        expire_everything(nodes, 1)
+        await nodes.checks()
+        assert nodes.first_stored() == [0, 0, 0]
+
+    ThreeNodes().run(test)
+
+
+def test_a_leader_does_not_take_the_log_start_of_a_follower():
+    """A follower of version 0.3.0 applies retention by itself."""
+
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        nodes.replica(3).log.advance_start(10)
+        await (await nodes.producer.send("orders", b"next"))
+        await nodes.checks()
+        assert nodes.first_stored()[:2] == [0, 0]
+        assert nodes.replica(3).high_watermark == 11
+
+    ThreeNodes().run(test)
