@@ -18,6 +18,7 @@ node_process                           runs a node as a process: signals and exi
 ports, addresses                       bind the node's addresses, and say which these are
 data_dir, checkpointer                 its lock, identity and markers, and its checkpoints
 replica_host, cluster_member           apply metadata changes, and connect the node to its cluster
+cluster_clock                          compares the node's clock with those of the others
 leaderless                             reports log ends, so that the longest log can be elected
 quorum_recovery                        continues a cluster that has lost most of its voters
 config, group_config                   the options of brokers and topics, and those of groups

@@ -33,6 +33,7 @@ from ..protocol.control import (
 from ..protocol.errors import ErrorCode
 from ..transport.connector import Connector
 from .addresses import inter_broker_listener
+from .cluster_clock import ClusterClock
 from .config import Address, BrokerConfig
 from .controller.brokers import leads_partitions
 from .controller.configs import LiveConfig
@@ -85,6 +86,7 @@ class BrokerSession:
         *,
         on_replaced: Callable[[BrokerIdTaken], None] = _raise,
         on_lease: Callable[["BrokerSession"], None] = lambda _: None,
+        clock: ClusterClock | None = None,
     ) -> None:
         self.epoch = -1
         """The epoch of this broker's registration; -1 before it is registered."""
@@ -93,6 +95,7 @@ class BrokerSession:
         self._controller = controller
         self._config = config
         self._registration = registration
+        self._clock = clock
         self._is_leaving = asyncio.Event()
         self._is_free_to_stop = False
         self.lease_end_ms = 0
@@ -206,10 +209,16 @@ class BrokerSession:
         broker_id = self._registration.broker_id
         is_leaving = self._is_leaving.is_set()
         features, directory_id = self._registration.features, self._registration.directory_id
-        beat = Heartbeat(broker_id, self.epoch, applied, is_leaving, features, directory_id)
+        reading = self._clock.read() if self._clock else None
+        time_ms = reading.time_ms if reading else None
+        beat = Heartbeat(
+            broker_id, self.epoch, applied, is_leaving, features, directory_id, time_ms
+        )
         answer = await self._ask(beat)
         match answer:
-            case HeartbeatAnswer(is_fenced, may_leave):
+            case HeartbeatAnswer(is_fenced, may_leave, cluster_time_ms):
+                if self._clock and reading:
+                    self._clock.compare(reading, cluster_time_ms)
                 if not is_fenced:
                     timeout_ms = self._config.broker_session_timeout_ms
                     self.lease_end_ms = int(sent_s * 1000) + timeout_ms
@@ -378,6 +387,7 @@ class ClusterMember:
             registration,
             on_replaced=self._on_replaced,
             on_lease=self._update_lease,
+            clock=self._clock if isinstance(self._clock, ClusterClock) else None,
         )
         self._changes = IsrChanges(
             config.node_id, lambda: session.epoch, self._ask, replicas, self._loop

@@ -114,8 +114,8 @@ class Node:
         self.data_dir = data_dir_of(config)
         self.ports = Ports(config)
         self._files = files or Files()
-        self._clock = clock or WallClock()
-        self._expiration_clock = ExpirationClock(self._clock)
+        self._expiration_clock = self._new_expiration_clock(clock or WallClock())
+        self._clock = self._expiration_clock.wall
         self._random = random or SystemRandom()
         self._connector = self._control_connector = Connector()
         """They open all connections to other nodes: to their listener, and their control port."""
@@ -287,7 +287,9 @@ class Node:
             max_lag_ms=config.replica_lag_time_max_ms,
             topic_names=controller.image.topic_names,
         )
-        self._housekeeping = Housekeeping(lambda: live.config, files, replicas, store, self._clock)
+        self._housekeeping = Housekeeping(
+            lambda: live.config, files, replicas, store, self._expiration_clock
+        )
         self._coordinators = self._new_coordinators()
         self._replica_host = ReplicaHost(
             node_id, controller.image, live, store, replicas, self._coordinators, self.fail
@@ -303,6 +305,16 @@ class Node:
             self.fail,
         )
         self._has_parts = True
+
+    def _new_expiration_clock(self, system: WallClock) -> ExpirationClock:
+        if not self.config.is_clustered:
+            return ExpirationClock(system)
+        from .cluster_clock import ClusterClock  # Imported on use: a lone node cannot compare.
+
+        clock = ClusterClock(system)
+        expiration_clock = ExpirationClock(clock)
+        clock.before_comparing = expiration_clock.watch
+        return expiration_clock
 
     def _new_coordinators(self) -> Coordinators:
         parts = NodeParts(

@@ -14,6 +14,7 @@ import gc
 import resource
 import time
 from collections import deque
+from typing import NamedTuple
 
 SHARE_FOR_SOCKETS = 0.75
 _UNLIMITED = 1 << 20
@@ -21,6 +22,8 @@ MIN_JUMP_MS = 1000
 """Smaller changes of the system's clock are corrections, and do not matter for idle data."""
 MAX_JUMPS = 1000
 """Number of jumps that are remembered."""
+NEVER_MS = -(1 << 65)
+"""A time before all timestamps, also after adding an age to it."""
 MACOS_DESCRIPTORS = 10_240
 """macOS refuses "unlimited" as the soft limit, but accepts this number (OPEN_MAX)."""
 
@@ -58,35 +61,65 @@ class WallClock:
         """Return seconds to measure durations, which do not jump when the system's clock is set."""
         return time.monotonic()
 
+    def is_trusted(self) -> bool:
+        """Return whether data may be deleted by this clock; only a cluster can know better."""
+        return True
+
+
+class _Period(NamedTuple):
+    """The time between two jumps of a clock, in milliseconds of `WallClock.steady_s`."""
+
+    start_ms: int
+    end_ms: int
+    offset_ms: int
+    """`WallClock.now_ms` minus the steady time."""
+
 
 class ExpirationClock:
-    """Decides which idle data has expired, although the system's clock may jump ahead.
+    """Decides which data is old enough to be deleted, although the clock may jump.
 
-    After a jump of a week, all groups would seem to have been unused for a week. Ask regularly: a
-    jump is noticed as a difference between two calls. So all parts of a node share one object.
+    After a jump of a week, all records and groups would seem to be a week old. So data has a
+    certain age only if its timestamp is before every time that the clock has shown within that age.
+    This also protects what was stamped while the clock was behind.
+
+    A jump is noticed as a difference between two calls. So all parts of a node share one object.
     """
 
-    def __init__(self, clock: WallClock) -> None:
-        self._clock = clock
-        self._offset_ms = self._measure_offset()
-        self._jumps: deque[tuple[float, float]] = deque(maxlen=MAX_JUMPS)
-        """When the clock jumped ahead, by `WallClock.steady_s`, and how far in ms."""
+    def __init__(self, wall: WallClock) -> None:
+        self.wall = wall
+        self._start_ms, self._watched_ms = NEVER_MS, round(wall.steady_s() * 1000)
+        self._offset_ms = wall.now_ms() - self._watched_ms
+        self._earlier: deque[_Period] = deque(maxlen=MAX_JUMPS)
+
+    def watch(self) -> None:
+        """Notice a jump. Call this often: a jump that is undone between two calls is missed."""
+        steady_ms = round(self.wall.steady_s() * 1000)
+        offset_ms = self.wall.now_ms() - steady_ms
+        if abs(offset_ms - self._offset_ms) > MIN_JUMP_MS:
+            self._earlier.append(_Period(self._start_ms, steady_ms, self._offset_ms))
+            self._start_ms = self._watched_ms - 1  # Before everything that the new time stamps.
+        self._watched_ms, self._offset_ms = steady_ms, offset_ms
 
     def before_ms(self, idle_ms: int) -> int:
         """Return a time in ms since 1970: data that was last used before it has expired.
 
         `idle_ms` is the time for which unused data is kept. A jump that is older does not count:
-        all data from before it has expired.
+        all data from before it has expired. Nothing expires while the clock is not trusted.
         """
-        now_s, offset_ms = self._clock.steady_s(), self._measure_offset()
-        if offset_ms - self._offset_ms > MIN_JUMP_MS:
-            self._jumps.append((now_s, offset_ms - self._offset_ms))
-        self._offset_ms = offset_ms
-        jumps_ms = sum(ms for at_s, ms in self._jumps if (now_s - at_s) * 1000 < idle_ms)
-        return self._clock.now_ms() - idle_ms - int(jumps_ms)
+        self.watch()
+        if not self.wall.is_trusted():
+            return NEVER_MS
+        since_ms = self._watched_ms - idle_ms
+        earliest_ms = since_ms + self._offset_ms
+        for start_ms, end_ms, offset_ms in reversed(self._earlier):
+            if end_ms <= since_ms:
+                break
+            earliest_ms = min(earliest_ms, max(start_ms, since_ms) + offset_ms)
+        return earliest_ms
 
-    def _measure_offset(self) -> float:
-        return self._clock.now_ms() - self._clock.steady_s() * 1000
+    def now_ms(self, age_ms: int) -> int:
+        """Return the time for a rule that deletes at this age: the present, without the jumps."""
+        return self.before_ms(age_ms) + age_ms
 
 
 def release_memory(collect_garbage: bool = False) -> None:

@@ -375,7 +375,8 @@ class Heartbeat:
     """A broker is alive and has applied the metadata log up to `metadata_offset`.
 
     `wants_to_leave` requests a controlled shutdown. `features` and `directory_id` repeat those of
-    the registration, which a controller of an earlier release has not stored.
+    the registration, which a controller of an earlier release has not stored. `time_ms` is the
+    system's clock of the broker.
     """
 
     broker_id: int
@@ -384,14 +385,20 @@ class Heartbeat:
     wants_to_leave: bool
     features: tuple[SupportedFeature, ...] = later_field(())
     directory_id: str = later_field("")
+    time_ms: int | None = later_field(None)
 
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatAnswer:
-    """The state of the broker; with `may_leave`, the controlled shutdown can proceed."""
+    """The state of the broker; with `may_leave`, the controlled shutdown can proceed.
+
+    `cluster_time_ms` is the time on which most nodes agreed when the heartbeat arrived, or -1. It
+    is None if the heartbeat had no time, and from controllers of 0.3.0 and earlier.
+    """
 
     is_fenced: bool
     may_leave: bool
+    cluster_time_ms: int | None = later_field(None)
 
 
 @dataclass(frozen=True, slots=True)

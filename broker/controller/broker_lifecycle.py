@@ -22,6 +22,7 @@ session that expires, and one for the balance.
 import asyncio
 import logging
 from collections.abc import Callable, Coroutine
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -52,6 +53,7 @@ from .brokers import (
     leads_partitions,
     register_broker,
 )
+from .clocks import Clocks
 from .command import CommandResult
 from .configs import LiveConfig
 from .controller import Command, Controller
@@ -76,6 +78,7 @@ class BrokerLifecycle:
         self._live = live
         self._node_id = node_id
         self._liveness: Liveness | None = None
+        self._clocks = Clocks()
         self._fencing_timer: asyncio.TimerHandle | None = None
         self._balancing_timer: asyncio.TimerHandle | None = None
         self._tasks: set[asyncio.Task[None]] = set()
@@ -156,6 +159,7 @@ class BrokerLifecycle:
         if error_code:
             return _refusal(error_code)
         self._schedule_fencing()
+        cluster_time_ms = self._compare_clock(request)
         for change in changes:
             await self._commit_change(change)
         await self._execute_if_needed(partial(complete_registration, beat=request))
@@ -166,7 +170,17 @@ class BrokerLifecycle:
         error_code = check_broker_epoch(self._controller.image, request.broker_id, request.epoch)
         if error_code:
             return _refusal(error_code)
-        return liveness.heartbeat_response(request, leads=self._leads_any(request))
+        response = liveness.heartbeat_response(request, leads=self._leads_any(request))
+        return replace(response, cluster_time_ms=cluster_time_ms)
+
+    def _compare_clock(self, beat: Heartbeat) -> int | None:
+        """Note the clock of a broker, and return `HeartbeatAnswer.cluster_time_ms`."""
+        image, now_ms = self._controller.image, _now_ms()
+        self._clocks.note(beat.broker_id, beat.time_ms, now_ms)
+        if beat.time_ms is None:
+            return None
+        members = {*self._controller.voters, *filter(image.is_alive, image.brokers)}
+        return self._clocks.agreed_time_ms(len(members), now_ms)
 
     async def _execute_if_needed(self, command: Command) -> None:
         """Execute a command, but do not wait behind other commands if it would change nothing."""

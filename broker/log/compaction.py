@@ -297,13 +297,16 @@ class Survival:
     now_ms: int
     delete_retention_ms: int
     hold: Hold = NO_HOLD
+    expiry_ms: int | None = None
+    """The time to compare delete horizons with, if it is not now: the clock may have jumped."""
 
     def is_expired(self, header: BatchHeader) -> bool:
         """Return whether the tombstones or the marker in a batch may be removed."""
         horizon_ms, (duration_ms, from_offset) = header.delete_horizon_ms, self.hold
         if horizon_ms is None or (from_offset is not None and header.last_offset >= from_offset):
             return False
-        return self.now_ms >= horizon_ms + duration_ms
+        now_ms = self.now_ms if self.expiry_ms is None else self.expiry_ms
+        return now_ms >= horizon_ms + duration_ms
 
     def compact(
         self, batch: Buffer, header: BatchHeader, is_last: bool, is_obsolete: bool = False

@@ -305,6 +305,11 @@ BROKER_STATE: Final = _gauge(
     "server_kafkaserver_brokerstate",
     "state of this node: 3 is running, 6 is shutting down while other brokers take over",
 )
+UNTRUSTED_CLOCK: Final = _gauge(
+    "server_kafkaserver_untrustedclock",
+    "1 while this node deletes nothing by age, because its clock is not known to agree with the "
+    "cluster; not in Kafka",
+)
 CONNECTIONS: Final = _gauge(
     "server_socketservermetrics_connection_count", "client connections", "listener"
 )

@@ -92,6 +92,7 @@ class NodeMetrics:
 
     def _add_server(self, page: Page, replicas: ReplicaManager) -> None:
         page.add(families.BROKER_STATE, self.state)
+        page.add(families.UNTRUSTED_CLOCK, int(not self._server.context.clock.is_trusted()))
         page.add(families.IDLE, self._load.idle_share())
         for listener, count in self._server.count_connections().items():
             page.add(families.CONNECTIONS, count, format_labels(listener=listener))

@@ -4,6 +4,9 @@ The compactor works for WORK_MS and rests for REST_MS. So it takes a quarter of 
 time at most, and delays requests only briefly. An error ends the round without changing the log,
 which is tried again after the next backoff. After an internal error, the log is left alone until
 the next start. `broker/log` has the compaction itself.
+
+No round begins while the clock is not trusted: it would store wrong delete horizons, and followers
+may copy them.
 """
 
 import asyncio
@@ -25,7 +28,7 @@ from ..log.compaction import (
 )
 from ..log.files import Files, StorageError, StorageFailed
 from ..log.scan import CorruptLog
-from ..process import WallClock
+from ..process import ExpirationClock
 from .manager import ReplicaManager
 from .partition import Partition
 
@@ -39,7 +42,7 @@ class Compactor:
     """Compacts the logs of a node, one at a time; `replica_wait_ms` limits each `Hold`."""
 
     def __init__(
-        self, files: Files, replicas: ReplicaManager, clock: WallClock, replica_wait_ms: int
+        self, files: Files, replicas: ReplicaManager, clock: ExpirationClock, replica_wait_ms: int
     ) -> None:
         self._files = files
         self._replicas = replicas
@@ -72,12 +75,13 @@ class Compactor:
 
     def _find_dirtiest(self, tried: set[Partition]) -> tuple[Partition, DirtyPart] | None:
         dirtiest: tuple[Partition, DirtyPart] | None = None
-        now_ms = self._clock.now_ms()
+        if not self._clock.wall.is_trusted():
+            return None
         for partition in self._replicas.partitions.values():
             if partition in tried:
                 continue
             try:
-                part = _dirty_part(partition, now_ms)
+                part = _dirty_part(partition, self._clock)
             except (StorageError, CorruptLog, OSError) as error:
                 log.error("%s: log compaction failed: %s", partition, error)
                 tried.add(partition)
@@ -95,12 +99,14 @@ class Compactor:
         await partition.storage.save_epochs([partition])
         if partition.is_removed or partition.log.truncations != truncations:
             return
+        retention_ms, hold = partition.config.delete_retention_ms, self._hold(partition)
         survival = Survival(
             NewestOffsets(part.start_offset, max_keys),
             partition.producers.last_offsets(),
-            self._clock.now_ms(),
-            partition.config.delete_retention_ms,
-            self._hold(partition),
+            self._clock.wall.now_ms(),
+            retention_ms,
+            hold,
+            self._clock.now_ms(retention_ms + hold.duration_ms),
         )
         one_round = Round(self._files, partition.log, part, survival)
         one_round.on_purge = partition.note_purged
@@ -137,7 +143,7 @@ class Compactor:
                 deadline = loop.time() + WORK_MS / 1000
 
 
-def _dirty_part(partition: Partition, now_ms: int) -> DirtyPart | None:
+def _dirty_part(partition: Partition, clock: ExpirationClock) -> DirtyPart | None:
     """Return the part of the log that needs compaction; None if the topic is not compacted."""
     config, segments = partition.config, partition.log.segments
     if not config.is_compacted:
@@ -148,4 +154,4 @@ def _dirty_part(partition: Partition, now_ms: int) -> DirtyPart | None:
         config.max_compaction_lag_ms,
     )
     offsets = Offsets(partition.cleaned_offset, partition.last_stable_offset)
-    return find_dirty_part(segments, offsets, policy, now_ms)
+    return find_dirty_part(segments, offsets, policy, clock.now_ms(policy.min_lag_ms))

@@ -9,6 +9,7 @@ The log start never passes the high watermark, and the leader epochs below it ar
 
 from ...protocol.errors import ErrorCode
 from ..log.retention import UNLIMITED, Retention, count_below_start, count_deletable
+from ..process import ExpirationClock
 from .partition import Partition
 
 TO_HIGH_WATERMARK = -1
@@ -32,13 +33,14 @@ def delete_records(partition: Partition, offset: int) -> ErrorCode:
     return ErrorCode.NONE
 
 
-def count_deletable_segments(partition: Partition, now_ms: int) -> int:
+def count_deletable_segments(partition: Partition, clock: ExpirationClock) -> int:
     """Return the number of segments at the start of the log that retention may delete."""
     config, log = partition.config, partition.log
     if partition.is_leader:
         retention = Retention()
         if config.allows_deletion:
             retention = Retention(config.retention_ms, config.retention_bytes)
+        now_ms = clock.now_ms(retention.retention_ms)
         count = count_deletable(
             log.segments, retention, log.log_start_offset, partition.high_watermark, now_ms
         )

@@ -4,6 +4,7 @@
                                              limit, or end below the log start; free the memory of
                                              segments without readers
     every log.cleaner.backoff.ms             compact the dirtiest logs (see `compactor`)
+    every second                             notice jumps of the clock (see `ExpirationClock`)
     DeleteRecords                            move the log start, durably
 
 Age and size count only on the leader of a partition: see `deleting`.
@@ -27,7 +28,7 @@ from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig
 from ..log.files import Files, StorageError, StorageFailed
 from ..log.scan import CorruptLog
-from ..process import WallClock
+from ..process import ExpirationClock
 from .deleting import (
     count_deletable_segments,
     delete_oldest_segment,
@@ -43,6 +44,8 @@ if TYPE_CHECKING:
 
 FIRST_CHECK_MS = 30_000
 """Time from the start to the first check of retention: soon, but not while the node starts."""
+WATCH_INTERVAL_S = 1.0
+"""Time between two looks at the clock, which may be behind only between two checks."""
 WARNING_INTERVAL_S = 86_400
 """Time between warnings about timestamps in the future, which can last for years."""
 
@@ -58,7 +61,7 @@ class Housekeeping:
         files: Files,
         replicas: ReplicaManager,
         store: PartitionStore,
-        clock: WallClock,
+        clock: ExpirationClock,
     ) -> None:
         self._config_now = config_now
         self._files = files
@@ -76,6 +79,7 @@ class Housekeeping:
         """Start to run retention and compaction at regular intervals."""
         loop = asyncio.get_running_loop()
         self._tasks.append(loop.create_task(self._delete_regularly(), name="log retention"))
+        self._tasks.append(loop.create_task(self._watch_clock(), name="watching the clock"))
         if self._config.log_cleaner_enable:
             self._tasks.append(loop.create_task(self._compact_regularly(), name="log compaction"))
         for task in self._tasks:
@@ -101,7 +105,7 @@ class Housekeeping:
 
     async def delete_old_segments(self) -> None:
         """Delete the segments that retention no longer keeps, in all partitions."""
-        now_s = self._clock.steady_s()
+        now_s = self._clock.wall.steady_s()
         may_warn = now_s >= self._next_warning_s
         for partition in list(self._replicas.partitions.values()):
             try:
@@ -129,6 +133,11 @@ class Housekeeping:
     @property
     def _config(self) -> BrokerConfig:
         return self._config_now()
+
+    async def _watch_clock(self) -> None:
+        while True:
+            self._clock.watch()
+            await asyncio.sleep(WATCH_INTERVAL_S)
 
     async def _delete_regularly(self) -> None:
         interval_ms = self._config.log_retention_check_interval_ms
@@ -162,12 +171,12 @@ class Housekeeping:
         self._replicas.check_lease()
         if partition.is_removed:
             return False
-        return count_deletable_segments(partition, self._clock.now_ms()) > 0
+        return count_deletable_segments(partition, self._clock) > 0
 
     def _warn_of_future(self, partition: Partition) -> bool:
         """Log a warning and return True if wrong timestamps keep retention from deleting."""
         if partition.is_removed or not has_first_segment_from_future(
-            partition, self._clock.now_ms()
+            partition, self._clock.wall.now_ms()
         ):
             return False
         log.warning(

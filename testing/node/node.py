@@ -15,6 +15,7 @@ from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
 from ...broker.network.server import Server
 from ...broker.node import Node
+from ...broker.process import ExpirationClock, WallClock
 from ...broker.raft.records import MetadataRecord
 from .clock import AdjustableClock, GroupTimers, stamp_records
 from .outgoing_connections import OutgoingConnections
@@ -72,6 +73,10 @@ class TestedNode(Node):
     def save_checkpoints(self, rows: Mapping[LogName, Confirmed]) -> None:
         """Save the offsets of logs that will be opened now, beside those of the open ones."""
         self._checkpointer.save_now(rows)
+
+    def _new_expiration_clock(self, system: WallClock) -> ExpirationClock:
+        """Do not compare the clock with others: an advance reaches the nodes one by one."""
+        return ExpirationClock(system)
 
     async def _open_partitions(self) -> None:
         await super()._open_partitions()

@@ -116,7 +116,7 @@ async def test_removing_an_expired_segment_does_not_block_the_event_loop(tmp_pat
     async with serving(tmp_path, files=Files(calls), clock=clock) as node:
         await node.create("orders", retention_ms="1000")
         await node.produce("orders", batch_of(b"a", timestamps=(clock.now,)))
-        clock.now += 5000
+        clock.advance(5000)
         await node.node._housekeeping.delete_old_segments()
         assert not (tmp_path / "orders-0" / LOG).exists()
         removed = ("remove", f"orders-0/{LOG}.deleted")

@@ -83,3 +83,28 @@ def test_data_expires_on_a_laptop_that_sleeps_half_of_the_time():
         clock.now += DAY_MS // 2
         before_ms = expiration.before_ms(7 * DAY_MS)
     assert clock.now - before_ms == 14 * DAY_MS
+
+
+def test_a_jump_ahead_and_back_delays_nothing():
+    clock = SetClock()
+    expiration = ExpirationClock(clock)
+    for _ in range(3):
+        for jump_ms in (365 * DAY_MS, -365 * DAY_MS):
+            clock.now += jump_ms
+            expiration.watch()
+            clock.advance(3000)
+    assert expiration.before_ms(7 * DAY_MS) == clock.now - 7 * DAY_MS
+
+
+def test_data_from_a_time_with_the_clock_behind_gets_its_full_time():
+    clock = SetClock()
+    expiration = ExpirationClock(clock)
+    clock.now -= 8 * DAY_MS
+    stamped_ms = clock.now
+    expiration.watch()
+    clock.now += 8 * DAY_MS
+    expiration.watch()
+    clock.advance(7 * DAY_MS - 1)
+    assert expiration.before_ms(7 * DAY_MS) <= stamped_ms
+    clock.advance(1)
+    assert expiration.before_ms(7 * DAY_MS) == clock.now - 7 * DAY_MS

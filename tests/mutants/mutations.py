@@ -1142,6 +1142,13 @@ MUTATIONS = (
         "tests/sim/test_log_start.py",
     ),
     _mutation(
+        "clock: a node deletes by a clock that is far from the others",
+        "broker/process.py",
+        "        if not self.wall.is_trusted():",
+        "        if False:",
+        "tests/broker/test_cluster_clock.py",
+    ),
+    _mutation(
         "share group: a partition is assigned before it has a state",
         "broker/group/share_group.py",
         " if each in self.initialized]",

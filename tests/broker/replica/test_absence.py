@@ -7,6 +7,7 @@ import pytest
 
 from minikafka.broker.config import TopicConfig
 from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.process import ExpirationClock
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.compactor import Compactor
 from minikafka.protocol.api.fetch import SnapshotId
@@ -64,7 +65,7 @@ class Compacted(World):
         self.write(b"filler", b"value")
         for broker_id in broker_ids:
             replicas = self.brokers[broker_id].replicas
-            compactor = Compactor(replicas.files, replicas, self.wall, WAIT_MS)
+            compactor = Compactor(replicas.files, replicas, ExpirationClock(self.wall), WAIT_MS)
             # Segments must merge, or each keeps its last batch, and the marker stays for that.
             self.partition(broker_id).configure(replace(CONFIG, segment_bytes=10_000))
             asyncio.run(compactor.compact_dirty_logs(1 << 20))

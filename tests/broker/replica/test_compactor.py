@@ -158,7 +158,41 @@ async def test_tombstones_are_removed_a_day_after_the_first_compaction(tmp_path:
             await node.node._housekeeping.compact_dirty_logs()
             tombstones = [each for each in await read_all(node) if each.value is None]
             assert bool(tombstones) is expected
-            clock.now += DAY_MS // 2
+            clock.advance(DAY_MS // 2)
+
+
+@pytest.mark.parametrize("error_ms", [0, -8 * DAY_MS])
+async def test_a_jump_of_the_clock_removes_no_tombstone(tmp_path: Path, error_ms: int) -> None:
+    """With an error, the delete horizon is set while the clock is behind."""
+    clock = SetClock()
+
+    async def keeps_tombstone() -> bool:
+        for number in range(10):
+            await node.produce("orders", batch_of(b"x", key=b"%d" % number))
+        await node.node._housekeeping.compact_dirty_logs()
+        return any(each.value is None for each in await read_all(node))
+
+    async with serving(tmp_path, clock=clock) as node:
+        await fill(node, message_timestamp_type="LogAppendTime")
+        await node.produce("orders", batch_of(None, key=b"gone"))
+        clock.now += error_ms
+        assert await keeps_tombstone()
+        clock.now += 8 * DAY_MS
+        assert await keeps_tombstone()
+        clock.advance(DAY_MS)
+        assert not await keeps_tombstone()
+
+
+async def test_a_jump_of_the_clock_does_not_end_the_compaction_lag(tmp_path: Path) -> None:
+    clock = SetClock()
+    async with serving(tmp_path, clock=clock) as node:
+        await fill(node, min_compaction_lag_ms=str(DAY_MS), message_timestamp_type="LogAppendTime")
+        clock.now += 8 * DAY_MS
+        await node.node._housekeeping.compact_dirty_logs()
+        assert len(await read_all(node)) == 30
+        clock.advance(DAY_MS)
+        await node.node._housekeeping.compact_dirty_logs()
+        assert len(await read_all(node)) < 30
 
 
 async def test_compaction_with_little_memory_takes_several_rounds(tmp_path: Path) -> None:
@@ -351,7 +385,9 @@ def test_topics_are_compacted_regularly(tmp_path: Path) -> None:
 def test_the_cleaner_can_be_turned_off(tmp_path: Path) -> None:
     async def test(loop: SteppedLoop) -> None:
         async with serving(tmp_path, log_cleaner_enable=False) as node:
-            assert len(node.node._housekeeping._tasks) == 1
+            assert "log compaction" not in [
+                each.get_name() for each in node.node._housekeeping._tasks
+            ]
             del loop
 
     run_stepped(test)

@@ -42,10 +42,10 @@ async def test_old_segments_are_deleted(tmp_path: Path) -> None:
     clock = SetClock()
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, [NOW_MS - 10, NOW_MS, NOW_MS, NOW_MS + 50, NOW_MS], retention_ms="1000")
-        clock.now = NOW_MS + 1000
+        clock.advance(1000)
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [0, 2, 4]
-        clock.now = NOW_MS + 1001
+        clock.advance(1)
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [2, 4]
         assert [each.value for each in await node.records("orders", 2)] == [b"2", b"3", b"4"]
@@ -58,7 +58,7 @@ async def test_a_log_with_only_old_records_is_emptied(tmp_path: Path, flush: str
     clock = SetClock()
     async with serving(tmp_path / "node", clock=clock, flush=flush) as node:
         await fill(node, [NOW_MS] * 3, retention_ms="1000")
-        clock.now += 5000
+        clock.advance(5000)
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [3]
         assert list((tmp_path / "node" / "orders-0").glob("*.log")) == [
@@ -77,7 +77,7 @@ async def test_a_log_with_only_old_records_is_emptied_on_a_full_disk(tmp_path: P
     clock, files = SetClock(), UnreliableFiles()
     async with serving(tmp_path, clock=clock, files=files) as node:
         await fill(node, [NOW_MS], retention_ms="1000")
-        clock.now += 5000
+        clock.advance(5000)
         files.append_error = FULL
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [1]
@@ -111,9 +111,35 @@ async def test_a_new_segment_is_durable_before_old_ones_are_removed(tmp_path: Pa
         await fill(node, [NOW_MS] * 3, retention_ms="1000")
         await until(lambda: not node.partition("orders").log.needs_flush)
         events.clear()
-        clock.now += 5000
+        clock.advance(5000)
         await node.node._housekeeping.delete_old_segments()
         assert events == ["deleted", "created", "flushed", "deleted"]
+
+
+async def test_retention_ignores_a_jump_of_the_clock(tmp_path: Path) -> None:
+    clock = SetClock()
+    async with serving(tmp_path, clock=clock) as node:
+        await fill(node, [NOW_MS] * 3)
+        clock.now += 8 * DAY_MS
+        await node.node._housekeeping.delete_old_segments()
+        assert bases(node) == [0, 2]
+        clock.advance(7 * DAY_MS + 1)
+        await node.node._housekeeping.delete_old_segments()
+        assert bases(node) == [3]
+
+
+def test_records_stay_that_were_stamped_while_the_clock_was_behind(tmp_path: Path) -> None:
+    async def test(loop: SteppedLoop) -> None:
+        clock = SetClock()
+        async with serving(tmp_path, clock=clock) as node:
+            clock.now -= 8 * DAY_MS
+            loop.advance(2)  # Much less than the time to the next check.
+            await fill(node, [NOW_MS] * 3, message_timestamp_type="LogAppendTime")
+            clock.now += 8 * DAY_MS
+            await node.node._housekeeping.delete_old_segments()
+            assert bases(node) == [0, 2]
+
+    run_stepped(test)
 
 
 async def test_the_files_time_replaces_missing_timestamps(tmp_path: Path) -> None:
@@ -124,7 +150,7 @@ async def test_the_files_time_replaces_missing_timestamps(tmp_path: Path) -> Non
             os.utime(path, (NOW_MS / 1000, NOW_MS / 1000))
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
-        clock.now += 1001
+        clock.advance(1001)
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [3]
 
@@ -205,7 +231,7 @@ async def test_a_topic_that_is_only_compacted_keeps_old_records(tmp_path: Path) 
     clock = SetClock()
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, [NOW_MS] * 3, cleanup_policy="compact", retention_ms="1000")
-        clock.now += 5000
+        clock.advance(5000)
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
 
@@ -223,7 +249,7 @@ async def test_an_error_in_one_partition_does_not_stop_retention(
         damaged._largest = None
         Path(damaged.path("index")).unlink()
         Path(damaged.path("log")).write_bytes(b"x" * 140)
-        clock.now += 5000
+        clock.advance(5000)
         await node.node._housekeeping.delete_old_segments()
         assert node.partition("zebras").log.log_start_offset == 1
         assert bases(node) == [0, 2]
@@ -235,7 +261,7 @@ async def test_a_deleted_topic_is_skipped(tmp_path: Path) -> None:
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, [NOW_MS] * 3, retention_ms="1000")
         partition = node.partition("orders")
-        clock.now += 5000
+        clock.advance(5000)
         partition.is_removed = True
         await node.node._housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
@@ -246,7 +272,7 @@ def test_old_records_are_deleted_regularly(tmp_path: Path) -> None:
         clock = SetClock()
         async with serving(tmp_path, clock=clock, log_retention_check_interval_ms=60_000) as node:
             await fill(node, [NOW_MS] * 3, retention_ms="1000")
-            clock.now += 5000
+            clock.advance(5000)
             loop.advance(31)
             await until(lambda: bases(node) == [3])
             await node.produce("orders", batch_of(timestamps=(NOW_MS,)))
@@ -270,7 +296,7 @@ async def test_a_broken_disk_stops_the_node(tmp_path: Path) -> None:
         await fill(node, [NOW_MS] * 3, retention_ms="1000")
         failures: list[StorageFailed] = []
         node.node._replicas.on_failure = failures.append
-        clock.now += 5000
+        clock.advance(5000)
         await node.node._housekeeping.delete_old_segments()
         assert len(failures) == 1
 
