@@ -87,6 +87,7 @@ class BrokerSession:
         on_replaced: Callable[[BrokerIdTaken], None] = _raise,
         on_lease: Callable[["BrokerSession"], None] = lambda _: None,
         clock: ClusterClock | None = None,
+        max_replicas: int | None = None,
     ) -> None:
         self.epoch = -1
         """The epoch of this broker's registration; -1 before it is registered."""
@@ -95,6 +96,7 @@ class BrokerSession:
         self._controller = controller
         self._config = config
         self._registration = registration
+        self._max_replicas = max_replicas
         self._clock = clock
         self._is_leaving = asyncio.Event()
         self._is_free_to_stop = False
@@ -208,11 +210,16 @@ class BrokerSession:
         applied = self._controller.committed_offset - 1
         broker_id = self._registration.broker_id
         is_leaving = self._is_leaving.is_set()
-        features, directory_id = self._registration.features, self._registration.directory_id
         reading = self._clock.read() if self._clock else None
-        time_ms = reading.time_ms if reading else None
         beat = Heartbeat(
-            broker_id, self.epoch, applied, is_leaving, features, directory_id, time_ms
+            broker_id,
+            self.epoch,
+            applied,
+            is_leaving,
+            self._registration.features,
+            self._registration.directory_id,
+            reading.time_ms if reading else None,
+            self._max_replicas,
         )
         answer = await self._ask(beat)
         match answer:
@@ -388,6 +395,7 @@ class ClusterMember:
             on_replaced=self._on_replaced,
             on_lease=self._update_lease,
             clock=self._clock if isinstance(self._clock, ClusterClock) else None,
+            max_replicas=replicas.files.max_open_logs(),
         )
         self._changes = IsrChanges(
             config.node_id, lambda: session.epoch, self._ask, replicas, self._loop

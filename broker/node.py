@@ -272,6 +272,7 @@ class Node:
             before_request=self._start_broker_lifecycle,
         )
         controller.listeners.append(self._reload_options)
+        controller.replica_limits.by_broker[node_id] = files.max_open_logs()
         self._producer_ids = ProducerIds(controller, node_id)
         self._replicas = replicas = ReplicaManager(files, self._loop, self.fail)
         config = replace(self.config, ignores_case=self._dir.ignores_case())
@@ -457,6 +458,7 @@ class Node:
             self._replicas.suspend(is_suspended=True)
         await self._replica_host.remove_deleted(self._controller.find_deleted_topics)
         self._replica_host.open_all()
+        self._warn_of_file_limit()
         self._controller.prepare = self._replica_host.prepare
         self._controller.listeners.append(lambda record, _: self._replica_host.apply(record))
         self._controller.listeners.append(self._checkpoint_new_format)
@@ -477,6 +479,16 @@ class Node:
         await self._checkpointer.save()
         if self.stopping.done():
             raise NodeError(f"data directory {self.data_dir}: {self.stopping.result()}")
+
+    def _warn_of_file_limit(self) -> None:
+        count = len(self._replicas.partitions) + len(self._replicas.unserved)
+        if count > (limit := self._files.max_open_logs()):
+            log.warning(
+                "this node has %d replicas, but its limit of open files allows only %d: it gets no "
+                "new ones and may reject connections; raise that limit (ulimit -n)",
+                count,
+                limit,
+            )
 
     def _reload_options(self, record: MetadataRecord, offset: int) -> None:
         """Apply changed dynamic options, also those that changed while this node was away."""

@@ -17,6 +17,8 @@ from collections import deque
 from typing import NamedTuple
 
 SHARE_FOR_SOCKETS = 0.75
+MIN_SPARE_DESCRIPTORS = 128
+"""Replicas leave these to connections, internal topics and the node's own files."""
 _UNLIMITED = 1 << 20
 MIN_JUMP_MS = 1000
 """Smaller changes of the system's clock are corrections, and do not matter for idle data."""
@@ -39,9 +41,18 @@ def raise_descriptor_limit() -> None:
 
 def first_refused_descriptor() -> int:
     """Return the lowest file descriptor that is reserved for files: sockets must be below it."""
+    return int(_descriptor_limit() * SHARE_FOR_SOCKETS)
+
+
+def descriptors_for_logs() -> int:
+    """Return how many files may stay open, so that clients can still connect."""
+    eighth = _descriptor_limit() // 8
+    return max(first_refused_descriptor() - max(eighth, MIN_SPARE_DESCRIPTORS), eighth)
+
+
+def _descriptor_limit() -> int:
     soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    limit = _UNLIMITED if soft == resource.RLIM_INFINITY else soft
-    return int(limit * SHARE_FOR_SOCKETS)
+    return _UNLIMITED if soft == resource.RLIM_INFINITY else soft
 
 
 stopwatch_s = time.perf_counter

@@ -376,7 +376,7 @@ class Heartbeat:
 
     `wants_to_leave` requests a controlled shutdown. `features` and `directory_id` repeat those of
     the registration, which a controller of an earlier release has not stored. `time_ms` is the
-    system's clock of the broker.
+    system's clock of the broker, and `max_replicas` what its limit of open files allows.
     """
 
     broker_id: int
@@ -386,6 +386,7 @@ class Heartbeat:
     features: tuple[SupportedFeature, ...] = later_field(())
     directory_id: str = later_field("")
     time_ms: int | None = later_field(None)
+    max_replicas: int | None = later_field(None)
 
 
 @dataclass(frozen=True, slots=True)

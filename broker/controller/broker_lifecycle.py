@@ -159,6 +159,7 @@ class BrokerLifecycle:
         if error_code:
             return _refusal(error_code)
         self._schedule_fencing()
+        self._controller.replica_limits.by_broker[request.broker_id] = request.max_replicas
         cluster_time_ms = self._compare_clock(request)
         for change in changes:
             await self._commit_change(change)

@@ -51,6 +51,7 @@ from .command import Command, CommandResult, create_cluster
 from .image import Image
 from .log_ends import LogEnds
 from .records import TopicCreated, TopicDeleted, decode
+from .replica_limits import ReplicaLimits
 from .voters import admit_voter
 
 MAX_QUEUED_COMMANDS = 10_000
@@ -96,6 +97,7 @@ class Controller:
         self.random = random
         self.log_ends = LogEnds()
         """What the brokers have reported to this node while it was the active controller."""
+        self.replica_limits = ReplicaLimits()
         self.prepare: Callable[[Sequence[MetadataRecord]], Awaitable[None]] = _no_preparation
         """Awaited with a few committed records, before the listeners are called for them."""
         self.listeners: list[Listener] = []
@@ -453,7 +455,7 @@ class Controller:
         await self._wait_for(lambda: self.is_active or not quorum.is_leader)
         if not self.is_active:
             return self._refuse()
-        result = command(self.image)
+        result = self.replica_limits.check(self.image, command(self.image))
         if not result.records:
             return result
         if is_too_large(result.records):

@@ -49,7 +49,7 @@ async def _create(
     new = NewPartitions(topic.name, topic.count, assignments)
 
     def decide(image: Image) -> CommandResult:
-        decision = create_partitions(image, new)
+        decision = context.controller.replica_limits.check(image, create_partitions(image, new))
         return decision.without_records() if validate_only else decision
 
     return await context.controller.submit(decide)

@@ -58,6 +58,7 @@ async def _create(
 
     def decide(image: Image) -> CommandResult:
         decision = create_topic(image, context.config, new, context.controller.random)
+        decision = context.controller.replica_limits.check(image, decision)  # If it only validates.
         # The response describes the new topic by these records, whether or not they are committed.
         answer = replace(decision, value=decision.records)
         return answer.without_records() if validate_only else answer

@@ -19,6 +19,7 @@ The node creates one `Files` object, and all parts of the broker use it:
     in_background                 runs a job in a thread: for deletions, whose time grows with the
                                   size of the files
     volume_space                  total and free bytes of a file system
+    max_open_logs                 how many logs the limit of open files allows
     boot_id                       identifies the current boot of the machine; empty if unknown
     await flush(files)            fdatasync of many files in worker threads; files and directories
                                   may also be given by their paths
@@ -50,6 +51,7 @@ from threading import Lock, Thread
 from typing import Any, NoReturn, TypeAlias
 
 from ...protocol.primitives import Buffer
+from ..process import descriptors_for_logs
 
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600
@@ -384,6 +386,10 @@ class Files:
         except OSError as error:
             raise storage_error(error, f"cannot read the free disk space of {path}") from error
         return found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize
+
+    def max_open_logs(self) -> int:
+        """Return how many logs this process can keep open; each needs one file descriptor."""
+        return descriptors_for_logs()
 
     def boot_id(self) -> str:
         """Return an id that changes when the machine boots; empty on systems other than Linux."""

@@ -42,6 +42,10 @@ class SimulatedFiles(Files):
     def boot_id(self) -> str:
         return f"boot {self.disk.boot}"
 
+    def max_open_logs(self) -> int:
+        """Return the same on every machine: heartbeats contain it."""
+        return 10_000
+
     def modified_ms(self, path: str) -> int:
         """Return the current time, so that retention never deletes a segment for its age."""
         return self._clock.now_ms() if self._clock is not None else 0
