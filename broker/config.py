@@ -858,6 +858,13 @@ class BrokerConfig:
         is_dynamic=True,
         no_effect="the files are removed immediately",
     )
+    producer_id_expiration_check_interval_ms: int = option(
+        600_000,
+        "interval between checks for idle producers",
+        minimum=1,
+        maximum=MAX_INT32,
+        no_effect="they run with each checkpoint, see log.flush.offset.checkpoint.interval.ms",
+    )
     num_io_threads: int = option(
         1,
         "number of threads that handle requests",

@@ -3,7 +3,7 @@
 import pytest
 
 from minikafka.broker.config import BrokerConfig, TopicConfig, parse_address
-from minikafka.broker.options import ConfigError
+from minikafka.broker.options import ConfigError, option_rules
 
 
 def test_a_topic_inherits_options_that_it_does_not_set():
@@ -169,3 +169,8 @@ def test_the_cleanup_policy_decides_whether_records_can_be_deleted(
 ):
     config = TopicConfig(cleanup_policy=policy)
     assert (config.allows_deletion, config.allows_delete_records) == (deletes_old, allows_requests)
+
+
+def test_kafkas_interval_for_the_expiry_of_producers_is_accepted():
+    rule = option_rules(BrokerConfig)["producer.id.expiration.check.interval.ms"]
+    assert "log.flush.offset.checkpoint.interval.ms" in rule.no_effect
