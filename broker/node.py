@@ -113,8 +113,8 @@ class Node:
         self.data_dir = data_dir_of(config)
         self.ports = Ports(config)
         self._files = files or Files()
-        self._clock = clock or WallClock()
-        self._expiration_clock = ExpirationClock(self._clock)
+        self._expiration_clock = self._new_expiration_clock(clock or WallClock())
+        self._clock = self._expiration_clock.wall
         self._random = random or SystemRandom()
         self._connector = self._control_connector = Connector()
         """They open all connections to other nodes: to their listener, and their control port."""
@@ -271,6 +271,7 @@ class Node:
             before_request=self._start_broker_lifecycle,
         )
         controller.listeners.append(self._reload_options)
+        controller.replica_limits.by_broker[node_id] = files.max_open_logs()
         self._producer_ids = ProducerIds(controller, node_id)
         self._replicas = replicas = ReplicaManager(files, self._loop, self.fail)
         config = replace(self.config, ignores_case=self._dir.ignores_case())
@@ -286,7 +287,9 @@ class Node:
             max_lag_ms=config.replica_lag_time_max_ms,
             topic_names=controller.image.topic_names,
         )
-        self._housekeeping = Housekeeping(lambda: live.config, files, replicas, store, self._clock)
+        self._housekeeping = Housekeeping(
+            lambda: live.config, files, replicas, store, self._expiration_clock
+        )
         self._coordinators = self._new_coordinators()
         self._replica_host = ReplicaHost(
             node_id, controller.image, live, store, replicas, self._coordinators, self.fail
@@ -302,6 +305,16 @@ class Node:
             self.fail,
         )
         self._has_parts = True
+
+    def _new_expiration_clock(self, system: WallClock) -> ExpirationClock:
+        if not self.config.is_clustered:
+            return ExpirationClock(system)
+        from .cluster_clock import ClusterClock  # Imported on use: a lone node cannot compare.
+
+        clock = ClusterClock(system)
+        expiration_clock = ExpirationClock(clock)
+        clock.before_comparing = expiration_clock.watch
+        return expiration_clock
 
     def _new_coordinators(self) -> Coordinators:
         parts = NodeParts(
@@ -444,6 +457,7 @@ class Node:
             self._replicas.suspend(is_suspended=True)
         await self._replica_host.remove_deleted(self._controller.find_deleted_topics)
         self._replica_host.open_all()
+        self._warn_of_file_limit()
         self._controller.prepare = self._replica_host.prepare
         self._controller.listeners.append(lambda record, _: self._replica_host.apply(record))
         self._controller.listeners.append(self._checkpoint_new_format)
@@ -464,6 +478,16 @@ class Node:
         await self._checkpointer.save()
         if self.stopping.done():
             raise NodeError(f"data directory {self.data_dir}: {self.stopping.result()}")
+
+    def _warn_of_file_limit(self) -> None:
+        count = len(self._replicas.partitions) + len(self._replicas.unserved)
+        if count > (limit := self._files.max_open_logs()):
+            log.warning(
+                "this node has %d replicas, but its limit of open files allows only %d: it gets no "
+                "new ones and may reject connections; raise that limit (ulimit -n)",
+                count,
+                limit,
+            )
 
     def _reload_options(self, record: MetadataRecord, offset: int) -> None:
         """Apply changed dynamic options, also those that changed while this node was away."""

@@ -1,11 +1,16 @@
 """Deleting the oldest records of a partition, by DeleteRecords and by retention.
 
+Only a leader with a lease moves the log start. If a follower did, it would stay in sync without the
+records, and pass the loss on when it becomes the leader.
+
 The log start never passes the high watermark, and the leader epochs below it are forgotten.
 `housekeeping.py` decides when to delete, and makes each step durable.
 """
 
 from ...protocol.errors import ErrorCode
-from ..log.retention import UNLIMITED, Retention, count_deletable
+from ..log.retention import UNLIMITED, Retention, count_below_start, count_deletable
+from ..log.segment import Segment
+from ..process import ExpirationClock
 from .partition import Partition
 
 TO_HIGH_WATERMARK = -1
@@ -23,23 +28,41 @@ def delete_records(partition: Partition, offset: int) -> ErrorCode:
         offset = partition.high_watermark
     if not 0 <= offset <= partition.high_watermark:
         return ErrorCode.OFFSET_OUT_OF_RANGE
-    if offset > partition.log.log_start_offset:
-        partition.log.advance_start(offset)
-        partition.epochs.truncate_to_start(offset)
+    move_start(partition, offset)
     return ErrorCode.NONE
 
 
-def count_deletable_segments(partition: Partition, now_ms: int) -> int:
-    """Return the number of segments at the start of the log that retention may delete."""
+def move_start(partition: Partition, offset: int) -> None:
+    """Make `offset` the log start, unless that is later already."""
+    if offset > partition.log.log_start_offset:
+        partition.log.advance_start(offset)
+        partition.epochs.truncate_to_start(offset)
+
+
+def expired_segments(partition: Partition, clock: ExpirationClock) -> list[Segment]:
+    """Return the oldest segments that retention gives up, from the log start on."""
     config, log = partition.config, partition.log
-    retention = Retention()
-    if config.allows_deletion:
-        retention = Retention(config.retention_ms, config.retention_bytes)
+    if not config.allows_deletion:
+        return []
+    retention = Retention(config.retention_ms, config.retention_bytes)
+    now_ms = clock.now_ms(retention.retention_ms)
     count = count_deletable(
         log.segments, retention, log.log_start_offset, partition.high_watermark, now_ms
     )
-    is_settled = log.log_end_offset == partition.high_watermark
-    return count if is_settled else min(count, len(log.segments) - 1)
+    expired = log.segments[: _without_unsettled(partition, count)]
+    return [each for each in expired if each.next_offset > log.log_start_offset]
+
+
+def has_segment_below_start(partition: Partition) -> bool:
+    """Whether the first segment of an open replica has only deleted records."""
+    count = count_below_start(partition.log.segments, partition.log.log_start_offset)
+    return not partition.is_removed and _without_unsettled(partition, count) > 0
+
+
+def _without_unsettled(partition: Partition, count: int) -> int:
+    """Reduce a number of segments so that it excludes the active one while it gets records."""
+    is_settled = partition.log.log_end_offset == partition.high_watermark
+    return count if is_settled else min(count, len(partition.log.segments) - 1)
 
 
 def has_first_segment_from_future(partition: Partition, now_ms: int) -> bool:
@@ -52,9 +75,3 @@ def has_first_segment_from_future(partition: Partition, now_ms: int) -> bool:
         return False
     latest_ms = now_ms + config.message_timestamp_after_max_ms
     return partition.log.segments[0].largest.timestamp > latest_ms
-
-
-def delete_oldest_segment(partition: Partition) -> None:
-    """Delete the first segment of the log, which must not be the active one."""
-    partition.log.delete_oldest()
-    partition.epochs.truncate_to_start(partition.log.log_start_offset)

@@ -4,7 +4,12 @@
                                              limit, or end below the log start; free the memory of
                                              segments without readers
     every log.cleaner.backoff.ms             compact the dirtiest logs (see `compactor`)
+    every log.verify.interval.ms             look for damage (see `verifier`)
+    every second                             notice jumps of the clock (see `ExpirationClock`)
     DeleteRecords                            move the log start, durably
+
+Age and size count only on the leader of a partition: see `deleting`. The new log start is stored
+before the segments below it are deleted, so a start can tell that from the loss of a file.
 
 Segments are deleted one by one, with a flush in between, during which the event loop can do other
 work. A response that is being sent keeps the segment's file open, so its bytes remain available.
@@ -18,19 +23,22 @@ damage.
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import cached_property
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ..config import BrokerConfig
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
-from ..process import WallClock
+from ..log.segment import Segment
+from ..process import ExpirationClock
 from .deleting import (
-    count_deletable_segments,
-    delete_oldest_segment,
     delete_records,
+    expired_segments,
     has_first_segment_from_future,
+    has_segment_below_start,
+    move_start,
 )
 from .manager import ReplicaManager
 from .partition import Partition
@@ -44,6 +52,8 @@ FIRST_PASS_MS = 1000
 """Time from the start to the first background pass."""
 FIRST_CHECK_MS = 30_000
 """Time from the start to the first check of retention: soon, but not while the node starts."""
+WATCH_INTERVAL_S = 1.0
+"""Time between two looks at the clock, which may be behind only between two checks."""
 WARNING_INTERVAL_S = 86_400
 """Time between warnings about timestamps in the future, which can last for years."""
 
@@ -59,7 +69,7 @@ class Housekeeping:
         files: Files,
         replicas: ReplicaManager,
         store: PartitionStore,
-        clock: WallClock,
+        clock: ExpirationClock,
     ) -> None:
         self._config_now = config_now
         self._files = files
@@ -78,6 +88,7 @@ class Housekeeping:
         loop = asyncio.get_running_loop()
         self._tasks.append(loop.create_task(self._delete_regularly(), name="log retention"))
         self._tasks.append(loop.create_task(self._verify_regularly(), name="log verification"))
+        self._tasks.append(loop.create_task(self._watch_clock(), name="watching the clock"))
         if self._config.log_cleaner_enable:
             self._tasks.append(loop.create_task(self._compact_regularly(), name="log compaction"))
         for task in self._tasks:
@@ -103,18 +114,31 @@ class Housekeeping:
 
     async def delete_old_segments(self) -> None:
         """Delete the segments that retention no longer keeps, in all partitions."""
-        now_s = self._clock.steady_s()
-        may_warn = now_s >= self._next_warning_s
-        for partition in list(self._replicas.partitions.values()):
+        partitions = list(self._replicas.partitions.values())
+        try:
+            await self._for_each(partitions, self._apply_retention)
+            self._store.before_deletion(partitions)  # One write instead of one for each partition.
+            await self._for_each(partitions, self._delete_below_start)
+            if self._clock.wall.steady_s() >= self._next_warning_s:
+                await self._for_each(partitions, self._warn_of_future)
+        except StorageFailed as error:
+            self._replicas.on_failure(error)
+        except StorageError as error:
+            log.error("retention cannot delete old segments: %s", error)
+
+    async def _for_each(
+        self, partitions: Sequence[Partition], step: Callable[[Partition], Awaitable[None]]
+    ) -> None:
+        """Run a step of retention for each partition; only StorageFailed ends that."""
+        for partition in partitions:
             try:
-                await self._delete_old_segments(partition)
-                partition.log.rest_unread()
-                if may_warn and self._warn_of_future(partition):
-                    self._next_warning_s = now_s + WARNING_INTERVAL_S
-            except StorageFailed as error:
-                self._replicas.on_failure(error)
-                return
-            except (StorageError, CorruptLog, OSError) as error:
+                if not partition.is_removed:
+                    await step(partition)
+            except StorageFailed:
+                raise
+            except CorruptLog as damage:
+                self._replicas.found_damage(partition, damage)
+            except (StorageError, OSError) as error:
                 log.error("%s: retention cannot delete old segments: %s", partition, error)
             await asyncio.sleep(0)
 
@@ -143,6 +167,11 @@ class Housekeeping:
     def _config(self) -> BrokerConfig:
         return self._config_now()
 
+    async def _watch_clock(self) -> None:
+        while True:
+            self._clock.watch()
+            await asyncio.sleep(WATCH_INTERVAL_S)
+
     async def _delete_regularly(self) -> None:
         interval_ms = self._config.log_retention_check_interval_ms
         await asyncio.sleep(min(interval_ms, self.first_check_ms) / 1000)
@@ -150,40 +179,47 @@ class Housekeeping:
             await self.delete_old_segments()
             await asyncio.sleep(interval_ms / 1000)
 
-    async def _delete_old_segments(self, partition: Partition) -> None:
-        while not partition.is_removed and count_deletable_segments(
-            partition, self._clock.now_ms()
-        ):
+    async def _apply_retention(self, partition: Partition) -> None:
+        """Move the start of a leader's log past the segments that are too old or too many."""
+        expired = self._expired_segments(partition)
+        if unchecked := [each for each in expired if each.unchecked_bytes]:
+            await self.verifier.verify_now(partition, unchecked)  # A time index may be wrong.
+            expired = self._expired_segments(partition)
+        if expired := list(takewhile(lambda each: not each.unchecked_bytes, expired)):
+            move_start(partition, expired[-1].next_offset)
+            self._replicas.start_moved(partition)
+
+    def _expired_segments(self, partition: Partition) -> list[Segment]:
+        self._replicas.check_lease()
+        return expired_segments(partition, self._clock) if partition.is_leader else []
+
+    async def _delete_below_start(self, partition: Partition) -> None:
+        while has_segment_below_start(partition):
             first = partition.log.segments[0]
-            if not await self.verifier.verify_oldest(partition) and partition.damage:
-                return
-            if partition.is_removed or not count_deletable_segments(
-                partition, self._clock.now_ms()
-            ):
-                return
             if len(partition.log.segments) == 1:
                 partition.log.roll()
             await self._replicas.flush(partition)
-            if partition.is_removed or partition.log.segments[0] is not first:
+            if not has_segment_below_start(partition) or len(partition.log.segments) == 1:
+                continue  # The log was removed or truncated in the meantime.
+            if partition.log.segments[0] is not first:
                 continue  # Compaction has replaced the segment.
-            start_offset = max(partition.log.log_start_offset, first.next_offset)
-            self._store.before_deletion(partition, start_offset)
-            delete_oldest_segment(partition)
+            size_bytes = first.size_bytes  # It may have to look at the file.
+            self._store.before_deletion([partition])
+            partition.log.delete_oldest()
             log.info(
                 "%s: retention deleted the records from offset %d to %d (%d bytes)",
                 partition,
                 first.base_offset,
                 first.next_offset - 1,
-                first.size_bytes,
+                size_bytes,
             )
-            self._replicas.start_moved(partition)
+        partition.log.rest_unread()
 
-    def _warn_of_future(self, partition: Partition) -> bool:
-        """Log a warning and return True if wrong timestamps keep retention from deleting."""
-        if partition.is_removed or not has_first_segment_from_future(
-            partition, self._clock.now_ms()
-        ):
-            return False
+    async def _warn_of_future(self, partition: Partition) -> None:
+        """Log a warning if wrong timestamps keep retention from deleting."""
+        if not has_first_segment_from_future(partition, self._clock.wall.now_ms()):
+            return
+        self._next_warning_s = self._clock.wall.steady_s() + WARNING_INTERVAL_S
         log.warning(
             "%s: retention.ms cannot delete the records from offset %d on, because some have "
             "timestamps in the future: a clock was wrong. Set retention.bytes for the topic, or "
@@ -191,7 +227,6 @@ class Housekeeping:
             partition,
             partition.log.log_start_offset,
         )
-        return True
 
     async def _compact_regularly(self) -> None:
         while True:

@@ -249,17 +249,26 @@ class PartitionStore:
         self.checkpoints.forget(names)
 
     def save_log_starts(self, partitions: Iterable[Partition]) -> None:
-        """Write the log start offsets of partitions to their checkpoint, durably."""
-        self.checkpoints.update(
-            {each.log_name: self._row(each, each.log.log_start_offset) for each in partitions}
-        )
+        """Write the log start offsets of partitions to the checkpoints, durably."""
+        rows: dict[LogName, Confirmed] = {}
+        for each in partitions:
+            row = self.checkpoints.find(each.log_name)
+            rows[each.log_name] = each.complete(
+                row._replace(log_start_offset=each.log.log_start_offset)
+            )
+        self.checkpoints.update(rows)
 
-    def before_deletion(self, partition: Partition, offset: int) -> None:
-        """Store that the segments below `offset` go, or the next start would miss them."""
-        if self.checkpoints.saved_start(partition.log_name) >= offset:
-            return
+    def before_deletion(self, partitions: Iterable[Partition]) -> None:
+        """Save the log starts that have moved, or the next start would miss deleted segments."""
+        moved = [
+            each
+            for each in partitions
+            if each.log.log_start_offset > self.checkpoints.saved_start(each.log_name)
+            and not each.is_removed
+        ]
         try:
-            self.checkpoints.update({partition.log_name: self._row(partition, offset)})
+            if moved:
+                self.save_log_starts(moved)
         except DiskFull:
             self.checkpoints.remove_manifest()
 
@@ -271,10 +280,6 @@ class PartitionStore:
         if wanted != before:
             self.checkpoints.update({partition.log_name: row._replace(gaps=wanted)})
             expected.gaps = wanted
-
-    def _row(self, partition: Partition, start_offset: int) -> Confirmed:
-        row = self.checkpoints.find(partition.log_name)
-        return partition.complete(row._replace(log_start_offset=start_offset))
 
     def verify(self, partition: Partition) -> None:
         """Write the topic id and the leader epochs of an open partition again if they are wrong."""

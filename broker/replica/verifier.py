@@ -8,11 +8,12 @@ logs every `log.verify.interval.ms`. It rests between its steps, so that it stay
 
 import asyncio
 import logging
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 
 from ..config import BrokerConfig
 from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.segment import Segment
 from ..log.verification import Verification
 from .manager import ReplicaManager
 from .partition import Partition
@@ -53,16 +54,11 @@ class Verifier:
                 await self._run_steps(self._verify(partition), partition)
         self._replicas.faults.passes += 1
 
-    async def verify_oldest(self, partition: Partition) -> bool:
-        """Verify the first segment at full speed if it is unchecked; return whether it is intact.
-
-        Retention needs that before it believes the segment's time index.
-        """
-        first = partition.log.segments[0]
-        if first.unchecked_bytes:
-            steps = Verification(partition.log, self._count_repair).of_segment(first)
-            await self._run_steps(steps, partition, is_limited=False)
-        return not first.unchecked_bytes or first.next_offset <= partition.log.log_start_offset
+    async def verify_now(self, partition: Partition, segments: Sequence[Segment]) -> None:
+        """Verify some segments of a replica, without the limit of the rate."""
+        verification = Verification(partition.log, self._count_repair)
+        for segment in segments:
+            await self._run_steps(verification.of_segment(segment), partition, is_limited=False)
 
     def _verify_checkpoints(self) -> Generator[int]:
         self._store.checkpoints.verify()

@@ -1135,6 +1135,20 @@ MUTATIONS = (
         "tests/broker/share/test_state.py",
     ),
     _mutation(
+        "log start: a follower applies retention by itself",
+        "broker/replica/housekeeping.py",
+        " if partition.is_leader else []",
+        "",
+        "tests/sim/test_log_start.py",
+    ),
+    _mutation(
+        "clock: a node deletes by a clock that is far from the others",
+        "broker/process.py",
+        "        if not self.wall.is_trusted():",
+        "        if False:",
+        "tests/broker/test_cluster_clock.py",
+    ),
+    _mutation(
         "share group: a partition is assigned before it has a state",
         "broker/group/share_group.py",
         " if each in self.initialized]",

@@ -404,7 +404,9 @@ class LogRun:
             self._flush()
             self.history.start_offset = segments[1].base_offset
             try:
-                deleting.delete_oldest_segment(partition)
+                deleting.move_start(partition, segments[1].base_offset)
+                self._alive.store.before_deletion([partition])
+                partition.log.delete_oldest()
             except StorageFailed:
                 raise
             except StorageError:

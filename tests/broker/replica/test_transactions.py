@@ -90,9 +90,9 @@ def test_deleted_records_do_not_hold_back_readers(tmp_path: Path, start_offset: 
     """Open transactions that begin before the log start end there, as in Kafka."""
     partition = follower(tmp_path)
     fetched(partition, b"".join(BATCHES))
-    partition.log.advance_start(start_offset)
+    deleting.move_start(partition, start_offset)
     while partition.log.segments[1:] and partition.log.segments[1].base_offset <= start_offset:
-        deleting.delete_oldest_segment(partition)
+        partition.log.delete_oldest()
     expected = max(start_offset, EXPECTED["read_committed"]["end_offset"])
     assert partition.last_stable_offset == expected
     check_transactions(partition)
