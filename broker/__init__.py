@@ -20,6 +20,7 @@ data_dir, checkpointer                 its lock, identity and markers, and its c
 replica_host, cluster_member           apply metadata changes, and connect the node to its cluster
 cluster_clock                          compares the node's clock with those of the others
 leaderless                             reports log ends, so that the longest log can be elected
+faulty_replicas                        gives up replicas that are damaged or have no room
 quorum_recovery                        continues a cluster that has lost most of its voters
 config, group_config                   the options of brokers and topics, and those of groups
 options, unsupported_options           how options are read, and why some are refused
@@ -30,5 +31,6 @@ http_server                            a small HTTP server, for metrics and the 
 durations                              how long repeated operations took
 refusal_log                            log lines for refused requests
 security_problems                      what is wrong with the security between nodes, for `doctor`
+storage_problems                       damage, repairs and a full disk, for `cluster-info`
 events                                 the latest log lines, for `minikafka events` and the web UI
 """

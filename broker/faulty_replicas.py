@@ -16,7 +16,6 @@ from contextlib import suppress
 
 from ..protocol.control import Done, FaultyReplica, ReportFaults
 from ..protocol.control_frame import MAX_ELEMENTS
-from ..protocol.errors import ErrorCode
 from .controller.controller import Controller
 from .controller.image import PartitionImage
 from .log.files import StorageFailed
@@ -74,23 +73,14 @@ class FaultyReplicas:
         if faults.is_full and self._host.has_room():
             faults.is_full = False
             log.info("the disk has room again")
-        damaged = self._damaged()
+        damaged = self._replicas.damaged()
         faulty = dict.fromkeys(self._unwritable(), False) | dict.fromkeys(damaged, True)
         reported = {name: each for name in faulty if (each := self._describe(name, faulty[name]))}
         if reported or faults.is_full or self._counts_as_full:
             names = list(reported)[:MAX_ELEMENTS]
             if await self._send(tuple(reported[name] for name in names)):
-                self._host.replace_damaged([name for name in names if name in damaged])
+                self._host.replace_damaged([name for name in names if faulty[name]])
         return bool(faulty) or self._counts_as_full
-
-    def _damaged(self) -> set[LogName]:
-        replicas = self._replicas
-        names = {name for name, each in replicas.partitions.items() if each.damage}
-        return names | {
-            name
-            for name, each in replicas.unserved.items()
-            if each.error_code is ErrorCode.CORRUPT_MESSAGE
-        }
 
     def _unwritable(self) -> list[LogName]:
         """Return the replicas that could not be opened, or written in their present role."""

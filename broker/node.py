@@ -79,6 +79,7 @@ from .replica.movements import WatchedPartitions
 from .replica.store import PartitionStore
 from .replica_host import ReplicaHost
 from .security_problems import SecurityProblems
+from .storage_problems import report_storage
 
 if TYPE_CHECKING:
     from .cluster_member import ClusterMember
@@ -368,6 +369,7 @@ class Node:
             self._control_security,
             self._problems,
             self._coordinators.describe_windows,
+            lambda: report_storage(self._replicas, self._store),
         )
 
     def _secure_connectors(self) -> None:

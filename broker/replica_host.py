@@ -263,7 +263,6 @@ class ReplicaHost:
             raise
         except (CorruptLog, CorruptCheckpoint) as error:
             self.has_damaged_replica |= len(image.replicas) > 1
-            self._replicas.faults.damaged_replicas += 1
             self._mark_damaged(identity.log_name, error, len(image.replicas))
             self.replace_damaged([identity.log_name])
         except StorageError as error:
@@ -279,7 +278,6 @@ class ReplicaHost:
         """Stop serving the only replica; otherwise let the controller decide."""
         if partition.is_removed or partition.damage is None:
             return
-        self._replicas.faults.damaged_replicas += 1
         if len(partition.replicas) == 1:
             self._remove(partition.log_name)
             self._mark_damaged(partition.log_name, partition.damage, 1)

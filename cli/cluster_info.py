@@ -12,7 +12,7 @@ from ..client.errors import KafkaTimeout, UnsupportedByCluster
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.topic_partition import TopicPartition
 from . import command
-from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known
+from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known, storage_warnings
 from .command import Bootstrap
 from .failure import Failure
 from .table import show
@@ -29,7 +29,7 @@ Reassignments = Mapping[TopicPartition, PartitionReassignment]
 def cluster_info(with_quorum: bool, output: str, bootstrap: Bootstrap) -> None:
     """Show brokers, controller and under-replicated partitions.
 
-    It warns of partitions without a leader, and of voters that have lost their vote.
+    It warns of damaged files, partitions without a leader, and voters that have lost their vote.
     --quorum adds the leader of the metadata quorum and the lag of each voter and observer.
 
     \b
@@ -40,7 +40,8 @@ def cluster_info(with_quorum: bool, output: str, bootstrap: Bootstrap) -> None:
     cluster, topics, moving, quorum = command.run(_describe(bootstrap, with_quorum))
     internal = [each for each in topics if each.is_internal]
     under_replicated = _under_replicated(topics, moving)
-    warnings = list(cluster_warnings(cluster, topics, quorum))
+    warnings = command.run(storage_warnings(bootstrap))
+    warnings += cluster_warnings(cluster, topics, quorum)
     rows = [
         (each.id, each.host, each.port, each.rack, each.id == cluster.controller_id)
         for each in cluster.brokers

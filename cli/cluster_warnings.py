@@ -1,12 +1,17 @@
-"""The warnings of `cluster-info` and `doctor`: partitions without a leader, and missing votes."""
+"""The warnings of `cluster-info` and `doctor`: missing leaders and votes, and damaged files."""
 
 import asyncio
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 from ..client.admin import AdminClient, ClusterDescription, QuorumInfo, TopicInfo
+from ..client.cluster import Cluster
 from ..client.errors import KafkaError
+from .command import Bootstrap
 
 QUORUM_TIMEOUT_S = 4.0
+STORAGE_TIMEOUT_S = 2.0
+"""This machine need not reach the control ports, so they get little time."""
 MAX_NAMES = 5
 NO_CONTROLLER = (
     "no controller responds: start the voters that are down. A node with a new data directory "
@@ -22,6 +27,20 @@ async def quorum_if_known(admin: AdminClient) -> QuorumInfo | None:
             return await admin.describe_quorum()
     except KafkaError:
         return None
+
+
+async def storage_warnings(bootstrap: Bootstrap) -> list[str]:
+    """Return what the nodes report about their files, without those that do not answer."""
+    found: dict[int, tuple[str, ...]] = {}
+
+    async def ask(cluster: Cluster, node_id: int) -> None:
+        with suppress(KafkaError):
+            found[node_id] = (await cluster.storage_report(node_id)).warnings
+
+    with suppress(KafkaError, TimeoutError):
+        async with asyncio.timeout(STORAGE_TIMEOUT_S), Cluster(**bootstrap.options) as cluster:
+            await asyncio.gather(*(ask(cluster, each.id) for each in cluster.brokers))
+    return [f"node {node_id}: {each}" for node_id in sorted(found) for each in found[node_id]]
 
 
 def cluster_warnings(

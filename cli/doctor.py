@@ -39,7 +39,7 @@ from ..protocol.schema import schema_of
 from ..transport.connection import Connection
 from ..transport.connector import Connector
 from . import command
-from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known
+from .cluster_warnings import NO_CONTROLLER, cluster_warnings, quorum_if_known, storage_warnings
 from .command import Bootstrap
 from .failure import Failure
 from .table import show
@@ -294,7 +294,7 @@ async def _broker(connector: Connector, host: str, port: int, is_expected: bool)
 
 
 async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
-    """Check that all partitions have a leader, and all voters their vote."""
+    """Check that all partitions have a leader, all voters their vote, and no node has damage."""
     check = "cluster"
     try:
         async with await command.connect_admin(bootstrap, TIMEOUT_MS) as admin:
@@ -304,7 +304,8 @@ async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
         return [warn(check, f"cannot describe the cluster: {error}")]
     except TimeoutError:
         return [warn(check, NO_CONTROLLER)]
-    findings = [warn(check, each) for each in cluster_warnings(cluster, topics, quorum)]
+    warnings = [*await storage_warnings(bootstrap), *cluster_warnings(cluster, topics, quorum)]
+    findings = [warn(check, each) for each in warnings]
     return findings or [ok(check, "every partition has a leader")]
 
 

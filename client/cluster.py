@@ -21,6 +21,7 @@ from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.control import (
     MAX_ELEMENTS,
     CheckSecurity,
+    CheckStorage,
     DescribeSegments,
     DescribeWindows,
     Event,
@@ -33,6 +34,7 @@ from ..protocol.control import (
     Segment,
     Segments,
     ShareWindow,
+    StorageReport,
     WatchPartition,
     Windows,
 )
@@ -236,6 +238,14 @@ class Cluster(Client[Running]):
         """
         _, control, timeout_ms = self._require_running()
         return await control.ask(node_id, CheckSecurity(), SecurityReport, timeout_ms)
+
+    async def storage_report(self, node_id: int) -> StorageReport:
+        """Return the damage, the repairs and a full disk of one node, in sentences.
+
+        Raises UnsupportedByCluster unless the node runs minikafka 0.4.0 or later.
+        """
+        _, control, timeout_ms = self._require_running()
+        return await control.ask(node_id, CheckStorage(), StorageReport, timeout_ms)
 
 
 T = TypeVar("T")

@@ -775,6 +775,7 @@ class Cluster:
     node_events = blocking(cluster.Cluster.node_events)
     share_windows = blocking(cluster.Cluster.share_windows)
     security_report = blocking(cluster.Cluster.security_report)
+    storage_report = blocking(cluster.Cluster.storage_report)
     events = iterating(cluster.Cluster.events)
 
 

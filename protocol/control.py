@@ -6,6 +6,7 @@
     WatchPartition      ->  Movements            recent changes of a partition's offsets
     DescribeWindows     ->  Windows              the records in flight of a share group
     CheckSecurity       ->  SecurityReport       what is wrong with the security between nodes
+    CheckStorage        ->  StorageReport        damage, repairs and a full disk
     Authenticate        ->  Authenticated        one step of SASL
     any request         ->  Refused              an error: name of a Kafka error code, and a message
 
@@ -26,7 +27,7 @@ Nodes also send these requests; those below the line only to the active controll
     AutoCreateTopics    ->  Done                 the same for topics that clients name
     Forward             ->  Forwarded            a client's request that changes the cluster
 
-`control_frame` defines their encoding. Clients may send only the first seven, which change nothing.
+`control_frame` defines their encoding. Clients may send only the first eight, which change nothing.
 The voters exchange their Raft messages in the same frames.
 """
 
@@ -257,6 +258,18 @@ class SecurityReport:
 
     warnings: tuple[str, ...]
     failures: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CheckStorage:
+    """Return what is wrong with the files of this node."""
+
+
+@dataclass(frozen=True, slots=True)
+class StorageReport:
+    """Sentences about damaged and unavailable replicas, repairs, and a full disk."""
+
+    warnings: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -571,14 +584,14 @@ REQUESTS: Final[Known] = {
     each.__name__: each
     for each in (
         *(DescribeSegments, ReadEvents, ReadNodeEvents, WatchPartition),
-        *(DescribeWindows, CheckSecurity, Authenticate),
+        *(DescribeWindows, CheckSecurity, CheckStorage, Authenticate),
     )
 }
 ANSWERS: Final[Known] = {
     each.__name__: each
     for each in (
         *(Segments, Events, NodeEvents, Movements, Windows),
-        *(SecurityReport, Authenticated, Refused),
+        *(SecurityReport, StorageReport, Authenticated, Refused),
     )
 }
 NODE_REQUESTS: Final[Known] = {

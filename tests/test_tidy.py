@@ -56,11 +56,14 @@ LINK = re.compile(r"(?<![!\w])\[[^\]]*\]\(([^)\s]+)\)")
 """A link in a line of Markdown, but not a picture, and not a call in code: `APIS[key](request)`."""
 
 TESTED_ELSEWHERE = {
+    "broker/log/manifest": "tests/broker/log/test_offset_checkpoints.py",
+    "broker/log/salvage": "tests/broker/log/test_repair.py",
     "broker/replica/appending": "tests/broker/replica/test_partition.py",
     "broker/replica/batch_checks": "tests/broker/replica/test_partition.py",
     "broker/replica/deleting": "tests/broker/replica/test_housekeeping.py",
     "broker/replica/following": "tests/broker/replica/test_replication.py",
     "broker/replica/leading": "tests/broker/replica/test_replication.py",
+    "broker/replica/verifier": "tests/broker/test_damage.py",
     "client/background_loop": "tests/client/test_sync.py",
     "client/errors": "tests/client/test_public_face.py",
     "client/process_end": "tests/client/test_hosts.py",

@@ -20,6 +20,7 @@ first_user         stores the user that a node's options name, if there has neve
 configs            the options that are in force
 partitions         chooses leader, ISR and ELR after each change, also when a broker fails
 log_ends           which replica has the longest log, if none is in sync
+faults             takes damaged and full replicas out of the ISR
 replica_limits     refuses more replicas than a broker can keep open
 clocks             the time on which the clocks of the nodes agree
 features           features that all brokers must support, and the storage format

@@ -6,10 +6,12 @@ index               from an offset or a timestamp to a position, in Kafka's form
 aborted             the aborted transactions, with Kafka's transaction index
 scan                reads a .log file batch by batch, with or without checks
 time_lookup         finds a record by its timestamp
+verification        checks the segments of an open log, step by step
 
 recovery            opens a log at start, and repairs incomplete writes after a crash
 checkpoints         the formats of the files beside the segments
 offset_checkpoints  the recovery points, high watermarks and start offsets of all logs
+manifest            their checksummed copy, with what else each log must contain
 last_run            whether a crash of the previous run can have lost readable records
 unflushed           rewrites unconfirmed data after a failed flush
 
@@ -19,6 +21,7 @@ compaction          decides which logs need compaction, up to which segment, and
 cleaner             compacts a log, and replaces its segments safely
 
 repair              removes damage from a log: `minikafka log repair`
+salvage             replaces damaged batches by empty ones: `minikafka log repair --skip`
 recompression       rewrites lz4 batches that Java cannot read: `minikafka log recompress`
 
 files               the only access to the file system

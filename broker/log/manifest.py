@@ -1,4 +1,4 @@
-"""The file `checkpoint-manifest`: a checksummed copy of the offset checkpoints. PURE.
+"""The file `checkpoint-manifest`: a checksummed copy of the offset checkpoints.
 
     0    uint32    CRC-32C of all bytes after it, big-endian
     4    msgpack   [version, [row, ...]], with a row for each log: the topic, the partition, and

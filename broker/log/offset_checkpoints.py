@@ -108,8 +108,8 @@ class OffsetCheckpoints:
         """Lower the offsets of a log that are above `end_offset`, blocking."""
         row, saved = self.find(name), self._saved_rows.get(name, Confirmed())
         if max(*row.offsets, *saved.offsets) > end_offset:
-            first, second, third, fourth = (min(offset, end_offset) for offset in row.offsets)
-            self.update({name: Confirmed(first, second, third, fourth, row.gaps, row.topic_id)})
+            lowered = Confirmed.of(min(offset, end_offset) for offset in row.offsets)
+            self.update({name: lowered._replace(gaps=row.gaps, topic_id=row.topic_id)})
 
     def forget(self, names: Iterable[LogName]) -> None:
         """Remove deleted logs from the checkpoints, blocking.
@@ -178,11 +178,9 @@ class OffsetCheckpoints:
                     self._report(f"{self._path(name)} differs from {MANIFEST}")
                 return _allow_later_removals(rows, others)
         found = self._decode_all(_CHECKPOINTS)
-        return {
-            log_name: Confirmed(*(found.get(name, {}).get(log_name, 0) for name in _CHECKPOINTS))  # pyright: ignore[reportArgumentType]
-            for offsets in found.values()
-            for log_name in offsets
-        }
+        columns = [found.get(name, {}) for name in _CHECKPOINTS]
+        names = dict.fromkeys(name for offsets in columns for name in offsets)
+        return {name: Confirmed.of(offsets.get(name, 0) for offsets in columns) for name in names}
 
     def _decode_all(self, names: Sequence[str]) -> dict[str, PartitionOffsets]:
         """Return the offsets in those of the named checkpoints that are valid."""

@@ -38,7 +38,7 @@ import logging
 import os
 import re
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple, TypeAlias
 
@@ -103,6 +103,12 @@ class Confirmed(NamedTuple):
     gaps: Gaps = ANY_GAPS
     topic_id: bytes = b""
     checksums: Checksums | None = None
+
+    @staticmethod
+    def of(offsets: Iterable[int]) -> "Confirmed":
+        """Return the row with these four `offsets`."""
+        recovery_point, high_watermark, log_start_offset, cleaned_offset = offsets
+        return Confirmed(recovery_point, high_watermark, log_start_offset, cleaned_offset)
 
     @property
     def offsets(self) -> tuple[int, int, int, int]:

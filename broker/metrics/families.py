@@ -139,6 +139,31 @@ UNDER_MIN_ISR_COUNT: Final = _gauge(
 OFFLINE_REPLICAS: Final = _gauge(
     "server_replicamanager_offlinereplicacount", "replicas that this node could not open"
 )
+DAMAGED_REPLICAS: Final = _gauge(
+    "log_logmanager_damagedreplicacount", "damaged replicas that are not replaced yet; not in Kafka"
+)
+DAMAGED_DIRECTORIES: Final = _gauge(
+    "log_logmanager_damageddirectorycount",
+    "damaged logs that were set aside, and are still on the disk; not in Kafka",
+)
+REPLACED_REPLICAS: Final = _counter(
+    "log_logmanager_replacedreplicas", "damaged replicas that were copied again; not in Kafka"
+)
+REPAIRED_FILES: Final = _counter(
+    "log_logmanager_repairedfiles",
+    "damaged indexes, snapshots and checkpoints that were rebuilt; not in Kafka",
+)
+VERIFIED_BYTES: Final = _counter(
+    "log_logmanager_verifiedbytes",
+    "work of the background pass; a batch counts as at least 1 KiB; not in Kafka",
+)
+VERIFICATION_PASSES: Final = _counter(
+    "log_logmanager_verificationpasses", "completed background passes; not in Kafka"
+)
+DISK_FULL: Final = _gauge(
+    "log_logmanager_diskfull",
+    "1 while this node gives up replicated partitions because its disk is full; not in Kafka",
+)
 
 ACTIVE_CONTROLLER: Final = _gauge(
     "controller_kafkacontroller_activecontrollercount", "1 if this node is the active controller"

@@ -24,6 +24,7 @@ from ..raft.messages import NO_NODE
 from ..replica.counters import PartitionCounters, add_up
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
+from ..replica.store import PartitionStore
 from . import families
 from .consumer_lag import ConsumerLag, committed_readers, share_readers
 from .exposition import Page, format_labels
@@ -68,6 +69,7 @@ class NodeMetrics:
         page, context = Page(), self._server.context
         self._add_server(page, context.replicas)
         await _add_partitions(page, context.replicas)
+        _add_storage(page, context.replicas, context.store)
         await _add_cluster(page, context.controller.image, context.controller.is_active)
         page.add(families.MISSING_VOTES, _count_missing_votes(context.controller.quorum))
         await self._add_groups(page)
@@ -143,6 +145,17 @@ async def _add_partitions(page: Page, replicas: ReplicaManager) -> None:
     for family, count_family in COUNTS.items():
         page.add(count_family, problems[family])
     await _add_totals(page, topics, replicas.former_counters)
+
+
+def _add_storage(page: Page, replicas: ReplicaManager, store: PartitionStore) -> None:
+    faults = replicas.faults
+    page.add(families.DAMAGED_REPLICAS, len(replicas.damaged()))
+    page.add(families.DAMAGED_DIRECTORIES, len(store.damaged_directories()))
+    page.add(families.REPLACED_REPLICAS, faults.replaced_replicas)
+    page.add(families.REPAIRED_FILES, store.repaired_files)
+    page.add(families.VERIFIED_BYTES, faults.verified_bytes)
+    page.add(families.VERIFICATION_PASSES, faults.passes)
+    page.add(families.DISK_FULL, int(faults.is_full))
 
 
 def _log(partition: Partition) -> dict[Family, float]:

@@ -35,6 +35,7 @@ from ...protocol.control import (
     REQUESTS,
     Authenticate,
     CheckSecurity,
+    CheckStorage,
     DescribeSegments,
     DescribeWindows,
     Event,
@@ -46,6 +47,7 @@ from ...protocol.control import (
     Refused,
     Segment,
     Segments,
+    StorageReport,
     Voters,
     WatchPartition,
     WhoVotes,
@@ -120,6 +122,7 @@ class ControlContext:
     """None if the node has neither TLS nor SASL nor ACLs."""
     problems: SecurityProblems = field(default_factory=SecurityProblems)
     describe_windows: Callable[[str], Windows] = lambda group_id: Windows(())
+    report_storage: Callable[[], StorageReport] = lambda: StorageReport(())
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while a client's request is handled, so that there is one at a time."""
 
@@ -342,6 +345,8 @@ async def _handle_client_request(request: Any, context: ControlContext) -> Any:
             return context.describe_windows(group_id)
         case CheckSecurity():
             return context.problems.report()
+        case CheckStorage():
+            return context.report_storage()
         case WatchPartition(topic, index, from_sequence):
             partition = _find_partition(topic, index, context)
             if isinstance(partition, Refused):

@@ -22,4 +22,5 @@ follower_sessions
                  the same for followers, whose idle partitions then cost nothing
 housekeeping     deletes old segments, executes DeleteRecords, schedules compaction
 compactor        compacts the logs of a node, one at a time
+verifier         the background pass, which looks for damage
 """

@@ -68,9 +68,9 @@ class Faults:
         self.has_news = asyncio.Event()
         """Set when a replica becomes faulty."""
         self.is_full = False
-        """Whether a write has found no room; see `faulty_replicas.py`."""
-        self.damaged_replicas = self.replaced_replicas = 0
-        """How many were found damaged, and how many of them were set aside to be copied again."""
+        """Whether a replicated partition has found no room; see `faulty_replicas.py`."""
+        self.replaced_replicas = 0
+        """How many damaged replicas were set aside, to be copied again."""
         self.verified_bytes = self.passes = 0
         """The work of the background pass, and how often it has finished."""
 
@@ -476,14 +476,19 @@ class ReplicaManager:
             partition.log.distrust()
             self._loop.call_soon(self.on_damage, partition)  # The caller may be in a request.
 
+    def damaged(self) -> list[tuple[str, int]]:
+        """Return the names of the damaged replicas, open or not."""
+        unserved = self.unserved.items()
+        names = [name for name, each in unserved if each.error_code is ErrorCode.CORRUPT_MESSAGE]
+        return names + [name for name, each in self.partitions.items() if each.damage]
+
     def write_failed(self, partition: Partition) -> None:
         """Log why records cannot be written, at intervals; report it if the disk is full."""
         error = partition.write_error
         message = "cannot write to partition %s, retrying with the next records: %s"
         self._refusals.warn(log, (partition.log_name, str(error)), message, partition, error)
-        if isinstance(error, DiskFull) and not (
-            self.faults.is_full and partition.full_in_epoch == partition.leader_epoch
-        ):
+        is_known = self.faults.is_full and partition.full_in_epoch == partition.leader_epoch
+        if isinstance(error, DiskFull) and len(partition.replicas) > 1 and not is_known:
             partition.full_in_epoch = partition.leader_epoch
             self.faults.is_full = True
             self.faults.has_news.set()

@@ -308,6 +308,16 @@ class PartitionStore:
             self._files.unlink(path + TEMPORARY_ENDING)
         return True
 
+    @property
+    def repaired_files(self) -> int:
+        """The number of damaged files that this node has rebuilt or done without."""
+        return self.rebuilt_files + self.checkpoints.damaged_files
+
+    def damaged_directories(self) -> list[str]:
+        """Return the names under which damaged logs were set aside."""
+        names = self._files.list_directory(self._data_dir)
+        return [name for name in names if name.endswith(DAMAGED_ENDING)]
+
     def names_on_disk(self) -> list[LogName]:
         """Return the names of all logs in the data directory, whether the node uses them or not."""
         found = map(_PARTITION_NAME.fullmatch, self._files.list_directory(self._data_dir))

@@ -36,6 +36,10 @@ class Verifier:
         self._store = store
         self._loop = asyncio.get_running_loop()
 
+    @property
+    def _config(self) -> BrokerConfig:
+        return self._config_now()
+
     async def run(self) -> None:
         """Verify regularly until the task is cancelled."""
         is_first = True
@@ -43,7 +47,7 @@ class Verifier:
             began_s = self._loop.time()
             await self.verify_all(only_unchecked=is_first)
             is_first = False
-            interval_s = self._config_now().log_verify_interval_ms / 1000
+            interval_s = self._config.log_verify_interval_ms / 1000
             await asyncio.sleep(max(began_s + interval_s - self._loop.time(), 0))
 
     async def verify_all(self, *, only_unchecked: bool = False) -> None:
@@ -88,7 +92,7 @@ class Verifier:
                     if (work_bytes := next(steps, None)) is None:
                         return
                     self._replicas.faults.verified_bytes += work_bytes
-                    rate = self._config_now().log_verify_max_bytes_per_second
+                    rate = self._config.log_verify_max_bytes_per_second
                     rest_s = began_s + work_bytes / rate - self._loop.time()
                     await asyncio.sleep(max(rest_s, 0) if is_limited else 0)
         except CorruptLog:

@@ -16,6 +16,7 @@ from random import Random
 
 from minikafka.broker.log.files import File
 from minikafka.broker.log.log import Log
+from minikafka.broker.log.manifest import MANIFEST
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import WINDOW, SentBatch
@@ -59,11 +60,12 @@ def check(
         changed = [path for path, content in image.tree().items() if before.get(path) != content]
         changed += set(before) - set(image.tree())
         if features.flush == "os":  # After a clean shutdown, the first start flushes nothing.
-            changed = [path for path in changed if not path.endswith("-offset-checkpoint")]
+            checkpoints = "-offset-checkpoint", MANIFEST
+            changed = [path for path in changed if not path.endswith(checkpoints)]
         if found.log.log_start_offset:
             # Only snapshots know the deleted records of a transaction, and the first start may have
             # read the log instead. Both indexes must hide exactly the aborted records that exist.
-            changed = [path for path in changed if not path.endswith(".txnindex")]
+            changed = [path for path in changed if not path.endswith((".txnindex", MANIFEST))]
             check_transactions(found)
         assert not changed, f"a second start changes {changed}"
     elif chance < 0.6 and features.flush == "fsync":
@@ -161,8 +163,10 @@ def _retry(partition: Partition, sent: Sequence[Batch], had_fault: bool) -> None
     """
     log = partition.log
     in_log: dict[int, list[int]] = {}
+    epochs: dict[int, int] = {}  # A write that has failed may have begun a producer epoch.
     for header in log.headers(log.log_start_offset):
         in_log.setdefault(header.producer_id, []).append(header.base_offset)
+        epochs[header.producer_id] = header.producer_epoch
     by_producer: dict[int, list[Batch]] = {}
     for one in sent:
         if one.producer_id >= 0 and one.producer_id not in TRANSACTIONAL_IDS:
@@ -173,7 +177,7 @@ def _retry(partition: Partition, sent: Sequence[Batch], had_fault: bool) -> None
             for one in batches[-WINDOW:]
             if one.base_offset in in_log.get(one.producer_id, [])[-WINDOW:]
         ]
-        latest = read_header(window[-1].data).producer_epoch if window else -1
+        latest = epochs.get(batches[0].producer_id)
         window = [one for one in window if read_header(one.data).producer_epoch == latest]
         for one in window:
             verdict = partition.producers.check(read_header(one.sent))

@@ -17,7 +17,7 @@ from typing import Any
 from minikafka.broker.config import TopicConfig
 from minikafka.broker.controller.image import PartitionImage
 from minikafka.broker.log import checkpoints, last_run, unflushed
-from minikafka.broker.log.files import StorageError, StorageFailed
+from minikafka.broker.log.files import CorruptLog, StorageError, StorageFailed
 from minikafka.broker.log.offset_checkpoints import LogName, OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.replica import appending, deleting
@@ -187,7 +187,7 @@ class LogRun:
             steps, weights = zip(*self._steps(), strict=True)
             for step in self._random.choices(steps, weights, k=self.features.steps):
                 step()
-        except StorageFailed as failure:
+        except (StorageFailed, CorruptLog) as failure:
             self.failure = failure
             with suppress(StorageError):
                 last_run.remove(self._files, DATA_DIR)

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.log.files import DiskFull, Files, StorageError, StorageFailed
+from minikafka.broker.log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
 
 from .crash import SECTOR_BYTES, Way, crash
 from .disk import SimulatedDisk
@@ -219,7 +219,7 @@ def test_the_nth_call_of_a_kind_fails_once(kind):
 
     use()
     disk.fault = fault = Fault(kind, 1)
-    with pytest.raises(StorageFailed):
+    with pytest.raises(CorruptLog if kind == "read" else StorageFailed):
         use()
     assert fault.struck == 1
     disk.fault = Fault(kind, 99)

@@ -1,4 +1,4 @@
-"""Three simulated nodes with one partition, for tests of retention that follow a script."""
+"""Three simulated nodes with one partition, for tests that follow a script."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -38,12 +38,13 @@ class ThreeNodes:
                 **options,
             )
             self.machines[each] = Machine(self.loop, host, config, Random(each))
+        self.servers = ",".join(f"{each.host}:9092" for each in self.machines.values())
         self.admin: AdminClient
         self.producer: Producer
 
     def run(self, test: Callable[["ThreeNodes"], Awaitable[None]]) -> None:
         """Start the nodes, and run `test` as a client."""
-        servers = ",".join(f"{each.host}:9092" for each in self.machines.values())
+        servers = self.servers
 
         async def client() -> None:
             await self.start(1, 2, 3)

@@ -12,6 +12,7 @@ a ~. The epochs are the leader's and the partition's.
     crash B                       the same, and it may have lost records
     new disk B                    the same with another disk; it claims to have lost nothing
     log B EPOCH END               the broker reports the end of its log; `log B` for an empty one
+    damaged B, full B             the broker reports a fault of its replica; it stays full
     return B                      another process registers unfenced, as the active controller's own
     unregister B                  nobody expects it back
     isr B B …                     the leader asks for this ISR, with what it knows
@@ -32,6 +33,7 @@ from minikafka.broker.controller.brokers import (
 )
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.elections import elect_leaders, elect_longest_logs
+from minikafka.broker.controller.faults import remove_faulty
 from minikafka.broker.controller.image import Image, PartitionImage
 from minikafka.broker.controller.isr import alter_partition
 from minikafka.broker.controller.log_ends import LogEnds
@@ -41,10 +43,12 @@ from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.protocol.control import (
     AlterPartition,
+    FaultyReplica,
     IsrMember,
     LogEnd,
     PartitionIsr,
     RegisterBroker,
+    ReportFaults,
     ReportLogEnds,
 )
 
@@ -75,6 +79,7 @@ class Story:
         self.config = BrokerConfig()
         self.next_epoch = 1
         self.log_ends = LogEnds()
+        self.full_brokers: set[int] = set()
         self.disks = dict.fromkeys(range(1, 6), 0)
         for broker_id in range(1, 6):
             self.register(broker_id, state=BrokerState.UNFENCED)
@@ -122,6 +127,14 @@ class Story:
         self.log_ends.add(ReportLogEnds(broker_id, self.image.brokers[broker_id].epoch, ends))
         self.commit(elect_longest_logs(self.image, self.config, ends, self.log_ends))
 
+    def report_fault(self, broker_id: int, *, is_damaged: bool) -> None:
+        """A broker reports that its replica is damaged, or else has no room."""
+        self.full_brokers |= set() if is_damaged else {broker_id}
+        replica = FaultyReplica(self.image.topics["orders"].topic_id, 0, is_damaged)
+        epoch, is_full = self.image.brokers[broker_id].epoch, broker_id in self.full_brokers
+        report = ReportFaults(broker_id, epoch, is_full, (replica,))
+        self.commit(remove_faulty(self.image, self.config, report, self.full_brokers))
+
     def isr(self, *members: int) -> PartitionIsr:
         """An ISR that the leader wants, knowing all that there is to know."""
         topic, partition, brokers = self.image.topics["orders"], self.partition, self.image.brokers
@@ -158,6 +171,8 @@ class Story:
             self.register(numbers[0])
         elif verb == "log":
             self.report(*numbers)
+        elif verb in ("damaged", "full"):
+            self.report_fault(numbers[0], is_damaged=verb == "damaged")
         elif verb == "unregister":
             self.commit(unregister_broker(self.image, self.config, numbers[0]))
         elif verb == "isr":

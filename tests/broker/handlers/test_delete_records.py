@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.files import DiskFull, Files
+from minikafka.broker.log.files import DiskFull, File, Files
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
     DeleteRecordsRequestPartition,
@@ -160,10 +160,10 @@ async def test_a_start_that_cannot_be_saved_is_an_error(tmp_path: Path) -> None:
 
         is_full = True
 
-        def write_atomically(self, path: str, data: Buffer) -> None:
+        def write_temporary(self, path: str, data: Buffer) -> File:
             if self.is_full and "log-start" in path:
                 raise DiskFull(path)
-            super().write_atomically(path, data)
+            return super().write_temporary(path, data)
 
     files = Full()
     async with serving(tmp_path / "node", files=files) as node:

@@ -5,11 +5,18 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.checkpoints import HIGH_WATERMARK, RECOVERY_POINT, decode_offsets
+from minikafka.broker.log.checkpoints import (
+    CLEANER,
+    HIGH_WATERMARK,
+    LOG_START,
+    RECOVERY_POINT,
+    decode_offsets,
+)
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.manifest import MANIFEST
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
-from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.log.recovery import Checksums, Confirmed
+from minikafka.broker.log.scan import Gaps
 
 from ..replica.unreliable_files import FULL, UnreliableFiles
 
@@ -93,3 +100,53 @@ def test_the_offsets_of_one_log_can_be_lowered(tmp_path):
     offsets.lower(ORDERS, 6)
     assert saved(tmp_path).find(ORDERS) == Confirmed(6, 5)
     assert saved(tmp_path).find(BILLS) == Confirmed(3, 3)
+
+
+ROW = Confirmed(70, 50, 30, 10, Gaps(10, 0), b"id", Checksums(1, 2, 3))
+CHECKPOINTS = (RECOVERY_POINT, HIGH_WATERMARK, LOG_START, CLEANER)
+
+
+@pytest.mark.parametrize("name", [*CHECKPOINTS, MANIFEST])
+def test_no_damage_to_one_file_changes_an_offset(tmp_path, name):
+    saved(tmp_path).save_now({ORDERS: ROW}, [])
+    path = tmp_path / name
+    intact = path.read_bytes()
+    cuts = [intact[:size] for size in range(len(intact))]
+    flips = [intact[:at] + bytes([byte ^ 2]) + intact[at + 1 :] for at, byte in enumerate(intact)]
+    for damaged in (*cuts, *flips):
+        path.write_bytes(damaged)
+        offsets = saved(tmp_path)
+        assert offsets.find(ORDERS).offsets == ROW.offsets
+        assert offsets.damaged_files == 1
+        offsets.save_now({ORDERS: ROW}, [])
+        assert path.read_bytes() == intact
+
+
+def test_the_manifest_does_not_count_after_an_earlier_release_has_run(tmp_path):
+    saved(tmp_path).save_now({ORDERS: ROW}, [])
+    manifest = (tmp_path / MANIFEST).read_bytes()
+    saved(tmp_path).save_now({ORDERS: Confirmed(5, 5)}, [])
+    (tmp_path / MANIFEST).write_bytes(manifest)
+    offsets = saved(tmp_path)
+    assert offsets.find(ORDERS) == Confirmed(5, 5)
+    assert offsets.damaged_files == 0
+
+
+def test_without_a_manifest_a_cut_checkpoint_counts_as_empty(tmp_path):
+    saved(tmp_path).save_now({ORDERS: ROW}, [])
+    (tmp_path / MANIFEST).unlink()
+    (tmp_path / RECOVERY_POINT).write_bytes(b"0\n1\nord")
+    assert saved(tmp_path).find(ORDERS) == Confirmed(0, 50, 30, 10)
+
+
+@pytest.mark.parametrize("name", [*CHECKPOINTS, MANIFEST])
+def test_a_file_that_disappears_is_written_again(tmp_path, name):
+    offsets = saved(tmp_path)
+    offsets.save_now({ORDERS: ROW}, [])
+    offsets.verify()
+    assert offsets.damaged_files == 0
+    intact = (tmp_path / name).read_bytes()
+    (tmp_path / name).unlink()
+    offsets.verify()
+    offsets.save_now({ORDERS: ROW}, [])
+    assert (offsets.damaged_files, (tmp_path / name).read_bytes()) == (1, intact)

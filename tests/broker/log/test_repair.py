@@ -10,6 +10,8 @@ from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.log.repair import LogRepair
+from minikafka.broker.log.scan import NO_GAPS
+from minikafka.broker.log.verification import Verification
 from minikafka.protocol.records import read_header
 
 from .appending import two_records
@@ -139,3 +141,47 @@ def test_after_an_interrupted_repair_the_log_is_still_refused(data_dir):
         open_log(data_dir)
     check(data_dir).mend()
     assert open_log(data_dir).log_end_offset == 4
+
+
+def served_offsets(data_dir: Path) -> list[int]:
+    """Return the base offsets of the batches with records, as a node verifies and serves them."""
+    confirmed = OffsetCheckpoints(Files(), str(data_dir)).find(ORDERS)
+    log = Log.open(
+        Files(),
+        str(data_dir / "orders-0"),
+        OPTIONS,
+        recovery_point=confirmed.recovery_point,
+        log_start_offset=confirmed.log_start_offset,
+        gaps=NO_GAPS,
+    )
+    list(Verification(log).of_log())
+    assert log.log_end_offset == 20
+    return [each.base_offset for each in log.headers(0) if each.record_count]
+
+
+def skip_damage(data_dir: Path) -> None:
+    OffsetCheckpoints(Files(), str(data_dir)).update({ORDERS: Confirmed(20, 18, gaps=NO_GAPS)})
+    repair = LogRepair(Files(), str(data_dir), ORDERS, skips=True)
+    assert repair.findings()
+    repair.mend()
+    assert not check(data_dir).findings()
+
+
+@pytest.mark.parametrize("position", [6, 10, 16, 18, 70], ids=str)
+@pytest.mark.parametrize("offset", [0, 2, 4, 6, 18])
+def test_skipping_loses_only_the_damaged_batch(data_dir, offset, position):
+    path = data_dir / "orders-0" / f"{offset // 6 * 6:020d}.log"
+    damaged = bytearray(path.read_bytes())
+    damaged[offset % 6 // 2 * len(two_records(0)) + position] ^= 1
+    path.write_bytes(damaged)
+    skip_damage(data_dir)
+    assert served_offsets(data_dir) == [each for each in range(0, 20, 2) if each != offset]
+    assert path.with_suffix(".cut").read_bytes() == damaged
+
+
+@pytest.mark.parametrize("base_offset", [0, 6, 18])
+def test_skipping_loses_only_the_missing_segment(data_dir, base_offset):
+    (data_dir / "orders-0" / f"{base_offset:020d}.log").unlink()
+    skip_damage(data_dir)
+    lost = range(base_offset, base_offset + 6)
+    assert served_offsets(data_dir) == [each for each in range(0, 20, 2) if each not in lost]

@@ -20,6 +20,7 @@ from minikafka.protocol.control import (
     ANSWERS,
     Authenticate,
     CheckSecurity,
+    CheckStorage,
     DescribeSegments,
     DescribeWindows,
     Hello,
@@ -43,7 +44,13 @@ from ..security.secured import MECHANISMS, PASSWORD, USER, SecuredNode, client_c
 from .test_cluster_secret import NONCE, SECRET, WRITING
 
 DENIED, UNAUTHENTICATED = "CLUSTER_AUTHORIZATION_FAILED", "SASL_AUTHENTICATION_FAILED"
-OF_CLUSTER = [ReadEvents(), ReadNodeEvents(), DescribeWindows("workers"), CheckSecurity()]
+OF_CLUSTER = [
+    ReadEvents(),
+    ReadNodeEvents(),
+    DescribeWindows("workers"),
+    CheckSecurity(),
+    CheckStorage(),
+]
 OF_TOPIC = [DescribeSegments("orders", 0), WatchPartition("orders", 0)]
 ACLS = {"authorizer.class.name": STANDARD_AUTHORIZER, "super.users": f"User:{USER}"}
 CERTIFICATES = {"ssl.client.auth": "required", "ssl.principal.mapping.rules": "RULE:.+/peer/"}

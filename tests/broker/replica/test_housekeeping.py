@@ -252,8 +252,8 @@ async def test_an_error_in_one_partition_does_not_stop_retention(
         clock.advance(5000)
         await node.node._housekeeping.delete_old_segments()
         assert node.partition("zebras").log.log_start_offset == 1
-        assert bases(node) == [0, 2]
-        assert "orders-0: retention cannot" in caplog.text
+        assert Path(damaged.path("log")).exists()
+        assert damaged.path("log") in caplog.text
 
 
 async def test_a_deleted_topic_is_skipped(tmp_path: Path) -> None:

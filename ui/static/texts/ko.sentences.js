@@ -108,6 +108,10 @@ export default {
     "리더인 브로커 {2}이/가 오프셋 {3}부터 {4}까지의 레코드를 삭제했습니다. 그래서 로그가 오프셋 {1}부터 다시 시작됩니다",
   "cannot fetch from broker {}, retrying: {error}": "브로커 {1}에서 레코드를 가져올 수 없어 다시 시도합니다: {2}",
 
+  // Disks and clocks
+  "the disk has room again": "디스크에 다시 여유 공간이 생겼습니다",
+  "the clock of this node agrees with the cluster again": "이 노드의 시계가 다시 클러스터와 일치합니다",
+
   // Retention and compaction
   "retention deleted the records from offset {} to {} ({} bytes)":
     "보존 정책에 따라 오프셋 {1}부터 {2}까지의 레코드를 삭제했습니다({3}바이트)",
