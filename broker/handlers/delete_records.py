@@ -10,6 +10,7 @@ the request's timeout has no effect.
     unknown partition                          UNKNOWN_TOPIC_OR_PARTITION
     the topic is only compacted                POLICY_VIOLATION
     offset above the high watermark, or < -1   OFFSET_OUT_OF_RANGE
+    a new leader cannot tell that yet          LEADER_NOT_AVAILABLE, so that clients try again
     offset below the start                     no error, no effect
 """
 
@@ -24,6 +25,7 @@ from ...protocol.api.delete_records import (
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..log.files import StorageError, StorageFailed
+from ..replica.deleting import TO_HIGH_WATERMARK
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
 from .context import Context
@@ -55,7 +57,7 @@ def handle(
         topic_answer = DeleteRecordsResponseTopic(name=name, partitions=[])
         response.topics.append(topic_answer)
         for index, offset in partitions.items():
-            found = _find(name, index, context)
+            found = _find(name, index, offset, context)
             answer = DeleteRecordsResponsePartition(
                 partition_index=index,
                 low_watermark=NO_LOW_WATERMARK,
@@ -72,13 +74,21 @@ def handle(
     return response
 
 
-def _find(topic: str, index: int, context: Context) -> Partition | ErrorCode:
+def _find(topic: str, index: int, offset: int, context: Context) -> Partition | ErrorCode:
     if topic in INTERNAL_TOPICS:
         return ErrorCode.INVALID_TOPIC_EXCEPTION
     found = look_up(topic, index, context)
     if isinstance(found, Unserved):
         return found.error_code
-    return found.refuse_as_leader(NO_EPOCH) or found
+    return found.refuse_as_leader(NO_EPOCH) or _refuse_as_new_leader(found, offset) or found
+
+
+def _refuse_as_new_leader(partition: Partition, offset: int) -> ErrorCode:
+    """Return an error if the previous leader may have had a high watermark that allows more."""
+    is_above = partition.high_watermark < offset <= partition.log.log_end_offset
+    if (is_above or offset == TO_HIGH_WATERMARK) and not partition.is_high_watermark_known:
+        return ErrorCode.LEADER_NOT_AVAILABLE
+    return ErrorCode.NONE
 
 
 def _delete(wanted: list[tuple[Partition, int]], context: Context) -> list[ErrorCode]:

@@ -3,7 +3,7 @@
 The lag is the number of unfinished offsets up to the high watermark (KIP-1226). The share
 coordinators know the start offsets and the finished records, and the leaders the high watermarks.
 Start offset and lag are -1 for a partition that the group has not started, or that does not exist.
-Only the lag is -1 while the leader is unavailable.
+Only the lag is -1 while the leader is unavailable, or does not know its high watermark yet.
 """
 
 import asyncio

@@ -8,8 +8,9 @@ are -1. This can take many milliseconds, and a request may name thousands of par
 requests run before each look-up by timestamp.
 
 A new leader knows the true high watermark only when its own has reached the start of its leader
-epoch. Until then it returns OFFSET_NOT_AVAILABLE for the end offset, and for timestamps not found
-below. Followers do not send this request, so every client is treated as a consumer.
+epoch. Until then it returns OFFSET_NOT_AVAILABLE for the end offset, for the largest timestamp,
+and for timestamps not found below. Followers do not send this request, so every client is treated
+as a consumer.
 """
 
 import asyncio
@@ -131,9 +132,9 @@ def _find(
     log = partition.log
     if timestamp in _NOTHING_TIERED:
         return True
+    if timestamp in (LATEST_TIMESTAMP, MAX_TIMESTAMP) and not partition.is_high_watermark_known:
+        return False
     if timestamp == LATEST_TIMESTAMP:
-        if not partition.is_high_watermark_known:
-            return False
         answer.offset = end_offset
         answer.leader_epoch = partition.leader_epoch
         return True

@@ -122,13 +122,18 @@ class ConsumerLag:
         self._searches = searches
 
     async def _end_offsets(self, partitions: set[TopicPartition]) -> dict[TopicPartition, int]:
-        """Return the high watermarks of partitions, as far as their leaders can be reached."""
+        """Return the high watermarks that the leaders know, as far as they can be reached."""
         led_here = {
-            each: partition.high_watermark
+            each: partition
             for each in partitions
             if (partition := self._replicas.find(*each)) is not None and partition.is_leader
         }
-        return led_here | await self._leaders.end_offsets(partitions - led_here.keys())
+        known = {
+            each: partition.high_watermark
+            for each, partition in led_here.items()
+            if partition.is_high_watermark_known
+        }
+        return known | await self._leaders.end_offsets(partitions - led_here.keys())
 
     async def _search(
         self, page: Page, position: Position, end_offset: int, now_ms: int

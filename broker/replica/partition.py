@@ -351,8 +351,8 @@ class Partition:
 
     @property
     def is_high_watermark_known(self) -> bool:
-        """Whether the high watermark has reached the one that the previous leader had."""
-        return self.high_watermark >= self._epoch_start
+        """Whether this node leads, and has reached the high watermark of the previous leader."""
+        return self.is_leader and self.high_watermark >= self._epoch_start
 
     @property
     def last_stable_offset(self) -> int:
