@@ -12,6 +12,12 @@ from minikafka.protocol.api.create_topics import (
     CreateTopicsRequestTopic,
 )
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
+from minikafka.protocol.api.list_offsets import (
+    LATEST_TIMESTAMP,
+    ListOffsetsRequest,
+    ListOffsetsRequestPartition,
+    ListOffsetsRequestTopic,
+)
 from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.ports import HOST
@@ -90,10 +96,15 @@ async def test_confirmed_acknowledgements_survive_the_kill_of_the_leader_and_of_
         return clients[-1]
 
     async def first_records(**options):
-        """Return a member at the present leader, and what it has acquired."""
+        """Return a member at the present leader, and what it has acquired.
+
+        A new leader delivers the last records only when it has learnt that they are committed.
+        """
         while True:
             for node_id in (number for number, each in cluster.brokers.items() if each.is_running):
                 member = Member(await connect(node_id), "a", topic_id)
+                if not await knows_high_watermark(member.client):
+                    continue
                 if ranges := acquired(await member.fetch(max_wait_ms=100, **options)):
                     return node_id, member, ranges
             await asyncio.sleep(0.02)
@@ -120,6 +131,12 @@ async def test_confirmed_acknowledgements_survive_the_kill_of_the_leader_and_of_
         assert (await first_records())[2] == [(1, 1, 1), (5, 5, 1)]
         for each in clients:
             await each.close()
+
+
+async def knows_high_watermark(client):
+    asked = ListOffsetsRequestPartition(partition_index=0, timestamp=LATEST_TIMESTAMP)
+    request = ListOffsetsRequest(topics=[ListOffsetsRequestTopic(name="jobs", partitions=[asked])])
+    return not (await client.call(request)).topics[0].partitions[0].error_code
 
 
 async def find_coordinator(client):
