@@ -36,6 +36,8 @@ SIGNAL_CHECK_S: Final = 1.0
 """How often a blocked call checks for Ctrl-C: Python misses a signal just before it blocks."""
 STALL_S: Final = 30.0
 """How long to wait for a thread that makes no progress; the default of `request_timeout_ms`."""
+LOCK_WAIT_S: Final = 2 * SIGNAL_CHECK_S
+"""How long a signal handler waits for a blocked loop; the rest of END_S is left to deliver."""
 MAX_BACKLOG: Final = 100_000
 """With more waiting callbacks, `send` waits for them; further log records are dropped."""
 
@@ -64,6 +66,8 @@ class BackgroundLoop:
         self.loop = GreenLoop() if are_threads_green() else new_loop()
         self.callbacks = CallbackThread()
         self.logs = CallbackThread()
+        self.locked_futures: set[object] = set()
+        """The futures that cannot get their result, because another thread keeps their lock."""
         self._process_id = os.getpid()
         self._thread_id: int | None = None
         self._ping_count = 0
@@ -129,11 +133,18 @@ class BackgroundLoop:
                 "call would never return: make the call from another thread"
             )
 
-    def end(self) -> None:
-        """Close all open clients. The loop continues, for later handlers of `atexit`."""
+    def end(self, is_in_handler: bool = False) -> bool:
+        """Close all open clients. The loop continues, for later handlers of `atexit`.
+
+        A signal handler may have interrupted code that holds a lock which the loop needs. So it
+        gets False if the loop is blocked, and has to return. The clients are still being closed.
+        """
         self._has_ended = True
-        self._wait(_Call(end_open_clients()), END_S)
+        is_closed = self._wait(_Call(end_open_clients()), LOCK_WAIT_S if is_in_handler else END_S)
+        if is_in_handler and not is_closed:
+            return False
         self.wait_for_callbacks(END_S)
+        return True
 
     def wait_for_callbacks(self, stall_s: float | None = None) -> None:
         """Wait for the callbacks and log records so far, unless they wait for the caller."""
@@ -293,10 +304,10 @@ def background_loop() -> BackgroundLoop:
     return _loops[process_id]
 
 
-def end_process() -> None:
-    """Close the open clients of this process."""
-    if (background := _loops.get(os.getpid())) is not None:
-        background.end()
+def end_process(is_in_handler: bool = False) -> bool:
+    """Close the open clients of this process; see `BackgroundLoop.end`."""
+    background = _loops.get(os.getpid())
+    return background is None or background.end(is_in_handler)
 
 
 def log_outside_loop(logger: logging.Logger) -> None:

@@ -29,11 +29,13 @@ LOOP_WAIT_S: Final = END_S + 1
 _TERM: Final = (signal.SIGTERM,)
 
 Deliver: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
+End: TypeAlias = Callable[[bool], bool]
+"""Gets whether the caller is a signal handler; returns False if that must not wait any longer."""
 
 log = logging.getLogger(__name__)
 
 
-def at_end_of_child(end: Callable[[], None]) -> None:
+def at_end_of_child(end: Callable[[], object]) -> None:
     """Call `end` last, if this process is a forked child of multiprocessing, or becomes one."""
     if "multiprocessing.util" not in sys.modules:
         return
@@ -61,7 +63,7 @@ def _other_threads() -> list[threading.Thread]:
     return [each for each in threading.enumerate() if not each.daemon and each not in ours]
 
 
-def _after_other_threads(end: Callable[[], None]) -> None:
+def _after_other_threads(end: Callable[[], object]) -> None:
     while threads := [each for each in _other_threads() if each.is_alive()]:
         threads[0].join()
     end()
@@ -76,7 +78,7 @@ class SigtermHandler:
 
     def __init__(self) -> None:
         """Create one for each process; it has no effect before it has a user."""
-        self._blocking: dict[object, Callable[[], None]] = {}
+        self._blocking: dict[object, End] = {}
         self._in_loop: dict[object, tuple[asyncio.AbstractEventLoop, Deliver]] = {}
         self._deliveries: dict[object, Future[None]] = {}
         """The users of the main thread's loop for which a signal waits."""
@@ -86,7 +88,7 @@ class SigtermHandler:
                 before=self._block, after_in_parent=self._unblock, after_in_child=self._forget
             )
 
-    def add(self, user: object, end: Callable[[], None]) -> None:
+    def add(self, user: object, end: End) -> None:
         """Call `end` after the signal; only the main thread can set the handler for that."""
         self._blocking[user] = end
         self._set()
@@ -123,7 +125,7 @@ class SigtermHandler:
         elif are_threads_green():  # This may be gevent's scheduler, which cannot wait.
             start_thread(self._terminate, "minikafka end")
         else:
-            self._terminate()
+            self._terminate(is_in_handler=True)
 
     def _deliver(self, user: object) -> None:
         loop, deliver = self._in_loop[user]
@@ -139,13 +141,13 @@ class SigtermHandler:
             log.error("SIGTERM while the event loop is blocked: its producers may lose records")
             self._terminate()
 
-    def _terminate(self) -> None:
-        try:
-            for end in set(self._blocking.values()):
-                end()
-        finally:
-            signal.raise_signal(signal.SIGTERM)
-            os._exit(128 + signal.SIGTERM)  # The first process of a container survives the signal.
+    def _terminate(self, is_in_handler: bool = False) -> None:
+        """End the process, or leave that to a thread if the interrupted code has to continue."""
+        with contextlib.ExitStack() as finish:
+            finish.callback(_end_by_sigterm)
+            if not all(end(is_in_handler) for end in set(self._blocking.values())):
+                start_thread(self._terminate, "minikafka end")
+                finish.pop_all()
 
     def _set(self) -> None:
         if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL and not self._deliveries:
@@ -171,6 +173,11 @@ class SigtermHandler:
         self._deliveries.clear()
         self.discard(None)
         self._unblock()
+
+
+def _end_by_sigterm() -> None:
+    signal.raise_signal(signal.SIGTERM)
+    os._exit(128 + signal.SIGTERM)  # The first process of a container survives the signal.
 
 
 def _set_handler(handler: SigtermHandler | signal.Handlers) -> None:

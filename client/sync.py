@@ -65,6 +65,9 @@ for name in list(logging.root.manager.loggerDict):
         log_outside_loop(logging.getLogger(name))
 
 FOR_EVER_MS: Final = 10**12
+FUTURE_WAIT_S: Final = 1.0
+"""How long the background loop waits for the lock of a future."""
+FUTURE_RETRY_S: Final = 0.05
 
 P = ParamSpec("P")
 Result = TypeVar("Result")
@@ -373,6 +376,24 @@ class _RecordFuture(Future[RecordMetadata]):
         return super().exception(timeout)
 
     def _copy_result(self, delivery: Delivery) -> None:
+        """Complete the future, or try again later if the program keeps its lock.
+
+        A signal handler can run while the lock is held, and after Ctrl-C it may stay held. The loop
+        must still deliver the other records. It waits only for the first of such locks, because
+        `futures.wait` takes those of all its futures.
+        """
+        locked = self._background.locked_futures
+        if not self._condition.acquire(timeout=0 if locked else FUTURE_WAIT_S):
+            locked.add(self)
+            self._background.loop.call_later(FUTURE_RETRY_S, self._copy_result, delivery)
+            return
+        try:
+            locked.discard(self)
+            self._complete(delivery)
+        finally:
+            self._condition.release()
+
+    def _complete(self, delivery: Delivery) -> None:
         error = delivery.exception()
         if error is None:
             self.set_result(delivery.result())

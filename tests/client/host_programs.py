@@ -126,6 +126,33 @@ def script_handles_sigterm() -> None:
     process(wait_for_signal)
 
 
+def script_holds_a_lock() -> None:
+    """The signal comes while the client's thread needs a lock of the main thread, as in logging."""
+    lock, is_needed = threading.Lock(), threading.Event()
+
+    def serialize(value: bytes) -> bytes:
+        is_needed.set()
+        with lock:
+            return value
+
+    send()
+    other = sync.Producer(**PRODUCER, value_serializer=serialize).start()
+    with lock:
+        threading.Thread(target=other.send, args=(INPUT, b"v"), daemon=True).start()
+        is_needed.wait()
+        signal.raise_signal(signal.SIGTERM)
+    threading.Event().wait()
+
+
+def script_leaves_a_future_locked() -> None:
+    """An exception from a signal handler leaves it so, if it comes at the start of `done`."""
+    send()
+    with sync.Producer(**PRODUCER) as other:
+        future = other.send(INPUT, b"v")
+        future._condition.acquire()
+    assert future.result().offset == COUNT
+
+
 def script_sends_at_exit() -> None:
     class ToKafka(logging.Handler):
         def flush(self) -> None:

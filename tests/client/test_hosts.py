@@ -50,6 +50,8 @@ TABLE = [
     Row("script", "SIGTERM", "script_waits", SIGTERM, -SIGTERM, SOME),
     Row("script", "own handler of SIGTERM", "script_handles_sigterm", SIGTERM),
     Row("script", "SIGTERM in C, after close", "script_computes", SIGTERM, -SIGTERM),
+    Row("script", "SIGTERM, holding a lock", "script_holds_a_lock", None, -SIGTERM),
+    Row("script", "Ctrl-C in a future", "script_leaves_a_future_locked"),
     Row("script", "atexit", "script_sends_at_exit"),
     Row("thread", "exception", "thread_fails", delivered=SOME),
     Row("thread", "end of the main thread", "thread_outlives_main", committed=COUNT),
