@@ -5,7 +5,6 @@ the program has not finished. The programs are in host_programs.py.
 """
 
 import contextlib
-import http.client
 import os
 import signal
 import socket
@@ -122,10 +121,12 @@ class Host:
                 f"host_programs:{application}",
                 pass_fds=[listener.fileno()],
             )
-            browser = http.client.HTTPConnection(*listener.getsockname(), timeout=DEADLINE_S)
-        with contextlib.closing(browser):
-            browser.request("GET", "/")
-            assert browser.getresponse().status == 200
+            browser = socket.create_connection(listener.getsockname(), DEADLINE_S)
+        # Wait until the worker closes the connection. A gthread worker deadlocks in its own signal
+        # handler while it passes a connection to its threads, also one that the browser has closed.
+        with browser, browser.makefile("rb") as response:
+            browser.sendall(b"GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n")
+            assert response.read().startswith(b"HTTP/1.1 200 ")
         return process
 
     def _notebook(self) -> "subprocess.Popen[str]":
