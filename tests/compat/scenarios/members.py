@@ -6,6 +6,7 @@ Configs have Java's names. The value of each record is a number that identifies 
 import json
 import socket
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from functools import partial
@@ -285,18 +286,34 @@ class JavaConsumer(Consumer):
 
 
 class JavaShareConsumer(ShareConsumer):
+    """A poll can return a record twice, if it lost its lock while it waited in Java's buffer.
+
+    Java then wants an acknowledgement for each copy, but takes only one before each commit.
+    """
+
     def __init__(self, port: int, config: Config, topic: str) -> None:
         self._java = JavaThread(port)
         self._java.call("share_join", config, topic)
+        self._copies = Counter[int]()
+        self._kinds: dict[int, str] = {}
 
     def poll(self):
-        return {int(value): count for value, count in self._java.call("share_poll", POLL_MS)}
+        records = [(int(value), count) for value, count in self._java.call("share_poll", POLL_MS)]
+        self._copies = Counter(value for value, _ in records)
+        return dict(records)
 
     def acknowledge(self, value, kind):
         self._java.call("share_acknowledge", str(value), kind.upper())
+        self._kinds[value] = kind
 
     def commit(self):
-        return self._java.call("share_commit")
+        errors = self._java.call("share_commit")
+        kinds, self._kinds = self._kinds, {}
+        for value, kind in kinds.items():
+            for _ in range(1, self._copies[value]):
+                self._java.call("share_acknowledge", str(value), kind.upper())
+                self._java.call("share_commit")  # The broker has only one lock, so this may fail.
+        return errors
 
     def settle(self, values, kind="accept"):
         errors = super().settle(values, kind)
