@@ -187,7 +187,7 @@ class LogRun:
             steps, weights = zip(*self._steps(), strict=True)
             for step in self._random.choices(steps, weights, k=self.features.steps):
                 step()
-        except (StorageFailed, CorruptLog) as failure:
+        except (StorageFailed, CorruptLog, checkpoints.CorruptCheckpoint) as failure:
             self.failure = failure
             with suppress(StorageError):
                 last_run.remove(self._files, DATA_DIR)
