@@ -55,7 +55,7 @@ from .aborted import AbortedTransaction, encode_aborted
 from .compaction import PAUSE, DirtyPart, Survival, TransactionFilter, group_segments
 from .files import File, StorageError, StorageFailed
 from .log import Log
-from .segment import CLEANED_ENDING, SWAP_ENDING, Batch, Segment
+from .segment import CLEANED_ENDING, SWAP_ENDING, Batch, Segment, add_to_fingerprint
 
 WRITE_BYTES = 256 * 1024
 """Compacted batches are collected until they have this size, and then written together."""
@@ -159,7 +159,7 @@ class Round:
         Returns the end of the last batch whose tombstones or marker have expired; 0 if none.
         """
         staying: list[Batch] = []
-        staying_bytes = purged_offset = 0
+        staying_bytes = purged_offset = fingerprint = 0
         for segment in group:
             for batch, header, ends_segment in self._batches(segment):
                 is_last = ends_segment and segment is group[-1]
@@ -170,12 +170,14 @@ class Round:
                 if compacted is not None:
                     staying.append((memoryview(compacted), read_header(compacted)))
                     staying_bytes += len(compacted)
+                    fingerprint = add_to_fingerprint(fingerprint, staying[-1][1])
                 if staying_bytes >= WRITE_BYTES:
                     cleaned.append(staying)
                     staying, staying_bytes = [], 0
                 yield PAUSE
         if staying:
             cleaned.append(staying)
+        cleaned.fingerprint = fingerprint
         return purged_offset
 
     def _batches(self, segment: Segment) -> Iterator[tuple[bytes, BatchHeader, bool]]:
@@ -184,9 +186,12 @@ class Round:
             raise _SegmentDeleted
         # A separate File, since the segment may rest or be deleted between two steps.
         file = segment.open_file()
+        fingerprint = 0
         for position, header in segment.verified(file, 0, segment.base_offset):
+            fingerprint = add_to_fingerprint(fingerprint, header)
             ends_segment = position + header.size_bytes == file.size_bytes
             yield file.pread(header.size_bytes, position), header, ends_segment
+        segment.compare_fingerprint(fingerprint)
 
 
 def _count(batch: Buffer | None) -> int:

@@ -6,7 +6,7 @@
 
 Kafka's checkpoints have no checksum, and a flipped bit in a log start offset would delete records.
 The rows also say what the other files of a log must contain: where offsets may be missing, the
-topic id, and checksums of the leader epochs and aborted transactions.
+topic id, and checksums of leader epochs, aborted transactions and compacted segments.
 """
 
 from collections.abc import Mapping
@@ -54,6 +54,13 @@ def _decode_row(
     gaps: list[int],
     topic_id: bytes,
     checksums: list[int] | None,
+    fingerprints: list[list[int]],
 ) -> Confirmed:
     offsets = recovery_point, high_watermark, log_start_offset, cleaned_offset
-    return Confirmed(*offsets, Gaps(*gaps), topic_id, Checksums(*checksums) if checksums else None)
+    return Confirmed(
+        *offsets,
+        Gaps(*gaps),
+        topic_id,
+        Checksums(*checksums) if checksums else None,
+        tuple((base_offset, fingerprint) for base_offset, fingerprint in fingerprints),
+    )

@@ -121,6 +121,12 @@ class OffsetCheckpoints:
                 self._rows.pop(name, None)
             self._write()
 
+    def forget_fingerprints(self, names: Iterable[LogName] | None = None) -> None:
+        """Prepare for a command that rewrites segments of these logs, by default of any log."""
+        rows = {name: self._rows[name] for name in names or self._rows if name in self._rows}
+        if any(row.fingerprints for row in rows.values()):
+            self.update({name: row._replace(fingerprints=()) for name, row in rows.items()})
+
     def remove_manifest(self) -> None:
         """Remove the manifest until the next save. Unlike a save, this works on a full disk."""
         self._changes += 1
@@ -236,5 +242,5 @@ def _allow_later_removals(
     starts, cleaned = others.get(LOG_START, {}), others.get(CLEANER, {})
     for name in (starts.keys() | cleaned.keys()) & rows.keys():
         explained = Gaps(cleaned.get(name, 0), starts.get(name, 0))
-        rows[name] = rows[name]._replace(gaps=rows[name].gaps.including(explained))
+        rows[name] = rows[name]._replace(gaps=rows[name].gaps.including(explained), fingerprints=())
     return rows

@@ -103,6 +103,8 @@ class Confirmed(NamedTuple):
     gaps: Gaps = ANY_GAPS
     topic_id: bytes = b""
     checksums: Checksums | None = None
+    fingerprints: tuple[tuple[int, int], ...] = ()
+    """The base offset and the `Segment.fingerprint` of each compacted segment."""
 
     @staticmethod
     def of(offsets: Iterable[int]) -> "Confirmed":

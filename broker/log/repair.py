@@ -11,6 +11,7 @@ without these records:
     checkpoints                                        the log
     either of these, with `skips`                      the lost batches are replaced by empty ones,
                                                        and later records stay (see `salvage`)
+    a compacted segment has other valid batches        they are accepted
     the first segments are missing                     the log starts at the next one
     an unreadable leader-epoch-checkpoint, or a        the file is kept as <name>.cut; the next
     wrong partition.metadata                           start creates it from the log and the topic
@@ -26,11 +27,12 @@ directory id (see `raft/metadata_log`).
 
 import os
 from contextlib import suppress
+from functools import reduce
 from typing import NamedTuple
 
 from . import checkpoints, last_run, salvage
 from .checkpoints import LEADER_EPOCHS, PARTITION_METADATA, CorruptCheckpoint
-from .files import Files
+from .files import CorruptLog, Files
 from .offset_checkpoints import LogName, OffsetCheckpoints, directory_name
 from .recovery import (
     Damage,
@@ -42,7 +44,7 @@ from .recovery import (
     truncate_at,
 )
 from .scan import Expectations
-from .segment import Segment
+from .segment import Segment, add_to_fingerprint
 
 
 class Finding(NamedTuple):
@@ -73,6 +75,7 @@ class LogRepair:
         if skips:
             self._holes = salvage.find_holes(self._list_segments(), self._confirmed.end_offset)
         self._damage = find_damage(self._segments, 0)
+        self._changed = self._find_changed()
 
     @property
     def end_offset(self) -> int:
@@ -90,6 +93,10 @@ class LogRepair:
         if self._segments and (missing := missing_start(self._segments, self._confirmed)):
             remedy = f"start the log at offset {self._segments[0].base_offset}"
             found.append(Finding(missing.path, str(missing), remedy))
+        found += [
+            Finding(each.path, str(each), "accept them; some may be old, or have a wrong offset")
+            for each in self._changed
+        ]
         if self._holes:
             return found + [_describe_hole(each) for some in self._holes.values() for each in some]
         if self._damage is not None:
@@ -107,6 +114,8 @@ class LogRepair:
         self._files.unlink(f"{self._data_dir}/{checkpoints.CLEAN_SHUTDOWN}")
         last_run.remove(self._files, self._data_dir)
         kept = [self._set_aside(path) for path in self._unreadable]
+        self._checkpoints.forget_fingerprints([self._name])
+        self._confirmed = self._checkpoints.find(self._name)
         if self._holes:
             kept += self._fill_holes()
         if self._damage is not None:
@@ -142,6 +151,21 @@ class LogRepair:
         segments = list_segments(self._files, self._directory, expected)
         start_offset = confirmed.log_start_offset
         return [each for each in segments[:-1] if each.next_offset > start_offset] + segments[-1:]
+
+    def _find_changed(self) -> list[CorruptLog]:
+        """Return the compacted segments whose batches are valid, but not the known ones."""
+        changed: list[CorruptLog] = []
+        known = dict(self._confirmed.fingerprints)
+        for segment in self._segments if self._damage is None else ():
+            if segment.base_offset in known:
+                segment.fingerprint = known[segment.base_offset]
+                headers = (header for _, header in segment.headers(segment.base_offset))
+                try:
+                    segment.compare_fingerprint(reduce(add_to_fingerprint, headers, 0))
+                except CorruptLog as damage:
+                    changed.append(damage)
+                segment.rest()
+        return changed
 
     def _find_unreadable(self) -> dict[str, str]:
         """Return the problem of each small file that cannot be used, by its path."""

@@ -29,9 +29,11 @@ A file name can have an ending after these names, as in `<base offset>.log.swap`
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from struct import Struct
 from typing import TypeAlias
 
 from ...protocol.batch import CONTROL_BIT, HEADER_BYTES, BatchHeader, read_header
+from ...protocol.crc32c import crc32c
 from ...protocol.markers import Marker, read_marker
 from .deletion import delete_file
 from .files import CorruptLog, DiskFull, File, Files
@@ -56,7 +58,14 @@ CLEANED_ENDING = ".cleaned"
 SWAP_ENDING = ".swap"
 DELETED_ENDING = ".deleted"
 
+_FINGERPRINTED = Struct(">qI")
+
 Batch: TypeAlias = tuple[memoryview, BatchHeader]
+
+
+def add_to_fingerprint(fingerprint: int, header: BatchHeader) -> int:
+    """Return the fingerprint of a segment's batches after one more; it starts as 0."""
+    return crc32c(_FINGERPRINTED.pack(header.base_offset, header.crc), fingerprint)
 
 
 class FileSlice:
@@ -108,6 +117,7 @@ class Segment:
         "base_offset",
         "ending",
         "expected",
+        "fingerprint",
         "has_markers",
         "next_offset",
         "unchecked_bytes",
@@ -140,6 +150,11 @@ class Segment:
         self.expected = expected
         self.unchecked_bytes = ALL_BYTES
         """Batches below this position may be damaged, so a read verifies them."""
+        self.fingerprint: int | None = None
+        """A hash of the batches and their offsets; only compacted, closed segments need one.
+
+        Their offsets have gaps, so nothing else reveals a wrong base offset or an older file.
+        """
         self.has_markers = False
         """Whether `recover` has found transaction markers."""
 
@@ -335,6 +350,12 @@ class Segment:
             reason = f"offsets {base_offset} to {next_offset - 1} are missing"
             raise CorruptLog(file.path, size_bytes, reason)
 
+    def compare_fingerprint(self, found: int) -> None:
+        """Raise CorruptLog if the fingerprint of all batches is not the known one."""
+        if self.fingerprint not in (None, found):
+            reason = "these are not the batches that compaction has left"
+            raise CorruptLog(self.path("log"), 0, reason)
+
     def _header_at(self, position: int) -> BatchHeader | None:
         """Return the bytes at `position` as a header; None if the file does not have them."""
         data = self.file.pread(HEADER_BYTES, position) if position >= 0 else b""
@@ -431,7 +452,7 @@ class Segment:
         """
         position, indexes, file = self._find(offset), self.indexes, self.file
         self._are_indexes_saved = False
-        self._largest = None
+        self._largest = self.fingerprint = None
         self._cursors.clear()
         file.truncate(position)
         self.unchecked_bytes = min(self.unchecked_bytes, position)

@@ -1,6 +1,7 @@
 """Verifies the segments of an open log, in short steps between which the log can change.
 
-    batches    the checks of `scan`, and that each segment ends where the next one begins
+    batches    the checks of `scan`, and that each segment ends where the next one begins.
+               A compacted segment must also have its `Segment.fingerprint`
     indexes    built again from the batches, and replaced if they differ
     gaps       a log of unknown origin may have any. Afterwards it may have those that it has
 
@@ -14,7 +15,7 @@ from collections.abc import Callable, Generator
 from .files import CorruptLog
 from .log import Log
 from .scan import NO_GAPS, Gaps
-from .segment import Segment
+from .segment import Segment, add_to_fingerprint
 
 STEP_BYTES = 256 << 10
 """The work of one step, and the size of a read."""
@@ -63,12 +64,13 @@ class Verification:
 
     def _verify(self, segment: Segment) -> Generator[int, None, bool]:
         indexes, end_position, offset = segment.new_indexes(), 0, segment.base_offset
-        work_bytes = MIN_SEGMENT_BYTES
+        work_bytes, fingerprint = MIN_SEGMENT_BYTES, 0
         while True:  # The active segment may grow between two steps.
             file = segment.open_file()
             for position, header in segment.verified(file, end_position, offset, STEP_BYTES):
                 if header.base_offset > offset:
                     self._found = self._found.including(Gaps(header.base_offset, 0))
+                fingerprint = add_to_fingerprint(fingerprint, header)
                 indexes.note(position, header.size_bytes, header)
                 end_position, offset = position + header.size_bytes, header.next_offset
                 work_bytes += max(header.size_bytes, MIN_BATCH_BYTES)
@@ -81,7 +83,11 @@ class Verification:
                 break
         if offset < segment.next_offset:
             self._found = self._found.including(Gaps(0, segment.next_offset))
-        if not segment.replace_indexes(indexes, is_closed=segment is not self._log.segments[-1]):
+        is_closed = segment is not self._log.segments[-1]
+        segment.compare_fingerprint(fingerprint)
+        if is_closed and segment.base_offset < self._found.within_segments:
+            segment.fingerprint = fingerprint
+        if not segment.replace_indexes(indexes, is_closed=is_closed):
             log.warning("rebuilt the indexes of %s, which did not match it", segment.path("log"))
             self._on_repair()
         yield work_bytes

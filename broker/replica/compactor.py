@@ -104,6 +104,7 @@ class Compactor:
         await partition.storage.save_epochs([partition])
         if partition.is_removed or partition.log.truncations != truncations:
             return
+        partition.is_being_compacted = True
         partition.storage.allow_gaps(partition, Gaps(part.end_offset, 0))
         retention_ms, hold = partition.config.delete_retention_ms, self._hold(partition)
         survival = Survival(
@@ -119,6 +120,7 @@ class Compactor:
         await self._run_steps(one_round.steps(), partition)
         if not partition.is_removed and one_round.cleaned_offset > part.start_offset:
             partition.cleaned_offset = one_round.cleaned_offset
+            partition.is_being_compacted = False
             message = "%s: compacted the log up to offset %d, which freed %d bytes"
             log.info(message, partition, one_round.cleaned_offset, one_round.removed_bytes)
 

@@ -105,7 +105,7 @@ class ReplicaStorage(Protocol):
         ...
 
     def allow_gaps(self, partition: "Partition", gaps: Gaps) -> None:
-        """Store that the log may have these gaps; call this before it gets them."""
+        """Store that the log may have these gaps, and other compacted segments than so far."""
         ...
 
 
@@ -145,6 +145,8 @@ class Partition:
         self.max_lag_ms = MAX_LAG_MS
         self.cleaned_offset = 0
         """The log is compacted below this offset."""
+        self.is_being_compacted = False
+        """Whether a crash may leave other segments than the log has now."""
         self.purged_offset = log.log_end_offset
         """Below this offset, tombstones, markers and producers may be gone without a trace. It is
         not stored, so it includes all that an earlier run may have removed."""
@@ -435,7 +437,14 @@ class Partition:
     def complete(self, row: Confirmed) -> Confirmed:
         """Return the offsets of a row of the checkpoints, with the fields for the manifest."""
         checksums = checksums_of(self.log, self.epochs, row)
-        return Confirmed(*row.offsets, self.log.expected.gaps, self.topic_id, checksums)
+        gaps, fingerprints = self.log.expected.gaps, ()
+        if gaps.within_segments and not self.is_being_compacted:
+            fingerprints = tuple(
+                (each.base_offset, each.fingerprint)
+                for each in self.log.segments
+                if each.fingerprint is not None and each.next_offset <= row.recovery_point
+            )
+        return Confirmed(*row.offsets, gaps, self.topic_id, checksums, fingerprints)
 
 
 def checksums_of(log: Log, epochs: LeaderEpochs, row: Confirmed) -> Checksums:

@@ -180,6 +180,9 @@ class PartitionStore:
             on_progress=partial(self._log_progress, "checking the records", directory),
         )
         opened.expected.gaps = confirmed.gaps.up_to(opened.log_end_offset)
+        if fingerprints := dict(confirmed.fingerprints):
+            for segment in opened.segments[:-1]:
+                segment.fingerprint = fingerprints.get(segment.base_offset)
         self._write_identity(directory, identity)
         epochs = self._open_epochs(opened, confirmed)
         is_foreign = self.is_foreign and opened.log_end_offset > 0
@@ -273,13 +276,12 @@ class PartitionStore:
             self.checkpoints.remove_manifest()
 
     def allow_gaps(self, partition: Partition, gaps: Gaps) -> None:
-        """Store that the log may have these gaps; call this before it gets them."""
-        expected = partition.log.expected
-        before, wanted = expected.gaps, expected.gaps.including(gaps)
-        row = self.checkpoints.find(partition.log_name)
-        if wanted != before:
-            self.checkpoints.update({partition.log_name: row._replace(gaps=wanted)})
-            expected.gaps = wanted
+        """Store that the log may have these gaps, and other compacted segments than so far."""
+        expected, name = partition.log.expected, partition.log_name
+        wanted = expected.gaps.including(gaps)
+        row = self.checkpoints.find(name)._replace(gaps=wanted, fingerprints=())
+        self.checkpoints.update({name: row})
+        expected.gaps = wanted
 
     def verify(self, partition: Partition) -> None:
         """Write the topic id and the leader epochs of an open partition again if they are wrong."""

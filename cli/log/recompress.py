@@ -11,6 +11,7 @@ import click
 from ...broker.data_dir import LOCK_FILE
 from ...broker.log.checkpoints import META_PROPERTIES
 from ...broker.log.files import CorruptLog, Files, StorageError
+from ...broker.log.offset_checkpoints import OffsetCheckpoints
 from ...broker.log.recompression import recompress_segment, segments_with_linked_blocks
 from ...protocol.primitives import ProtocolError
 from ..failure import Failure
@@ -38,10 +39,12 @@ def recompress(directory: str, dry_run: bool) -> None:
     files, total = Files(), 0
     try:
         lock = files.lock(f"{data_dir}/{LOCK_FILE}")
+        checkpoints = OffsetCheckpoints(files, data_dir)
         for partition in partitions:
             for segment, count in segments_with_linked_blocks(files, partition):
                 click.echo(f"{segment.path('log')}: {_batches(count)} to recompress")
                 if not dry_run:
+                    checkpoints.forget_fingerprints()
                     recompress_segment(files, partition, segment.base_offset)
                 total += count
         lock.close()

@@ -5,6 +5,7 @@ from random import Random
 from minikafka.client.consumer import Consumer
 
 from ..sim.disk import SimulatedDisk
+from ..sim.files import SimulatedFiles
 from ..sim.three_nodes import ThreeNodes
 
 FIRST_LOG = f"/srv/minikafka/orders-0/{0:020d}.log"
@@ -121,3 +122,23 @@ def test_leadership_does_not_circle_if_all_disks_are_full() -> None:
         assert (await sent).offset == 10
 
     ThreeNodes(leader_imbalance_check_interval_seconds=1).run(test)
+
+
+def test_an_older_version_of_a_compacted_segment_is_replaced() -> None:
+    """Its offsets and checksums are valid, but it has keys that were deleted."""
+
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3], cleanup_policy="compact", min_cleanable_dirty_ratio="0")
+        await nodes.checks()
+        disk = nodes.machines[2].disk
+        older = disk.tree()[FIRST_LOG]
+        for key in (1, *range(10, 20)):
+            await (await nodes.producer.send("orders", None, key=b"%d" % key))
+        await nodes.until(lambda: disk.tree()[FIRST_LOG] != older)
+        await nodes.checks()
+        await nodes.stop(2)
+        SimulatedFiles(nodes.machines[2].disk).write_atomically(FIRST_LOG, older)
+        await nodes.start(2)
+        await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
+
+    ThreeNodes().run(test)
