@@ -12,7 +12,8 @@ larger cluster writes its disk's id before its first vote, and adds the cluster'
 it.
 
 The disk's id (*directory id*) distinguishes a voter from the same node with an empty directory,
-which no longer knows its votes (KIP-853).
+which no longer knows its votes (KIP-853). A node that has lost a vote or metadata records takes a
+new id for the same reason, and keeps its partitions (`forget_metadata`).
 """
 
 from contextlib import suppress
@@ -22,10 +23,14 @@ from ..transport.connection import SOFTWARE_VERSION
 from .config import BrokerConfig
 from .kafka_directory import refuse_kafka_directory
 from .log import checkpoints, last_run, unflushed
-from .log.checkpoints import MetaProperties
+from .log.checkpoints import CorruptCheckpoint, MetaProperties
+from .log.deletion import free_name
 from .log.files import File, Files, StorageError
 from .log.offset_checkpoints import OffsetCheckpoints
+from .raft.metadata_log import METADATA_DIRECTORY, METADATA_LOG
 from .raft.peers import ForeignDirectory
+from .raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
+from .replica.store import DAMAGED_ENDING
 
 LOCK_FILE = ".lock"
 SECURITY_DIRECTORY = "security"
@@ -50,8 +55,8 @@ class DataDir:
     def __init__(self, files: Files, path: str) -> None:
         self.identity: DataDirIdentity
         self.checkpoints: OffsetCheckpoints
-        self.is_clean = False
-        """Whether the last run ended with a clean shutdown."""
+        self._marker_epoch: int | None = None
+        """The broker epoch in the marker of a clean shutdown; None after an unclean one."""
         self._files = files
         self._path = path
         self._lock: File | None = None
@@ -68,10 +73,29 @@ class DataDir:
                 f"{error}; if you cannot change that, choose another directory with --data-dir"
             ) from error
         self.identity = DataDirIdentity(files, path, node_id, cluster_id)
-        self.is_clean = checkpoints.is_clean_shutdown(files, path)
+        self._marker_epoch = checkpoints.read_clean_shutdown(files, path)
         self.checkpoints = OffsetCheckpoints(files, path)
         if not self.is_clean and not last_run.exists(files, path):
             unflushed.rewrite_unflushed(files, path, self.checkpoints)
+
+    @property
+    def is_clean(self) -> bool:
+        """Whether the last run ended with a clean shutdown."""
+        return self._marker_epoch is not None
+
+    def check_clean_marker(self, broker_epoch: int) -> None:
+        """Ignore a marker from before the broker's last registration: it is an older version."""
+        if self._marker_epoch is not None and self._marker_epoch < broker_epoch:
+            self._marker_epoch = None
+
+    def set_metadata_aside(self, random: Random) -> str:
+        """Become a new disk without metadata; return the new path of the metadata log."""
+        node_id, cluster_id = self.identity.node_id, self.identity.cluster_id
+        owner = MetaProperties(cluster_id, node_id, b"")
+        aside = forget_metadata(self._files, self._path, owner, random, DAMAGED_ENDING)
+        self.identity = DataDirIdentity(self._files, self._path, node_id)
+        self.checkpoints = OffsetCheckpoints(self._files, self._path)
+        return aside
 
     def ignores_case(self) -> bool:
         """Return whether file names ignore case, as on most disks of macOS."""
@@ -113,6 +137,27 @@ class DataDir:
             self._lock.close()
 
 
+def forget_metadata(
+    files: Files, data_dir: str, owner: MetaProperties, random: Random, ending: str
+) -> str:
+    """Make a locked data directory a new disk that keeps its partitions; raises StorageError.
+
+    The metadata log and the vote get names with this `ending`. Returns the new path of the log.
+    """
+    # First the new id: without its log and its vote, the disk must not be the same voter.
+    renewed = owner._replace(directory_id=random.randbytes(DIRECTORY_ID_BYTES))
+    path = f"{data_dir}/{checkpoints.META_PROPERTIES}"
+    files.write_atomically(path, checkpoints.encode_meta_properties(renewed))
+    aside = free_name(files, f"{data_dir}/{METADATA_DIRECTORY}", ending)
+    # After a crash, the remaining files show that the log is missing, and the start repeats this.
+    for name in (METADATA_DIRECTORY, QUORUM_STATE, QUORUM_MANIFEST):
+        if files.exists(path := f"{data_dir}/{name}"):
+            files.rename(path, free_name(files, path, ending))
+            files.fsync_directory(data_dir)
+    OffsetCheckpoints(files, data_dir).forget([METADATA_LOG])
+    return aside
+
+
 class DataDirIdentity:
     """The ids of a data directory's node, cluster and disk, from `meta.properties`.
 
@@ -122,17 +167,24 @@ class DataDirIdentity:
     def __init__(self, files: Files, data_dir: str, node_id: int, cluster_id: str = "") -> None:
         self._files = files
         self._path = f"{data_dir}/{checkpoints.META_PROPERTIES}"
-        self._node_id = node_id
-        self._saved = checkpoints.load(files, self._path, checkpoints.decode_meta_properties)
+        self.node_id = node_id
+        self._remedy = (
+            f"If the directory is certainly that of node {node_id} of this cluster, remove "
+            f"{checkpoints.META_PROPERTIES}, and the node writes a new one"
+        )
+        try:
+            self._saved = checkpoints.load(files, self._path, checkpoints.decode_meta_properties)
+        except CorruptCheckpoint as error:
+            raise CorruptCheckpoint(f"{error}. {self._remedy}") from None
         if self._saved is not None and self._saved.node_id != node_id:
             raise ForeignDirectory(
                 f"it belongs to node {self._saved.node_id}, but this is node {node_id}: correct "
-                "--node-id, or use another --data-dir"
+                f"--node-id, or use another --data-dir. {self._remedy}"
             )
         if cluster_id and self.cluster_id not in ("", cluster_id):
             raise ForeignDirectory(
                 f"it belongs to cluster {self.cluster_id}, but cluster.id is {cluster_id}: correct "
-                "cluster.id, or use another --data-dir"
+                f"cluster.id, or use another --data-dir. {self._remedy}"
             )
 
     @property
@@ -151,7 +203,8 @@ class DataDirIdentity:
         if self.cluster_id not in ("", cluster_id):
             raise ForeignDirectory(
                 f"its meta.properties belongs to cluster {self.cluster_id}, but its metadata log "
-                f"to {cluster_id}: restore both from the same backup, or use another --data-dir"
+                f"to {cluster_id}: restore both from the same backup, or use another --data-dir. "
+                f"{self._remedy}"
             )
         if self._saved is None:
             self._save(cluster_id, random.randbytes(DIRECTORY_ID_BYTES))
@@ -159,6 +212,6 @@ class DataDirIdentity:
             self._save(cluster_id, self._saved.directory_id)
 
     def _save(self, cluster_id: str, directory_id: bytes) -> None:
-        self._saved = MetaProperties(cluster_id, self._node_id, directory_id)
+        self._saved = MetaProperties(cluster_id, self.node_id, directory_id)
         data = checkpoints.encode_meta_properties(self._saved)
         self._files.write_atomically(self._path, data)

@@ -21,6 +21,10 @@ another process uses the node's id, or if a SASL listener has no user: both show
 A start that fails or is cancelled ends through the same steps as a stop, except those that write or
 respond. If the disk fails, the node ends at once: without further responses, and without a clean
 marker. `node_process.py` turns signals into these calls, and the result into an exit status.
+
+If the metadata log or the vote is damaged, and the cluster can do without them, the start sets them
+aside and continues as a new disk. A node that finds such damage later stops all its parts, and
+starts again in the same process.
 """
 
 import asyncio
@@ -46,7 +50,7 @@ from .config import Address, BrokerConfig
 from .controller.brokers import register_broker
 from .controller.cluster_log import RULES, ClusterLog
 from .controller.configs import LiveConfig
-from .controller.controller import Controller
+from .controller.controller import Controller, ControllerUnavailable
 from .controller.features import SUPPORTED_FEATURES
 from .controller.producer_ids import ProducerIds
 from .controller.records import BrokerConfigsChanged, BrokerState, FormatUpgraded
@@ -66,8 +70,9 @@ from .options import ConfigError, warn_of_no_effect
 from .ports import NOT_BOUND, CannotListen, Ports
 from .process import ExpirationClock, WallClock
 from .raft.cluster_secret import ClusterSecret, read_secret
+from .raft.leader import CHECK_QUORUM_MS
 from .raft.messages import UnknownRecord
-from .raft.metadata_log import METADATA_LOG
+from .raft.metadata_log import METADATA_LOG, REMEDY
 from .raft.peers import CannotJoinCluster, ForeignDirectory, QuorumConfig
 from .raft.raft_log import RaftError
 from .raft.records import MetadataRecord
@@ -90,6 +95,8 @@ if TYPE_CHECKING:
 _DAMAGED = (CorruptLog, checkpoints.CorruptCheckpoint, UnknownRecord)
 _UNUSABLE = (StorageError, ForeignDirectory, OSError, RaftError, *_DAMAGED)
 """The errors that mean that a file in the data directory cannot be used."""
+MAX_RESTARTS = 10
+"""A process that finds damage in its metadata log more often exits: its disk is failing."""
 
 log = logging.getLogger("minikafka.node")
 cluster_log = logging.getLogger("minikafka.cluster")
@@ -117,14 +124,22 @@ class Node:
         self._expiration_clock = self._new_expiration_clock(clock or WallClock())
         self._clock = self._expiration_clock.wall
         self._random = random or SystemRandom()
-        self._connector = self._control_connector = Connector()
-        """They open all connections to other nodes: to their listener, and their control port."""
-        self._control_security: ControlSecurity | None = None
-        self._dir = DataDir(self._files, self.data_dir)
         self.events = RecentEvents(config.node_id, self._clock.now_ms())
         self.stopping: asyncio.Future[Exception | None]
         """Gets the failure that has ended the node, or None when its process asks it to stop."""
         self._secret: ClusterSecret | None = None
+        self._damage: CorruptLog | None = None
+        """Damage that was found in the open metadata log, until the log is set aside."""
+        self._restarting: asyncio.Task[bool] | None = None
+        """Stops and starts all parts after such damage; the result says whether they run."""
+        self._restarts = 0
+        self._forget_parts()
+
+    def _forget_parts(self) -> None:
+        self._connector = self._control_connector = Connector()
+        """They open all connections to other nodes: to their listener, and their control port."""
+        self._control_security: ControlSecurity | None = None
+        self._dir = DataDir(self._files, self.data_dir)
         self._endpoints: Endpoints | None = None
         """Metrics and health checks; None without `metrics`."""
         self._member: ClusterMember | None = None
@@ -132,6 +147,8 @@ class Node:
         self._broker_lifecycle: BrokerLifecycle | None = None
         self._has_parts = False
         """Whether the start has got as far as `_create_parts`."""
+        self._starting: asyncio.Task[None] | None = None
+        self.__dict__.pop("_context", None)
 
     @property
     def client_address(self) -> Address:
@@ -150,12 +167,17 @@ class Node:
 
     async def start(self) -> None:
         """Start serving. Raises ConfigError or NodeError if the start is refused."""
-        self._loop = loop = asyncio.get_running_loop()
-        self.stopping = loop.create_future()
+        self._loop = asyncio.get_running_loop()
+        self.stopping = self._loop.create_future()
         _check_options(self.config)
         if path := self.config.cluster_secret_file:
             self._secret = read_secret(path, is_optional=self.config.cluster_secret_optional)
-        self._server, self._control = Server(self.config, loop, self._secret), ControlServer(loop)
+        await self._start_parts()
+
+    async def _start_parts(self) -> None:
+        """Start all parts, and again if the metadata log turns out to be damaged meanwhile."""
+        self._server = Server(self.config, self._loop, self._secret)
+        self._control = ControlServer(self._loop)
         self._problems = SecurityProblems(control_weaknesses(self.config))
         self._secure_connectors()
         if self.config.metrics:
@@ -171,9 +193,31 @@ class Node:
             if isinstance(error, CannotListen | CannotLock | CannotJoinCluster):
                 raise NodeError(str(error)) from error
             raise
+        if self._damage is not None:
+            await self._start_again(is_clean=False)
+        self._starting = None
+
+    async def _start_again(self, *, is_clean: bool) -> None:
+        await self._shut_down(is_clean=is_clean)
+        self._forget_parts()
+        await self._start_parts()
+
+    async def _restart(self) -> bool:
+        try:
+            await self._start_again(is_clean=True)
+        except (NodeError, ConfigError, *_UNUSABLE) as error:
+            self.fail(error)
+            return False
+        self._restarting = None
+        log.info("node %d has copied the metadata, and serves clients again", self.config.node_id)
+        return True
 
     async def stop(self) -> None:
         """Stop cleanly: flush all records, and write the clean marker; raises StorageError."""
+        if not self.stopping.done():
+            self.stopping.set_result(None)
+        if self._restarting is not None and not await self._restarting:
+            return
         if self._endpoints is not None:
             self._endpoints.stopping()
         if self._member is not None:
@@ -190,6 +234,24 @@ class Node:
         self._control.close()
         if not self.stopping.done():
             self.stopping.set_result(failure)
+
+    def _controller_failed(self, failure: Exception) -> None:
+        """Begin to repair a damaged metadata log; any other failure ends the node."""
+        if not isinstance(failure, CorruptLog):
+            self.fail(failure)
+        elif not self._quorum_config().is_replaceable:
+            self.fail(NodeError(f"{failure}; {REMEDY}"))
+        elif self._restarts >= MAX_RESTARTS and self._damage is None:
+            self.fail(NodeError(f"{failure}; after {MAX_RESTARTS} repairs, replace the disk"))
+        elif self._damage is None and not self.stopping.done():
+            log.error("%s; the node stops serving, and repairs its metadata", failure)
+            self._damage = failure
+            self._restarts += 1
+            self._control.close()
+            if self._starting is not None:
+                self._starting.cancel()
+            else:
+                self._restarting = self._loop.create_task(self._restart())
 
     async def _start_up(self) -> None:
         await self.ports.bind(self._server, self._control, self._endpoints)
@@ -243,34 +305,60 @@ class Node:
         self._dir.unlock()
 
     async def _run_unless_failed(self, work: Coroutine[None, None, None]) -> None:
-        """Run `work`, but cancel it if the node fails: it may wait for other nodes forever."""
-        working = self._loop.create_task(work)
+        """Run `work`, which may wait for other nodes forever, until a failure or new damage."""
+        working = self._starting = self._loop.create_task(work)
         try:
             await asyncio.wait([working, self.stopping], return_when=asyncio.FIRST_COMPLETED)
         finally:
             working.cancel()
             await asyncio.wait([working])
-        if working.cancelled() and self.stopping.done():
+        is_ended = working.cancelled() or isinstance(
+            working.exception(), CorruptLog | ControllerUnavailable
+        )
+        if is_ended and self.stopping.done():
             failure = self.stopping.result()
             has_message = isinstance(failure, CannotJoinCluster)
             raise (
                 failure if has_message else NodeError(f"data directory {self.data_dir}: {failure}")
             )
-        working.result()
+        if not (is_ended and self._damage is not None):
+            working.result()
 
-    def _create_parts(self) -> None:
-        """Load the metadata log, and create the parts that need the data directory."""
-        files, node_id = self._files, self.config.node_id
-        self._controller = controller = Controller.open(
-            files,
+    def _open_metadata(self) -> Controller:
+        """Open the metadata log; replace a damaged one by an empty one, if the cluster can."""
+        damage, self._damage = self._damage, None
+        try:
+            if damage is not None:
+                raise damage
+            return self._open_controller()
+        except (CorruptLog, checkpoints.CorruptCheckpoint) as error:
+            if not self._quorum_config().is_replaceable:
+                raise NodeError(f"data directory {self.data_dir}: {error}; {REMEDY}") from error
+            log.error(
+                "%s; copying the metadata from the other nodes; any old files are in %s",
+                error,
+                self._dir.set_metadata_aside(self._random),
+            )
+        return self._open_controller()
+
+    def _open_controller(self) -> Controller:
+        return Controller.open(
+            self._files,
             self.data_dir,
             self._clock,
             self._random,
             self._dir.checkpoints.find(METADATA_LOG),
             self._quorum_config(),
-            on_failure=self.fail,
+            on_failure=self._controller_failed,
             before_request=self._start_broker_lifecycle,
         )
+
+    def _create_parts(self) -> None:
+        """Load the metadata log, and create the parts that need the data directory."""
+        files, node_id = self._files, self.config.node_id
+        self._controller = controller = self._open_metadata()
+        if registered := controller.image.brokers.get(node_id):
+            self._dir.check_clean_marker(registered.epoch)
         controller.listeners.append(self._reload_options)
         controller.replica_limits.by_broker[node_id] = files.max_open_logs()
         self._producer_ids = ProducerIds(controller, node_id)
@@ -440,6 +528,10 @@ class Node:
         )
         await self._control.serve(self._control_context())
         self._member.log_delays()
+        if not self._controller.end_offset and set(self._store.names_on_disk()) - {METADATA_LOG}:
+            # A replaced controller may not have resigned yet. This node has forgotten the epoch,
+            # and by that controller's metadata it would take its newest partitions for strays.
+            await asyncio.sleep(CHECK_QUORUM_MS / 1000)
         await self._controller.start()
         # Save the id at once: an empty node that has reached a cluster never creates another one.
         self._dir.identity.join_cluster(await self._controller.wait_for_cluster(), self._random)

@@ -42,20 +42,22 @@ class Ports:
     async def bind(
         self, server: Server, control: ControlServer, endpoints: "Endpoints | None"
     ) -> None:
-        """Reserve the addresses of these servers; raises CannotListen."""
-        config = self._config
+        """Reserve the addresses of these servers, the same at each call; raises CannotListen."""
+        config, before, self.clients = self._config, self.clients, {}
         for name, host, port in client_listeners(config):
             bind = partial(server.bind, listener=name)
+            address = _with_port((host, port), before.get(name, NOT_BOUND))
             # Two listeners may share a port, for example one for IPv4 and one for IPv6.
             is_own_port = any(port == own for _, own in self.clients.values())
             self.clients[name] = await _listen(
-                bind, (host, port), "clients", "--listen or `listeners`", is_own_port=is_own_port
+                bind, address, "clients", "--listen or `listeners`", is_own_port=is_own_port
             )
+        address = _with_port(control_address(config), self.control)
         self.control = await _listen(
-            control.bind, control_address(config), "the control plane", "--controller-listen"
+            control.bind, address, "the control plane", "--controller-listen"
         )
         if endpoints is not None:
-            address = parse_address(config.metrics, "metrics")
+            address = _with_port(parse_address(config.metrics, "metrics"), self.metrics)
             self.metrics = await _listen(endpoints.serve, address, "metrics", "--metrics")
 
     @property
@@ -77,6 +79,11 @@ class Ports:
         )
         metrics = f", metrics {format_address(*self.metrics)}" if self._config.metrics else ""
         return f"clients {clients}, controller {format_address(*self.control)}{metrics}"
+
+
+def _with_port(configured: Address, bound: Address) -> Address:
+    """Replace port 0 by the port that was chosen for it before, if any."""
+    return configured[0], configured[1] or bound[1]
 
 
 async def _listen(

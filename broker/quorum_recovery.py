@@ -2,14 +2,12 @@
 
 `QuorumRecovery` appends records to this voter's metadata log that take the vote from all other
 disks (see `raft.voters`). The other voters then start without metadata, elect it, and copy its log.
-`forget_metadata` prepares those that still have their partitions.
+`data_dir.forget_metadata` prepares those that still have their partitions.
 
 The records have a much higher epoch than the log, and one that no other voter would choose. The
 lost voters may have gone on without this one, or a second directory may be recovered by mistake,
 and Raft takes two logs for equal if they have the same epoch at an offset.
 """
-
-from random import Random
 
 from ..protocol.primitives import ProtocolError
 from .controller.controller import MAX_CHANGES_PER_BATCH
@@ -17,17 +15,14 @@ from .controller.image import Image
 from .controller.partitions import all_partitions
 from .controller.records import decode
 from .controller.voters import recover_quorum
-from .data_dir import DIRECTORY_ID_BYTES
 from .log import checkpoints
-from .log.deletion import free_name
 from .log.files import Files
 from .log.offset_checkpoints import OffsetCheckpoints
 from .process import WallClock
-from .raft.driver import QUORUM_STATE, latest_vote
 from .raft.messages import Batch, ReplicaKey, UnknownRecord
-from .raft.metadata_log import METADATA_DIRECTORY, METADATA_LOG, MetadataLog
+from .raft.metadata_log import METADATA_LOG, MetadataLog
 from .raft.peers import ForeignDirectory
-from .replica.store import STRAY_ENDING
+from .raft.quorum_state import QuorumState
 
 EPOCHS_PER_RECOVERY = 100_000
 EPOCHS_PER_VOTER = 1000
@@ -51,7 +46,8 @@ class QuorumRecovery:
             self.voter_ids = self._log.initial_voters()
             self._check_voters()
             self._replay()
-            self._epoch = latest_vote(files, data_dir, self._log).epoch
+            state = QuorumState(files, data_dir, self.survivor, is_only_voter=False)
+            self._epoch = state.latest_vote(self._log).epoch
         except BaseException:
             self.close()
             raise
@@ -108,24 +104,3 @@ class QuorumRecovery:
                     self.last_epoch, self.last_change_ms = epoch, record.timestamp
         except (ProtocolError, KeyError, TypeError, ValueError) as error:
             raise UnknownRecord(f"cannot read the metadata log: {error!r}") from error
-
-
-def forget_metadata(
-    files: Files, data_dir: str, owner: checkpoints.MetaProperties, random: Random
-) -> str:
-    """Make a locked data directory a new disk that keeps its partitions; raises StorageError.
-
-    Returns the path to which its metadata log was moved.
-    """
-    # First the new id: without its log and its vote, the disk must not be the same voter.
-    renewed = owner._replace(directory_id=random.randbytes(DIRECTORY_ID_BYTES))
-    path = f"{data_dir}/{checkpoints.META_PROPERTIES}"
-    files.write_atomically(path, checkpoints.encode_meta_properties(renewed))
-    OffsetCheckpoints(files, data_dir).forget([METADATA_LOG])
-    directory = f"{data_dir}/{METADATA_DIRECTORY}"
-    aside = free_name(files, directory, STRAY_ENDING)
-    if files.exists(directory):
-        files.rename(directory, aside)
-    files.unlink(f"{data_dir}/{QUORUM_STATE}")
-    files.fsync_directory(data_dir)
-    return aside

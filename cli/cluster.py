@@ -29,9 +29,9 @@ from ..broker.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
 from ..broker.log.checkpoints import META_PROPERTIES, CorruptCheckpoint, decode_meta_properties
 from ..broker.log.files import Files, StorageError
 from ..broker.process import raise_descriptor_limit
-from ..broker.raft.driver import QUORUM_STATE
 from ..broker.raft.messages import UnknownRecord
 from ..broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
+from ..broker.raft.quorum_state import QUORUM_STATE
 from ..protocol.primitives import ProtocolError
 from ..testing import cluster_server
 from ..testing.broker import HOST, SECURE, Broker, BrokerFailed

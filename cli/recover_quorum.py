@@ -11,12 +11,13 @@ from random import SystemRandom
 
 import click
 
-from ..broker.data_dir import LOCK_FILE
+from ..broker.data_dir import LOCK_FILE, forget_metadata
 from ..broker.log import checkpoints
 from ..broker.log.files import CorruptLog, Files, StorageError
-from ..broker.quorum_recovery import QuorumRecovery, forget_metadata
+from ..broker.quorum_recovery import QuorumRecovery
 from ..broker.raft.messages import UnknownRecord
 from ..broker.raft.peers import ForeignDirectory
+from ..broker.replica.store import STRAY_ENDING
 from .failure import Failure
 
 _UNUSABLE = (
@@ -63,7 +64,7 @@ def recover_quorum(data_dir: str, dry_run: bool, rejoin: bool) -> None:
             raise click.UsageError(f"{data_dir} is not a data directory: {path} is missing")
         with closing(files.lock(f"{data_dir}/{LOCK_FILE}")):
             if rejoin:
-                aside = forget_metadata(files, data_dir, owner, SystemRandom())
+                aside = forget_metadata(files, data_dir, owner, SystemRandom(), STRAY_ENDING)
                 click.echo(f"Node {owner.node_id} can rejoin. Its old metadata is in {aside}.")
             else:
                 with closing(QuorumRecovery(files, data_dir, owner)) as recovery:

@@ -29,7 +29,7 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record as LogRecord
 from ..config import Address
 from ..log import checkpoints
-from ..log.files import Files, StorageError
+from ..log.files import CorruptLog, Files, StorageError
 from ..log.recovery import Confirmed
 from ..process import WallClock
 from ..raft.driver import RaftDriver
@@ -45,6 +45,7 @@ from ..raft.messages import (
 )
 from ..raft.metadata_log import MetadataLog, is_too_large
 from ..raft.peers import CannotJoinCluster, ForeignDirectory, Peers, QuorumConfig
+from ..raft.quorum_state import QuorumState
 from ..raft.records import ControllerElected, MetadataRecord, decode_only
 from ..raft.voters import voter_pinned
 from .command import Command, CommandResult, create_cluster
@@ -109,7 +110,7 @@ class Controller:
         self.on_connection_closed: list[Callable[[Any], None]] = []
         """Called with a closed connection, the same object that the request handlers got."""
         self.on_failure: Callable[[Exception], None] = _raise
-        """Called when this node must exit: its disk failed, or its log contradicts the leader's."""
+        """Called when the disk has failed, or the log is damaged or contradicts the leader's."""
         self.request_handlers: dict[type, RequestHandler] = {}
         """The handlers of the active controller, by the class of the request."""
         self._before_request = before_request
@@ -152,10 +153,10 @@ class Controller:
         cases.
         """
         config = config or QuorumConfig(1)
-        log = MetadataLog.open(files, data_dir, clock, confirmed)
-        quorum = RaftDriver(
-            ReplicaKey(config.node_id, config.directory_id), files, data_dir, log, random
-        )
+        me = ReplicaKey(config.node_id, config.directory_id)
+        state = QuorumState(files, data_dir, me, is_only_voter=config.is_only_voter)
+        log = MetadataLog.open(files, data_dir, clock, state.confirmed(confirmed))
+        quorum = RaftDriver(me, state, log, random)
         controller = Controller(config, quorum, log, random, before_request)
         controller._replay(log.end_offset if config.is_only_voter else confirmed.high_watermark)
         try:
@@ -163,7 +164,8 @@ class Controller:
         except ForeignDirectory:
             log.close()
             raise
-        controller.on_failure = on_failure
+        state.check(log)  # Last: the directory of another cluster or release is not damaged.
+        controller.on_failure, log.on_damage = on_failure, controller._resign_for_good
         return controller
 
     async def start(self) -> None:
@@ -429,13 +431,18 @@ class Controller:
             voters, ask_node = list(peers.voters), peers.send_raft_request
         cluster_id = self._config.cluster_id or checkpoints.encode_uuid(self.random.randbytes(16))
         created = create_cluster(cluster_id, self._config.node_id, voters)
-        self.quorum.start(
-            voters,
-            self._high_watermark,
-            (*created.records, *(voter_pinned(each) for each in founders if each.directory_id)),
-            ask_node,
-            cluster_exists=self._cluster_exists and not self._config.is_only_voter,
-        )
+        try:
+            self.quorum.start(
+                voters,
+                self._high_watermark,
+                (*created.records, *(voter_pinned(each) for each in founders if each.directory_id)),
+                ask_node,
+                cluster_exists=self._cluster_exists and not self._config.is_only_voter,
+            )
+        except CorruptLog:
+            return  # The log has reported it.
+        except StorageError as error:
+            self._fail(error)
 
     async def _execute_queued(self) -> None:
         try:
@@ -511,6 +518,8 @@ class Controller:
                     await self._apply_batch(epoch, records)
         except (StorageError, ProtocolError, UnknownRecord) as error:
             self._fail(error)
+        except CorruptLog:
+            return  # The log has reported it.
         finally:
             self._applying = None
 
@@ -600,6 +609,13 @@ class Controller:
         for future in waiting:
             if not future.done():
                 future.set_result(None)
+
+    def _resign_for_good(self, damage: CorruptLog) -> None:
+        """Stop voting, leading and following: this node no longer has what it has acknowledged."""
+        self.quorum.resign()
+        self._failure = ControllerUnavailable("the metadata log of this node is damaged")
+        self._on_leader_change()
+        self.on_failure(damage)
 
     def _fail(self, error: Exception) -> None:
         self._failure = error

@@ -52,6 +52,7 @@ import json
 import re
 import struct
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from itertools import pairwise
 from typing import NamedTuple, TypeAlias, TypeVar, cast
 
@@ -122,9 +123,26 @@ def load(files: Files, path: str, decode: Callable[[bytes], Content]) -> Content
         raise CorruptCheckpoint(f"cannot use {path}: {error.reason}") from None
 
 
+def restore(files: Files, path: str, content: bytes) -> bool:
+    """Replace the file at `path` unless it has this content; return whether it was replaced."""
+    with suppress(CorruptCheckpoint):
+        if load(files, path, bytes) == content:
+            return False
+    files.write_atomically(path, content)
+    return True
+
+
 def is_clean_shutdown(files: Files, directory: str) -> bool:
     """Return whether the last shutdown was clean. Leaves the marker in place."""
-    return load(files, f"{directory}/{CLEAN_SHUTDOWN}", decode_clean_shutdown) is not None
+    return read_clean_shutdown(files, directory) is not None
+
+
+def read_clean_shutdown(files: Files, directory: str) -> int | None:
+    """Return the broker epoch in the marker of a clean shutdown; None without a readable one."""
+    try:
+        return load(files, f"{directory}/{CLEAN_SHUTDOWN}", decode_clean_shutdown)
+    except CorruptCheckpoint:
+        return None
 
 
 def take_clean_shutdown(files: Files, directory: str) -> int | None:
@@ -134,7 +152,7 @@ def take_clean_shutdown(files: Files, directory: str) -> int | None:
     shutdown (KAFKA-10471).
     """
     path = f"{directory}/{CLEAN_SHUTDOWN}"
-    broker_epoch = load(files, path, decode_clean_shutdown)
+    broker_epoch = read_clean_shutdown(files, directory)
     if files.exists(path):
         files.unlink(path)
         files.fsync_directory(directory)

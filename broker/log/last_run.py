@@ -22,7 +22,7 @@ those before 0.3.0 write no name, so the name does not survive a run of another 
 import json
 from typing import Any, NamedTuple
 
-from .files import Files
+from .files import CorruptLog, Files
 
 LAST_RUN = "last-run"
 
@@ -48,7 +48,7 @@ def load(files: Files, data_dir: str) -> LastRun:
     """Return what the last run has saved."""
     try:
         content: Any = json.loads(files.read_bytes(f"{data_dir}/{LAST_RUN}"))
-    except (FileNotFoundError, ValueError, RecursionError):
+    except (FileNotFoundError, CorruptLog, ValueError, RecursionError):
         return _UNKNOWN_RUN
     match content:
         case {"flush": str(flush), "boot_id": str(boot_id), "release": str(release)}:

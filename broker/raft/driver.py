@@ -9,28 +9,23 @@
 After each event, one timer is set to the next deadline of the state machine. A new request to a
 node replaces an unanswered one of the same kind, whose response would no longer count.
 
-A sole voter does not save its vote: no other node can ever lead, and the first record of its new
-epoch is on disk before any message depends on it.
-
 If the disk is full, the write has not happened, and the state machine continues. The node exits
-(`on_failure`) if the disk fails, or if committed records would have to be truncated.
+(`on_failure`) if the disk fails, or if committed records would have to be truncated. Damage in the
+log is reported by the log itself, after which the controller calls `resign`.
 """
 
 import asyncio
-import json
 import logging
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 from functools import partial
 from random import Random
-from typing import Any, cast
+from typing import Any
 
 from ...protocol.batch import read_header
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import iterate
-from ..log import checkpoints
-from ..log.checkpoints import CorruptCheckpoint
-from ..log.files import Files, StorageError, StorageFailed
+from ..log.files import CorruptLog, StorageError, StorageFailed
 from .leader import FetchProgress
 from .link import ControllerUnavailable
 from .messages import (
@@ -51,16 +46,13 @@ from .messages import (
     SendResponse,
     Truncate,
     UnknownRecord,
-    Vote,
 )
 from .metadata_log import MetadataLog
+from .quorum_state import QuorumState
 from .raft import Raft, State
 from .raft_log import RaftError, RaftLog
 from .records import MetadataRecord, VoterPinned, VoterRemoved, decode_only
 from .voters import NO_DISK
-
-QUORUM_STATE = "quorum-state"
-QUORUM_STATE_VERSION = 1
 
 RESPONSE_TIMEOUT_S = 5.0
 """Time after which a request of another node is dropped. The state machine does not respond while
@@ -84,7 +76,7 @@ class RaftDriver:
     """Runs the Raft state machine of this node. Set the callbacks before `start`."""
 
     def __init__(
-        self, me: ReplicaKey, files: Files, data_dir: str, log: MetadataLog, random: Random
+        self, me: ReplicaKey, state: QuorumState, log: MetadataLog, random: Random
     ) -> None:
         self.on_commit: Callable[[int], None] = _ignore
         """Called with the new high watermark whenever it has risen."""
@@ -94,8 +86,7 @@ class RaftDriver:
         self.write_error: StorageError | None = None
         """The error of the last write if the disk was full, else None."""
         self.me = me
-        self._files = files
-        self._data_dir = data_dir
+        self._state = state
         self._log = log
         self._random = random
         self._raft: Raft | None = None
@@ -106,7 +97,6 @@ class RaftDriver:
         self._sent: dict[tuple[int, type], asyncio.Task[None]] = {}
         self._proposals: dict[asyncio.Future[ProposalResult], None] = {}
         self._is_closed = False
-        self._vote = latest_vote(files, data_dir, log)
 
     @property
     def leader_id(self) -> int:
@@ -116,7 +106,7 @@ class RaftDriver:
     @property
     def epoch(self) -> int:
         """Return the latest epoch of the quorum that this node knows."""
-        return self._vote.epoch if self._raft is None else self._raft.epoch
+        return self._state.vote.epoch if self._raft is None else self._raft.epoch
 
     @property
     def is_leader(self) -> bool:
@@ -194,7 +184,8 @@ class RaftDriver:
             log.append(self._log.read(log.end.offset, self._log.end_offset))
         log.commit(high_watermark)
         voters = dict.fromkeys(voter_ids, NO_DISK)
-        raft = self._raft = Raft(self.me, voters, self._vote, log, self._random)
+        self._state.restore(self._log)
+        raft = self._raft = Raft(self.me, voters, self._state.vote, log, self._random)
         self._handle(
             lambda now_ms: raft.start(now_ms, initial_records, cluster_exists=cluster_exists)
         )
@@ -226,15 +217,28 @@ class RaftDriver:
 
     async def close(self) -> None:
         """Stop sending messages, and wait for the current write to the disk."""
+        self._stop_sending()
+        if self._writing is not None:
+            await asyncio.wait([self._writing])
+        self.resign()
+
+    def resign(self) -> None:
+        """Leave the quorum at once and for good; the outcome of waiting proposals is unknown."""
+        self._stop_sending()
+        for handle in [*self._proposals]:
+            self._finish_proposal(ProposalResult(handle, ProposalOutcome.UNKNOWN))
+
+    def restore_files(self) -> list[str]:
+        """Write the files with the vote again if they are damaged; return their paths."""
+        is_writing = self._writing is not None and not self._writing.done()
+        return [] if is_writing or self._is_closed else self._state.restore(self._log)
+
+    def _stop_sending(self) -> None:
         self._is_closed = True
         if self._timer is not None:
             self._timer.cancel()
         for task in self._sent.values():
             task.cancel()
-        if self._writing is not None:
-            await asyncio.wait([self._writing])
-        for handle in [*self._proposals]:
-            self._finish_proposal(ProposalResult(handle, ProposalOutcome.UNKNOWN))
 
     def _now_ms(self) -> int:
         return int(self._loop.time() * 1000)
@@ -249,6 +253,8 @@ class RaftDriver:
             self._perform(event(self._now_ms()))
         except (RaftError, StorageError, UnknownRecord) as error:
             self._fail(error)
+            return
+        except CorruptLog:
             return
         if (raft.leader_id, raft.epoch, raft.state) != before:
             if before[2] is State.FOLLOWER and raft.state is State.PROSPECTIVE:
@@ -281,11 +287,15 @@ class RaftDriver:
         try:
             match effect:
                 case SaveVote(vote):
-                    await save_vote(self._files, self._data_dir, vote)
+                    await self._state.save_vote(vote, self._log)
                 case Append(batches):
                     await self._log.append(batches)
+                    self._state.after_append(self._log)
                 case Truncate(offset):
+                    await self._state.before_truncation(self._log, offset)
                     await self._log.truncate(offset)
+        except CorruptLog:
+            return
         except StorageFailed as error:
             self._fail(error)
         except StorageError as error:
@@ -370,60 +380,3 @@ def _voter_records(batch: Batch) -> Iterable[MetadataRecord]:
     except (ProtocolError, ValueError) as error:
         message = f"cannot read the metadata batch at offset {batch.base_offset}: {error!r}"
         raise UnknownRecord(message) from error
-
-
-def latest_vote(files: Files, data_dir: str, log: MetadataLog) -> Vote:
-    """Return the saved vote, or an empty one in the log's last epoch if that is later.
-
-    A sole voter does not save its vote.
-    """
-    vote = load_vote(files, data_dir)
-    epoch = max((batch.epoch for batch in log.batches()), default=0)
-    return vote if vote.epoch >= epoch else Vote(epoch)
-
-
-def load_vote(files: Files, data_dir: str) -> Vote:
-    """Return the vote in the file `quorum-state`; an empty one if the file is missing."""
-    return checkpoints.load(files, f"{data_dir}/{QUORUM_STATE}", decode_vote) or Vote()
-
-
-async def save_vote(files: Files, data_dir: str, vote: Vote) -> None:
-    """Write the vote to the file `quorum-state` and flush it, without blocking the event loop."""
-    path = f"{data_dir}/{QUORUM_STATE}"
-    temporary = files.write_temporary(path, encode_vote(vote))
-    await files.flush([temporary])
-    files.rename(temporary.path, path)
-    await files.flush([data_dir])
-
-
-def encode_vote(vote: Vote) -> bytes:
-    """Return the content of the file `quorum-state` for a vote, in Kafka's JSON format."""
-    candidate = vote.candidate or ReplicaKey(NO_NODE, "")
-    content = {
-        "data_version": QUORUM_STATE_VERSION,
-        "leaderEpoch": vote.epoch,
-        "votedId": candidate.node_id,
-        "votedDirectoryId": candidate.directory_id,
-    }
-    return json.dumps(content, separators=(",", ":")).encode()
-
-
-def decode_vote(data: bytes) -> Vote:
-    """Return the vote in the content of `quorum-state`; raises CorruptCheckpoint."""
-    try:
-        content = cast(object, json.loads(data))
-    except ValueError:
-        raise CorruptCheckpoint("not valid JSON") from None
-    values = cast(dict[str, object], content) if isinstance(content, dict) else {}
-    if values.get("data_version") != QUORUM_STATE_VERSION:
-        version = values.get("data_version")
-        raise CorruptCheckpoint(
-            f"unsupported version {version!r}, this release reads version {QUORUM_STATE_VERSION}"
-        )
-    match values:
-        case {"leaderEpoch": int(epoch), "votedId": int(node_id), "votedDirectoryId": str(disk)}:
-            if epoch >= 0 and not isinstance(epoch, bool):
-                return Vote(epoch, ReplicaKey(node_id, disk) if node_id != NO_NODE else None)
-        case _:
-            pass
-    raise CorruptCheckpoint("the epoch or the vote is missing or invalid")

@@ -12,12 +12,27 @@ A voter must not forget a batch that it has acknowledged: its vote could then el
 that batch. So damage before a valid batch is cut off only if it is a *torn write*, of which a power
 failure has left some sectors unwritten. Such a write was never flushed, and neither was any later
 one, so no node has learned of them. Any other damage may be in an acknowledged batch.
+
+Every read checks the checksums, the offsets and the epochs of its batches, so no damaged batch is
+applied or sent to another node.
 """
 
-from collections.abc import Iterable, Iterator
+from bisect import bisect_right
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
+from itertools import islice
+from math import inf
 
-from ...protocol.batch import iterate_batches, read_header, validate_batch
+from ...protocol.batch import (
+    MAGIC,
+    BatchHeader,
+    crc_matches,
+    iterate_batches,
+    read_header,
+    validate_batch,
+)
+from ...protocol.crc32c import crc32c
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record as LogRecord
 from ...protocol.records import build_batch, iterate
@@ -41,9 +56,8 @@ MAX_PROPOSAL_BYTES = (2 << 20) - (64 << 10)
 RECORD_OVERHEAD_BYTES = 16
 """Maximum size of a stored record in addition to its value."""
 REMEDY = (
-    "if the other nodes of its cluster are running, move the data directory away and start the "
-    "node again, which then copies the metadata and its replicas from them; restore a single node "
-    "from a backup"
+    "a node with --join, or one of three or more voters, copies the metadata again when it starts; "
+    "restore a single voter from a backup; for two voters, see `minikafka recover-quorum --help`"
 )
 """What to do about a damaged metadata log."""
 
@@ -56,24 +70,33 @@ class MetadataLog:
         self._files = files
         self._log = log
         self._clock = clock
+        self.on_damage: Callable[[CorruptLog], None] = lambda _: None
+        """Called before any method raises CorruptLog."""
+        self._epochs: list[tuple[int, int]] = []
+        """(start offset, epoch) of each epoch, in order."""
+        offset = 0
+        for header in log.headers(log.log_start_offset):
+            if header.base_offset != offset or header.partition_leader_epoch < self.last_epoch:
+                raise self._damage_at(offset)
+            self._note_epoch(header.base_offset, header.partition_leader_epoch)
+            offset = header.next_offset
+        if offset != log.log_end_offset:
+            raise self._damage_at(offset)
 
     @staticmethod
     def open(files: Files, data_dir: str, clock: WallClock, confirmed: Confirmed) -> "MetadataLog":
-        """Open the log and check all of it; raises CorruptLog if it is damaged.
+        """Open the log; raises CorruptLog if it is damaged.
 
         Nothing is changed in that case. A torn write at the end is no damage, and is cut off.
         """
-        try:
-            log = Log.open(
-                files,
-                f"{data_dir}/{METADATA_DIRECTORY}",
-                LogOptions(flush_mode="fsync"),
-                recovery_point=confirmed.recovery_point,
-                high_watermark=confirmed.high_watermark,
-                before_keeping=partial(_refuse_unless_torn, files),
-            )
-        except CorruptLog as error:
-            raise CorruptLog(error.path, error.position, f"{error.reason}; {REMEDY}") from error
+        log = Log.open(
+            files,
+            f"{data_dir}/{METADATA_DIRECTORY}",
+            LogOptions(flush_mode="fsync"),
+            recovery_point=confirmed.recovery_point,
+            high_watermark=confirmed.high_watermark,
+            before_keeping=partial(_refuse_unless_torn, files),
+        )
         return MetadataLog(files, log, clock)
 
     @property
@@ -86,32 +109,34 @@ class MetadataLog:
         """Return the offset of the next record."""
         return self._log.log_end_offset
 
-    def batches(self) -> Iterator[Batch]:
-        """Yield a description (epoch and offsets) of every batch, without the records."""
-        for header in self._log.headers(self.start_offset):
-            yield Batch(header.partition_leader_epoch, header.base_offset, header.next_offset, None)
+    @property
+    def directory(self) -> str:
+        """Return the path of the log's directory."""
+        return self._log.directory
+
+    @property
+    def last_epoch(self) -> int:
+        """Return the epoch of the last batch; 0 if there is none."""
+        return self._epochs[-1][1] if self._epochs else 0
+
+    def epochs_checksum(self, end_offset: int) -> int:
+        """Return a checksum of the epochs of the records below `end_offset`."""
+        return crc32c(b"".join(b"%d %d\n" % each for each in self._epochs if each[0] < end_offset))
 
     def read(self, start_offset: int, end_offset: int) -> tuple[Batch, ...]:
         """Return the batches of this range that fit into a response, at least one."""
-        part = self._log.read(start_offset, READ_BYTES, end_offset)
-        found: list[Batch] = []
-        for view in iterate_batches(part.read() if part is not None else b""):
-            if len(found) == MAX_BATCHES_READ:
-                break
-            header = read_header(view)
-            epoch = header.partition_leader_epoch
-            found.append(Batch(epoch, header.base_offset, header.next_offset, bytes(view)))
-        return tuple(found)
+        return tuple(
+            Batch(
+                header.partition_leader_epoch, header.base_offset, header.next_offset, bytes(view)
+            )
+            for header, view in self._read(start_offset, end_offset, MAX_BATCHES_READ)
+        )
 
     def records(self, start_offset: int, end_offset: int) -> Iterator[tuple[int, list[LogRecord]]]:
         """Yield (epoch, records) of each batch, from the one that contains `start_offset` on."""
         offset = start_offset
-        while offset < end_offset:
-            part = self._log.read(offset, READ_BYTES, end_offset)
-            if part is None:
-                return
-            for view in iterate_batches(part.read()):
-                header = read_header(view)
+        while offset < end_offset and (batches := self._read(offset, end_offset)):
+            for header, view in batches:
                 yield header.partition_leader_epoch, list(iterate(view, header))
                 offset = header.next_offset
 
@@ -120,10 +145,10 @@ class MetadataLog:
 
         Raises UnknownRecord if the first batch is invalid.
         """
-        first = self._log.read(self.start_offset, READ_BYTES, self.end_offset)
-        return initial_voters(first.read() if first is not None else b"")
+        first = self._read(self.start_offset, self.end_offset, 1)
+        return initial_voters(first[0][1] if first else b"")
 
-    async def append(self, batches: Iterable[Batch]) -> None:
+    async def append(self, batches: Sequence[Batch]) -> None:
         """Write and flush batches.
 
         After a StorageError nothing of them is in the log, unless it is a StorageFailed.
@@ -131,18 +156,71 @@ class MetadataLog:
         for batch in batches:
             data = memoryview(self._encoded(batch))
             self._log.stage(data, read_header(data))
-        self._log.write()
+        with self._reporting_damage():
+            self._log.write()
+        for batch in batches:
+            self._note_epoch(batch.base_offset, batch.epoch)
         point = self._log.begin_flush()
         await self._files.flush(point.files)
         self._log.flushed(point)
 
     async def truncate(self, offset: int) -> None:
         """Delete the records from `offset` on, durably."""
-        self._log.truncate_to(offset)
+        with self._reporting_damage():
+            self._log.truncate_to(offset)
+        self._epochs = [each for each in self._epochs if each[0] < self.end_offset]
 
     def close(self) -> None:
         """Flush and close the files of the log."""
         self._log.close(sync=True)
+
+    def _read(
+        self, start_offset: int, end_offset: int, max_batches: int | None = None
+    ) -> list[tuple[BatchHeader, memoryview]]:
+        """Return checked batches from the one with `start_offset` on; none only at the end."""
+        if start_offset >= min(end_offset, self.end_offset):
+            return []
+        found: list[tuple[BatchHeader, memoryview]] = []
+        offset = start_offset
+        with self._reporting_damage():
+            part = self._log.read(start_offset, READ_BYTES, end_offset)
+            try:
+                for view in islice(iterate_batches(part.read() if part else b""), max_batches):
+                    header = read_header(view)
+                    is_next = header.base_offset == offset or (
+                        not found and 0 <= header.base_offset < offset < header.next_offset
+                    )
+                    if not (is_next and self._is_intact(header, view)):
+                        raise self._damage_at(offset)
+                    found.append((header, view))
+                    offset = header.next_offset
+            except ProtocolError as error:
+                raise self._damage_at(offset) from error
+            if not found:
+                raise self._damage_at(offset)
+        return found
+
+    def _is_intact(self, header: BatchHeader, view: memoryview) -> bool:
+        index = bisect_right(self._epochs, (header.base_offset, inf)) - 1
+        has_epoch = header.partition_leader_epoch == self._epochs[index][1]
+        return has_epoch and header.magic == MAGIC and crc_matches(view, header)
+
+    def _damage_at(self, offset: int) -> CorruptLog:
+        begun = [each for each in self._log.segments if each.base_offset <= offset]
+        path = begun[-1].path("log") if begun else self.directory
+        return CorruptLog(path, 0, f"the batch with offset {offset} is damaged or missing")
+
+    @contextmanager
+    def _reporting_damage(self) -> Generator[None]:
+        try:
+            yield
+        except CorruptLog as error:
+            self.on_damage(error)
+            raise
+
+    def _note_epoch(self, base_offset: int, epoch: int) -> None:
+        if not self._epochs or epoch != self.last_epoch:
+            self._epochs.append((base_offset, epoch))
 
     def _encoded(self, batch: Batch) -> bytes | bytearray:
         """Return the bytes of a batch: as fetched, or encoded now if this node created it."""

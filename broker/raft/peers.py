@@ -84,6 +84,11 @@ class QuorumConfig:
         """Return whether this node has neither --voters nor --join: it accepts no other nodes."""
         return not self.join and not self.voters
 
+    @property
+    def is_replaceable(self) -> bool:
+        """Return whether the other nodes can elect a controller if this one loses its metadata."""
+        return bool(self.join) or len(self.voters) > majority_of(len(self.voters))
+
     def check_initial_voters(self, initial_voters: Collection[int]) -> None:
         """Raise ForeignDirectory if other voters than the configured ones created this node's log.
 

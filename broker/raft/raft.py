@@ -49,8 +49,8 @@ All other nodes are *observers*: they follow, and do not count for a majority.
 Not implemented: other ids of voters, a leader that transfers its role before it stops (the others
 notice after one or two seconds), and leases, which reads with guaranteed current data would need.
 Other records than those of `voters` are opaque here. The code that reads them verifies their
-checksums, and stops the node if a committed record is damaged: without this record the node would
-contradict the others.
+checksums, and takes the node out of the quorum if a record is damaged: without this record the node
+would contradict the others.
 """
 
 from collections import deque

@@ -13,9 +13,9 @@ from minikafka.broker.log.checkpoints import CorruptCheckpoint
 from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.raft import metadata_log
-from minikafka.broker.raft.driver import QUORUM_STATE
 from minikafka.broker.raft.link import ControllerUnavailable
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
+from minikafka.broker.raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
 from minikafka.broker.raft.raft import Raft
 from minikafka.protocol.control import Done, Heartbeat, Refused
 from minikafka.protocol.errors import ErrorCode
@@ -183,6 +183,7 @@ async def test_each_voter_is_pinned_to_its_disk(tmp_path: Path) -> None:
         for file in (follower.data_dir / METADATA_DIRECTORY).iterdir():
             file.unlink()
         (follower.data_dir / QUORUM_STATE).unlink()
+        (follower.data_dir / QUORUM_MANIFEST).unlink()
         follower.confirmed = Confirmed()
         follower.members = replace(follower.members, directory_id="another disk")
         await follower.start()
@@ -294,6 +295,7 @@ async def test_a_vote_that_cannot_be_read_is_one_clear_error(tmp_path: Path) -> 
         follower, _ = await others(nodes)
         await follower.kill()
         (follower.data_dir / QUORUM_STATE).write_bytes(b"{}")
+        (follower.data_dir / QUORUM_MANIFEST).unlink()
         with pytest.raises(CorruptCheckpoint, match=rf"cannot use .*{QUORUM_STATE}"):
             await follower.start()
 

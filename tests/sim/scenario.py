@@ -1,0 +1,94 @@
+"""A simulated cluster without clients and random faults, which a test drives step by step.
+
+async def story(world): ...
+Scenario(nodes=3).play(story)
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from minikafka.client.admin import AdminClient, NewTopic
+from minikafka.client.producer import Producer
+
+from .machine import EPOCH_MS, Machine
+from .setup import Setup
+from .world import CHECK_EVERY_S, START_S, World
+
+DATA_DIR = "/srv/minikafka"
+
+
+class Scenario(World):
+    """Runs a story while `watch` checks the invariants."""
+
+    def __init__(self, nodes: int, observers: int = 0, seed: int = 1, **setup: Any) -> None:
+        super().__init__(
+            Setup(seed, nodes, producers=0, readers=0, members=0, observers=observers, **setup)
+        )
+
+    def play(self, story: Callable[["Scenario"], Awaitable[None]]) -> None:
+        """Start all nodes, run the story, and fail at any violation."""
+        self._story = story
+        violations = self.run().violations
+        assert not violations, "\n".join(violations)
+
+    async def _main(self) -> None:
+        await self.until(lambda: all(each.is_ready for each in self.machines))
+        await self._as_client(self._story(self))
+
+    async def until(self, condition: Callable[[], Any]) -> None:
+        """Start the nodes that are off, and wait for a condition."""
+        await self._until(condition, "the condition of the story", START_S)
+
+    async def heal(self) -> None:
+        """Wait until all nodes run, vote and are in sync."""
+        await self.until(
+            lambda: self._is_healthy() and all(map(self.watch.has_recovered, self.machines))
+        )
+
+    async def stop(self, machine: Machine) -> None:
+        """Shut a node down cleanly."""
+        machine.stop()
+        while machine.is_on:
+            await _pause()
+
+    @property
+    def controller(self) -> Machine:
+        """The machine of the active controller."""
+        return next(each for each in self.machines if each.node._controller.is_active)
+
+    @property
+    def follower(self) -> Machine:
+        """The machine of another voter."""
+        return next(each for each in self.machines if each is not self.controller)
+
+    def admin(self) -> AdminClient:
+        """Return a client for `async with`."""
+        return AdminClient(**self._client_options("admin"))
+
+    def producer(self, **options: Any) -> Producer:
+        """Return a client for `async with`."""
+        return Producer(**self._client_options("producer"), **options)
+
+    async def create(self, topic: NewTopic) -> None:
+        """Create a topic, and wait until all running nodes know it."""
+        await self._prepare(lambda admin: admin.create_topics([topic]))
+        images = [each.node._controller.image for each in self.machines if each.is_ready]
+        while not all(topic.name in each.topics for each in images):
+            await _pause()
+
+    async def write(self, topic: str, partitions: int, value: bytes) -> None:
+        """Write one record to each partition."""
+        async with self.producer() as producer:
+            for index in range(partitions):
+                await producer.send_and_wait(topic, value, partition=index, timestamp_ms=EPOCH_MS)
+
+    async def read(self, topic: str, partitions: int) -> list[bytes]:
+        """Return the values of all records of a topic."""
+        return [
+            each.value for each in await self._read_topic(topic, partitions, "read_uncommitted")
+        ]
+
+
+async def _pause() -> None:
+    await asyncio.sleep(CHECK_EVERY_S)
