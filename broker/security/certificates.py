@@ -100,6 +100,19 @@ def validity(certificate: bytes, authority: bytes) -> Validity | None:
     return Validity(hosts, found.not_valid_before_utc, found.not_valid_after_utc)
 
 
+def has_key(keystore: bytes) -> bool:
+    """Return whether the key in a text can sign for the first certificate in it."""
+    try:
+        key = serialization.load_pem_private_key(keystore, None)
+        if isinstance(key, ec.EllipticCurvePrivateKey):  # Its stored public part proves nothing.
+            key = ec.derive_private_key(key.private_numbers().private_value, key.curve)
+        return key.public_key() == x509.load_pem_x509_certificate(keystore).public_key()
+    except TypeError:
+        return True  # It is encrypted, and checked when the listener loads it.
+    except (ValueError, UnsupportedAlgorithm):
+        return False
+
+
 def normal_host(host: str) -> str:
     """Return a name or an IP address as a certificate has it; raises ValueError."""
     try:

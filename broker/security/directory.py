@@ -56,6 +56,10 @@ class SecurityDirectory:
         """Create the authority, the cluster secret and the first user, unless they exist."""
         if self.is_complete:
             return
+        if os.path.exists(self.keystore):
+            log.warning(
+                "%s is missing: creating a new authority, which all clients need", self.authority
+            )
         for path, start in ((self.cluster_secret, ""), (self.first_user, f"{FIRST_USER}:")):
             if not os.path.exists(path):
                 _write(path, f"{start}{secrets.token_hex(SECRET_BYTES)}\n".encode())
@@ -98,7 +102,10 @@ class SecurityDirectory:
             try:
                 node = certificates.issue(authority, hosts, self._now())
             except ValueError as error:
-                raise ConfigError(f"{self.path}: cannot issue a certificate: {error}") from None
+                raise ConfigError(
+                    f"{self.path}: cannot issue a certificate: {error}; restore ca.pem and ca.key, "
+                    "or remove ca.pem to create a new authority, which all nodes and clients need"
+                ) from None
             _write(keystore, node.key + node.certificate)
 
     def _problem(self, keystore: Path, hosts: Collection[str], time_left: timedelta) -> str:
@@ -112,6 +119,8 @@ class SecurityDirectory:
         found = certificates.validity(_read(keystore), _read(self.authority))
         if found is None:
             return f"has no certificate from the authority in {self.authority.name}"
+        if not certificates.has_key(_read(keystore)):
+            return "has a damaged key"
         wanted -= {each for each in wanted if f"*.{each.partition('.')[2]}" in found.hosts}
         if missing := wanted - found.hosts:
             return f"is not valid for {', '.join(sorted(missing))}"

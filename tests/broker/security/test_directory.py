@@ -114,6 +114,25 @@ def test_a_damaged_authority_is_reported(files: SecurityDirectory, name: str):
         files.certify(["other.example"])
 
 
+def test_a_damaged_key_of_the_node_is_replaced_or_reported(files, tmp_path: Path):
+    other = SecurityDirectory(tmp_path / "other")
+    files.equip(other, [])
+    for each in (files, other):
+        data = bytearray(each.keystore.read_bytes())
+        data[90] = ord("A" if data[90] != ord("A") else "B")  # Within the private number.
+        each.keystore.write_bytes(data)
+    files.certify([])
+    shake_hands(files, files.authority, "localhost")
+    with pytest.raises(ConfigError, match=r"node\.pem has a damaged key"):
+        other.certify([])
+
+
+def test_a_missing_authority_is_not_replaced_silently(files, caplog):
+    files.authority.unlink()
+    files.create()
+    assert f"{files.authority} is missing" in caplog.text
+
+
 def test_both_files_for_clients_keep_any_password(files: SecurityDirectory):
     settings = client_settings("a:1", str(files.authority), "me", 'a"b\\c 암호')
     files.write_settings(settings)
