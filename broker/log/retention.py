@@ -64,6 +64,8 @@ def count_deletable(
     closed = min(committed, len(segments) - 1)
     while count < closed and segments[count + 1].base_offset <= log_start_offset:
         count += 1
+    if count == committed - 1 and segments[count].next_offset <= log_start_offset:
+        count += 1  # The active segment may be all that fills a small volume.
     if retention.retention_bytes != UNLIMITED:
         surplus_bytes = sum(one.size_bytes for one in segments[count:]) - retention.retention_bytes
         while count < committed and surplus_bytes >= segments[count].size_bytes:

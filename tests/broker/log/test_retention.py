@@ -74,9 +74,9 @@ def test_with_retention_bytes_of_zero_all_segments_are_deleted():
     assert count(pieces((50, 0), (50, 0)), Retention(retention_bytes=0)) == 2
 
 
-@pytest.mark.parametrize(("log_start", "deleted"), [(0, 0), (9, 0), (10, 1), (25, 2), (30, 2)])
+@pytest.mark.parametrize(("log_start", "deleted"), [(0, 0), (9, 0), (10, 1), (29, 2), (30, 3)])
 def test_segments_below_the_log_start_are_always_deleted(log_start, deleted):
-    """Except the active segment, even if the log start is at its end."""
+    """Also the active segment, if the log start is at its end."""
     assert count(pieces(*[(10, 0)] * 3), Retention(), log_start) == deleted
 
 
