@@ -27,6 +27,7 @@ FAILED_FLUSH = (
 )
 LOG_FAULTS = "tests/sim/test_faults.py::test_a_log_survives_the_failure_of_every_call"
 FSYNC_FAILS = f"{LOG_FAULTS}[fsync-EIO-fsync]"
+NODE_FILES = "tests/sim/test_node_files.py"
 IN_SYNC = "tests/broker/replica/test_in_sync.py"
 STORE = "tests/broker/replica/test_store.py"
 TRANSACTIONS = "tests/broker/replica/test_transactions.py"
@@ -151,6 +152,13 @@ MUTATIONS = (
         "min(self.high_watermark, recovery_point)",
         "self.high_watermark",
         OS_STATES,
+    ),
+    _mutation(
+        "a voter forgets the end of its metadata log",
+        "broker/raft/driver.py",
+        "self._state.after_append(self._log)",
+        "pass",
+        f"{NODE_FILES}::test_a_voter_that_lost_a_committed_record_elects_no_controller_without_it",
     ),
     Mutation(
         "clean marker deleted late",

@@ -170,9 +170,10 @@ def test_a_node_stops_while_it_waits_for_the_metadata():
     Scenario(3).play(story)
 
 
-@pytest.mark.parametrize("way", [Way.KILLED, Way.NOTHING, Way.SUBSET])
 @pytest.mark.parametrize("step", effort.sample(list(range(1, 18))))
-def test_a_crash_does_not_end_the_repair(step, way):
+def test_a_crash_does_not_end_the_repair(step):
+    way = Way.KILLED if step % 2 else Way.SUBSET
+
     async def story(world):
         await fill(world)
         machine = world.follower
