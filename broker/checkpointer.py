@@ -1,8 +1,8 @@
 """Saves how far the logs of a node are flushed and committed: regularly, and at a shutdown.
 
 The next start reads a log only from its checkpoint on, and refuses a log that ends before it. Each
-regular checkpoint also tries again to open the partitions for which the disk was too full, and
-forgets idle producers.
+regular checkpoint also tries again to open the partitions for which the disk was too full, fills
+the reserve of disk space, and forgets idle producers.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from .controller.configs import LiveConfig
 from .controller.controller import Controller
-from .log.files import StorageError, StorageFailed
+from .log.files import DiskFull, StorageError, StorageFailed
 from .log.offset_checkpoints import LogName, OffsetCheckpoints
 from .log.recovery import Confirmed
 from .process import ExpirationClock
@@ -74,6 +74,9 @@ class Checkpointer:
             self._replica_host.retry_unavailable()
             await self._store.save_epochs(self._replicas.partitions.values())
             await self.save()
+            if (reserve := self._replicas.files.reserve) is not None:
+                with suppress(DiskFull):
+                    reserve.fill()
         except StorageFailed as error:
             self._fail(error)
         except StorageError as error:

@@ -1,7 +1,7 @@
 """The parts of a node that exist only in a cluster: registration, heartbeats, and replication.
 
-    BrokerSession          registers this broker and sends heartbeats, except while the disk is too
-                           full for new metadata. Each response gives the node a lease; when it
+    BrokerSession          registers this broker and sends heartbeats, with a pause if the disk is
+                           too full for new metadata. Each response gives the node a lease; when it
                            ends, `ReplicaManager` stops leading partitions
     ReplicaFetcher         fetches the partitions that this node follows
     IsrChanges             asks the controller for the ISRs that the leaders on this node propose
@@ -109,6 +109,8 @@ class BrokerSession:
         self._is_answered = False
         """Whether the controller has responded to the last request."""
         self._last_response_s = 0.0
+        self._lacked_offset, self._silent_until_s = 0, 0.0
+        """The end of the committed metadata that did not fit, and of the pause that followed."""
         self._heartbeats: asyncio.Task[None] | None = None
 
     @property
@@ -186,12 +188,26 @@ class BrokerSession:
     async def _send_heartbeats(self) -> None:
         try:
             while True:
-                # Without new metadata, this broker cannot lead. Others take over if it is silent.
-                if self._is_leaving.is_set() or not self._controller.lacks_space:
+                if self._is_leaving.is_set() or not self._is_silent():
                     await self._send_heartbeat()
                 await self._wait_for_next_heartbeat()
         except BrokerIdTaken as taken:
             self._on_replaced(taken)
+
+    def _is_silent(self) -> bool:
+        """Return whether to skip a heartbeat, so that brokers with current metadata take over.
+
+        The pause lasts a little longer than a session. If the controller could not fence this
+        broker by then, most disks are full, and the broker goes on serving reads. A fenced broker
+        stays fenced, because its heartbeats show that it has not caught up.
+        """
+        if not self._controller.lacks_space:
+            return False
+        now_s, config = asyncio.get_running_loop().time(), self._config
+        if (offset := self._controller.quorum.leader_high_watermark) > self._lacked_offset:
+            pause_ms = config.broker_session_timeout_ms + config.broker_heartbeat_interval_ms
+            self._lacked_offset, self._silent_until_s = offset, now_s + pause_ms / 1000
+        return now_s < self._silent_until_s
 
     async def _wait_for_next_heartbeat(self) -> None:
         """Wait until the next heartbeat is due, at most until this broker begins to leave."""

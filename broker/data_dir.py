@@ -5,6 +5,7 @@
     the checkpoints        which records the logs must contain (`log/offset_checkpoints.py`)
     the clean marker       written last at a clean shutdown, deleted before a partition is opened
     the note of the run    the flush mode, boot and release of the last run (`log/last_run.py`)
+    reserved-space         room for these files on a full volume (`log/reserve.py`)
     security/              the files of `--secure` (`security/directory.py`)
 
 A node that was started alone writes `meta.properties` when its cluster is created. A node of a
@@ -25,8 +26,9 @@ from .kafka_directory import refuse_kafka_directory
 from .log import checkpoints, last_run, unflushed
 from .log.checkpoints import CorruptCheckpoint, MetaProperties
 from .log.deletion import free_name
-from .log.files import File, Files, StorageError
+from .log.files import DiskFull, File, Files, StorageError
 from .log.offset_checkpoints import OffsetCheckpoints
+from .log.reserve import Reserve
 from .raft.metadata_log import METADATA_DIRECTORY, METADATA_LOG
 from .raft.peers import ForeignDirectory
 from .raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
@@ -73,6 +75,7 @@ class DataDir:
                 f"{error}; if you cannot change that, choose another directory with --data-dir"
             ) from error
         self.identity = DataDirIdentity(files, path, node_id, cluster_id)
+        files.reserve = Reserve(files, path, f"{path}/{METADATA_DIRECTORY}")
         self._marker_epoch = checkpoints.read_clean_shutdown(files, path)
         self.checkpoints = OffsetCheckpoints(files, path)
         if not self.is_clean and not last_run.exists(files, path):
@@ -118,7 +121,12 @@ class DataDir:
         """Replace the note of the last run by that of this run."""
         release = "" if is_of_other_release else SOFTWARE_VERSION
         run = last_run.LastRun(flush, self._files.boot_id(), release)
-        last_run.save(self._files, self._path, run)
+        before = last_run.load(self._files, self._path)
+        try:
+            last_run.save(self._files, self._path, run)
+        except DiskFull:
+            if flush != "fsync" and before.flush == "fsync":
+                raise  # In all other cases, the old note promises no more than the new one.
 
     def forget_run(self) -> None:
         """Delete the note of the run, if possible: after a disk failure, records may be lost."""
@@ -134,6 +142,7 @@ class DataDir:
     def unlock(self) -> None:
         """Let another process use the directory."""
         if self._lock is not None:
+            self._files.reserve = None
             self._lock.close()
 
 

@@ -30,6 +30,7 @@ starts again in the same process.
 import asyncio
 import logging
 from collections.abc import Coroutine
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from random import Random, SystemRandom
@@ -62,7 +63,7 @@ from .handlers.context import Context
 from .handlers.forwarding import answer_forwarded
 from .installation import how_to_install
 from .log import checkpoints
-from .log.files import CorruptLog, Files, StorageError, StorageFailed
+from .log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
 from .log.log import FlushMode
 from .network.control_port import ControlContext, ControlServer
 from .network.server import Server
@@ -569,7 +570,8 @@ class Node:
         # A partition that could not be opened still has the derived files of the other release.
         self._store.is_foreign &= bool(self._replicas.unserved)
         self._dir.note_run(self.config.flush, is_of_other_release=self._store.is_foreign)
-        await self._checkpointer.save()
+        with suppress(DiskFull):  # The regular checkpoints try again, and log it.
+            await self._checkpointer.save()
         if self.stopping.done():
             raise NodeError(f"data directory {self.data_dir}: {self.stopping.result()}")
 

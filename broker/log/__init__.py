@@ -24,5 +24,6 @@ repair              removes damage from a log: `minikafka log repair`
 salvage             replaces damaged batches by empty ones: `minikafka log repair --skip`
 recompression       rewrites lz4 batches that Java cannot read: `minikafka log recompress`
 
+reserve             keeps space for the node's own files on a full volume
 files               the only access to the file system
 """

@@ -14,6 +14,7 @@ The node creates one `Files` object, and all parts of the broker use it:
     write_atomically              temporary file, fsync, rename, fsync of the directory: after a
                                   power failure the file has the old or the new content
     write_temporary               the first of these steps, for callers that flush many files
+    with_reserve                  repeats a write that does not fit with space from the `reserve`
     fsync_directory               makes creations, renames and removals in a directory durable
     lock                          an exclusive lock that ends with the process
     in_background                 runs a job in a thread: for deletions, whose time grows with the
@@ -49,10 +50,13 @@ import os
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from threading import Lock, Thread
-from typing import Any, NoReturn, TypeAlias
+from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias, TypeVar
 
 from ...protocol.primitives import Buffer
 from ..process import descriptors_for_logs
+
+if TYPE_CHECKING:
+    from .reserve import Reserve
 
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600
@@ -72,6 +76,7 @@ _FULL_ERRORS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 _SHORTAGE_ERRORS = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM})
 _UNSUPPORTED_ERRORS = frozenset({errno.ENOTSUP, errno.ENOTTY, errno.EINVAL})
 
+Result = TypeVar("Result")
 Flush: TypeAlias = Callable[[int], None]
 """Flushes the file with this descriptor to the disk."""
 
@@ -159,7 +164,7 @@ SYSTEM_CALLS = SystemCalls()
 class File:
     """An open file, which can be appended to, read at any position, and truncated."""
 
-    __slots__ = ("_calls", "_descriptor", "has_failed", "path", "size_bytes")
+    __slots__ = ("_calls", "_descriptor", "has_failed", "path", "reserve", "size_bytes")
 
     def __init__(self, path: str, descriptor: int, calls: SystemCalls = SYSTEM_CALLS) -> None:
         self.path = path
@@ -168,9 +173,13 @@ class File:
         self.size_bytes = calls.fstat(descriptor).st_size
         self.has_failed = False
         """Whether a read has failed, or has found fewer bytes than the file should have."""
+        self.reserve: Reserve | None = None
+        """Must be whole before this file may grow."""
 
     def append(self, chunks: Sequence[Buffer]) -> None:
         """Append all `chunks`, or raise StorageError and append none."""
+        if self.reserve is not None and self.reserve.is_short:
+            self.reserve.fill()
         size_bytes, writev = sum(map(len, chunks)), self._calls.writev
         try:
             written_bytes = writev(self._descriptor, chunks[:MAX_CHUNKS])
@@ -237,6 +246,10 @@ class File:
 class Files:
     """Access to the file system. The module describes the methods and their guarantees."""
 
+    reserve: "Reserve | None" = None
+    """The reserve of the data directory, while a node has locked it."""
+    reserve_bytes = 1 << 20
+
     def __init__(self, calls: SystemCalls = SYSTEM_CALLS) -> None:
         self._calls = calls
         self._executor = ThreadPoolExecutor(FLUSH_THREADS, thread_name_prefix="flush")
@@ -247,11 +260,14 @@ class Files:
         """Open the file at `path` for reading and appending."""
         flags = _OPEN_FLAGS | os.O_CREAT if create else _OPEN_FLAGS
         try:
-            return File(path, self._calls.open(path, flags, FILE_MODE), self._calls)
+            file = File(path, self._calls.open(path, flags, FILE_MODE), self._calls)
         except FileNotFoundError:
             raise
         except OSError as error:
             raise storage_error(error, f"cannot open {path}") from error
+        if self.reserve is not None and self.reserve.precedes(path):
+            file.reserve = self.reserve
+        return file
 
     def exists(self, path: str) -> bool:
         """Return whether a file or directory exists at `path`."""
@@ -352,10 +368,18 @@ class Files:
 
     def write_temporary(self, path: str, data: Buffer) -> File:
         """Write `data` to a temporary file, which the caller flushes and renames to `path`."""
-        temporary = self.open(path + TEMPORARY_ENDING, create=True)
-        temporary.truncate(0)
-        temporary.append([data])
-        return temporary
+
+        def write() -> File:
+            temporary = self.open(path + TEMPORARY_ENDING, create=True)
+            temporary.truncate(0)
+            temporary.append([data])
+            return temporary
+
+        return self.with_reserve(path, write)
+
+    def with_reserve(self, path: str, write: Callable[[], Result]) -> Result:
+        """Call `write`, which writes the file at `path` or raises DiskFull without any effect."""
+        return write() if self.reserve is None else self.reserve.use(path, write)
 
     def fsync_directory(self, path: str) -> None:
         """Make creations, renames and removals in the directory durable."""

@@ -153,11 +153,15 @@ class MetadataLog:
 
         After a StorageError nothing of them is in the log, unless it is a StorageFailed.
         """
-        for batch in batches:
-            data = memoryview(self._encoded(batch))
-            self._log.stage(data, read_header(data))
-        with self._reporting_damage():
+        encoded = [memoryview(self._encoded(batch)) for batch in batches]
+
+        def write() -> None:
+            for data in encoded:
+                self._log.stage(data, read_header(data))
             self._log.write()
+
+        with self._reporting_damage():
+            self._files.with_reserve(self._log.segments[-1].path("log"), write)
         for batch in batches:
             self._note_epoch(batch.base_offset, batch.epoch)
         point = self._log.begin_flush()

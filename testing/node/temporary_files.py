@@ -17,6 +17,8 @@ class TemporaryFiles(Files):
     deletes files would compete with the event loop.
     """
 
+    reserve_bytes = 0
+
     def __init__(self, calls: ReplaceableCalls) -> None:
         super().__init__(calls)
         self._replaceable = calls

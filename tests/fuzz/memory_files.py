@@ -47,6 +47,8 @@ class MemoryFile(File):
 class MemoryFiles(Files):
     """A directory tree of paths and contents."""
 
+    reserve_bytes = 0
+
     def __init__(self, contents: dict[str, bytes] | None = None) -> None:
         self.contents = {path: bytearray(data) for path, data in (contents or {}).items()}
 

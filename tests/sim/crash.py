@@ -95,7 +95,7 @@ def crash(disk: SimulatedDisk, way: Way, random: Random) -> SimulatedDisk:
         return _fork(disk)
     outcomes = Outcomes(way, random, disk.operations)
     found = SimulatedDisk(_directory_after(disk.root, outcomes))
-    found.boot = disk.boot + 1
+    found.boot, found.capacity_bytes = disk.boot + 1, disk.capacity_bytes
     return found
 
 
@@ -132,6 +132,7 @@ def _fork(disk: SimulatedDisk) -> SimulatedDisk:
     copies: dict[int, FileNode | DirectoryNode] = {}
     forked = SimulatedDisk(_copy(disk.root, copies))  # type: ignore[arg-type]
     forked.operations, forked.boot = disk.operations, disk.boot
+    forked.capacity_bytes = disk.capacity_bytes
     return forked
 
 

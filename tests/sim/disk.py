@@ -26,6 +26,8 @@ from minikafka.protocol.primitives import Buffer
 
 from .faults import ANY, NO_FAULT, Fault
 
+BLOCK_BYTES = 4096
+
 
 class Write(NamedTuple):
     """Bytes written at the end of a file; the broker only appends to files."""
@@ -175,6 +177,8 @@ class SimulatedDisk:
         self.boot = 0
         """The number of crashes with a power failure so far."""
         self.fault: Fault = NO_FAULT
+        self.capacity_bytes: int | None = None
+        """The size of the volume; None for an endless one."""
         self.on_operation: Callable[[], None] = _nothing
         self.operations = 0
         self.max_operations = 1 << 62
@@ -244,6 +248,11 @@ class SimulatedDisk:
         if allowed is not None:
             data = data[:allowed]
         node = self._file(descriptor)
+        if self.capacity_bytes is not None and data:
+            free_bytes = self.capacity_bytes - self.used_bytes() + -len(node.content) % BLOCK_BYTES
+            if free_bytes <= 0:
+                raise _error(errno.ENOSPC, "")
+            data = data[:free_bytes]
         content = node.written()
         if data:
             node.pending.append(Write(self.operations, len(content), data))
@@ -404,6 +413,11 @@ class SimulatedDisk:
         if self.operations > self.max_operations:
             raise TooManyOperations(f"more than {self.max_operations} operations")
         self.on_operation()
+
+    def used_bytes(self) -> int:
+        """Return the size of all files, in whole blocks."""
+        sizes = (len(node.content) for _, node in walk(self.root) if isinstance(node, FileNode))
+        return sum(size + -size % BLOCK_BYTES for size in sizes)
 
     def tree(self) -> dict[str, bytes | None]:
         """Return the content of each path, None for a directory, as a process reads it."""

@@ -32,6 +32,8 @@ class SimulatedFiles(Files):
         self._calls = disk  # type: ignore[assignment] # it has the methods of SystemCalls
         self._failure = None
         self.disk = disk
+        if disk.capacity_bytes is None:  # Copying the reserve would slow down each crash.
+            self.reserve_bytes = 0
         self._random = random
         self._is_instant = is_instant
         self._is_held = False
@@ -51,7 +53,9 @@ class SimulatedFiles(Files):
         return self._clock.now_ms() if self._clock is not None else 0
 
     def volume_space(self, path: str) -> tuple[int, int]:
-        """Return a volume with enough free space."""
+        """Return the space of the disk; an endless one always has enough."""
+        if (capacity_bytes := self.disk.capacity_bytes) is not None:
+            return capacity_bytes, capacity_bytes - self.disk.used_bytes()
         return 1 << 40, 1 << 39
 
     async def flush(self, files: Sequence[File | str]) -> None:

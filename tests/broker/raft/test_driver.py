@@ -265,12 +265,14 @@ async def test_a_torn_write_is_truncated_and_fetched_again(tmp_path: Path) -> No
         await nodes.settle()
         follower.confirmed = follower.controller.confirmed
         confirmed = follower.controller.confirmed
+        manifest = (follower.data_dir / QUORUM_MANIFEST).read_bytes()
         await leader.controller.submit(reserving(1))
         await nodes.settle()
         await follower.kill()
         follower.confirmed = confirmed
         path = follower.data_dir / METADATA_DIRECTORY / f"{0:020d}.log"
         path.write_bytes(path.read_bytes()[:-5])
+        (follower.data_dir / QUORUM_MANIFEST).write_bytes(manifest)
         await follower.start()
         await nodes.settle()
         assert log_bytes(follower) == log_bytes(leader)
