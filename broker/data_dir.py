@@ -62,6 +62,7 @@ class DataDir:
         self._files = files
         self._path = path
         self._lock: File | None = None
+        self._run: last_run.LastRun | None = None
 
     def open(self, node_id: int, cluster_id: str) -> None:
         """Lock the directory and load its checkpoints; raises CannotLock and ForeignDirectory."""
@@ -120,7 +121,7 @@ class DataDir:
     def note_run(self, flush: str, *, is_of_other_release: bool) -> None:
         """Replace the note of the last run by that of this run."""
         release = "" if is_of_other_release else SOFTWARE_VERSION
-        run = last_run.LastRun(flush, self._files.boot_id(), release)
+        run = self._run = last_run.LastRun(flush, self._files.boot_id(), release)
         before = last_run.load(self._files, self._path)
         try:
             last_run.save(self._files, self._path, run)
@@ -128,8 +129,21 @@ class DataDir:
             if flush != "fsync" and before.flush == "fsync":
                 raise  # In all other cases, the old note promises no more than the new one.
 
+    def restore_files(self) -> list[str]:
+        """Write the files again that have changed under the running node; return their paths."""
+        files, lock_path = self._files, f"{self._path}/{LOCK_FILE}"
+        restored = self.identity.restore()
+        if not files.exists(lock_path):
+            self._lock = files.lock(lock_path)
+            restored.append(lock_path)
+        if self._run is not None and last_run.load(files, self._path) != self._run:
+            last_run.save(files, self._path, self._run)
+            restored.append(f"{self._path}/{last_run.LAST_RUN}")
+        return restored
+
     def forget_run(self) -> None:
         """Delete the note of the run, if possible: after a disk failure, records may be lost."""
+        self._run = None
         if self._lock is not None:  # Otherwise, the directory may belong to another process.
             with suppress(StorageError):
                 last_run.remove(self._files, self._path)
@@ -219,6 +233,17 @@ class DataDirIdentity:
             self._save(cluster_id, random.randbytes(DIRECTORY_ID_BYTES))
         elif not self.cluster_id:
             self._save(cluster_id, self._saved.directory_id)
+
+    def restore(self) -> list[str]:
+        """Write the file again if its ids have changed; return its path in that case."""
+        if self._saved is None:
+            return []
+        with suppress(CorruptCheckpoint):
+            found = checkpoints.load(self._files, self._path, checkpoints.decode_meta_properties)
+            if found == self._saved:
+                return []
+        self._save(self._saved.cluster_id, self._saved.directory_id)
+        return [self._path]
 
     def _save(self, cluster_id: str, directory_id: bytes) -> None:
         self._saved = MetaProperties(cluster_id, self.node_id, directory_id)

@@ -29,7 +29,7 @@ starts again in the same process.
 
 import asyncio
 import logging
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Generator
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -96,7 +96,7 @@ if TYPE_CHECKING:
 _DAMAGED = (CorruptLog, checkpoints.CorruptCheckpoint, UnknownRecord)
 _UNUSABLE = (StorageError, ForeignDirectory, OSError, RaftError, *_DAMAGED)
 """The errors that mean that a file in the data directory cannot be used."""
-MAX_RESTARTS = 10
+MAX_REPAIRS = 10
 """A process that finds damage in its metadata log more often exits: its disk is failing."""
 
 log = logging.getLogger("minikafka.node")
@@ -133,7 +133,8 @@ class Node:
         """Damage that was found in the open metadata log, until the log is set aside."""
         self._restarting: asyncio.Task[bool] | None = None
         """Stops and starts all parts after such damage; the result says whether they run."""
-        self._restarts = 0
+        self._repairs = 0
+        """How often this process has set its metadata aside."""
         self._forget_parts()
 
     def _forget_parts(self) -> None:
@@ -242,12 +243,11 @@ class Node:
             self.fail(failure)
         elif not self._quorum_config().is_replaceable:
             self.fail(NodeError(f"{failure}; {REMEDY}"))
-        elif self._restarts >= MAX_RESTARTS and self._damage is None:
-            self.fail(NodeError(f"{failure}; after {MAX_RESTARTS} repairs, replace the disk"))
+        elif self._repairs >= MAX_REPAIRS and self._damage is None:
+            self.fail(NodeError(f"{failure}; after {MAX_REPAIRS} repairs, replace the disk"))
         elif self._damage is None and not self.stopping.done():
             log.error("%s; the node stops serving, and repairs its metadata", failure)
             self._damage = failure
-            self._restarts += 1
             self._control.close()
             if self._starting is not None:
                 self._starting.cancel()
@@ -340,6 +340,7 @@ class Node:
                 error,
                 self._dir.set_metadata_aside(self._random),
             )
+            self._repairs += 1
         return self._open_controller()
 
     def _open_controller(self) -> Controller:
@@ -364,6 +365,7 @@ class Node:
         controller.replica_limits.by_broker[node_id] = files.max_open_logs()
         self._producer_ids = ProducerIds(controller, node_id)
         self._replicas = replicas = ReplicaManager(files, self._loop, self.fail)
+        replicas.faults.damaged_replicas = replicas.faults.replaced_replicas = self._repairs
         config = replace(self.config, ignores_case=self._dir.ignores_case())
         self._live = live = LiveConfig(config, controller.image)
         self._store = store = PartitionStore(
@@ -380,6 +382,7 @@ class Node:
         self._housekeeping = Housekeeping(
             lambda: live.config, files, replicas, store, self._expiration_clock
         )
+        self._housekeeping.verify_node = self._verify_own_files
         self._coordinators = self._new_coordinators()
         self._replica_host = ReplicaHost(
             node_id, controller.image, live, store, replicas, self._coordinators, self.fail
@@ -405,6 +408,13 @@ class Node:
         expiration_clock = ExpirationClock(clock)
         clock.before_comparing = expiration_clock.watch
         return expiration_clock
+
+    def _verify_own_files(self) -> Generator[int]:
+        """Check the files of the node as a whole, as steps of the background pass."""
+        yield from self._controller.verify()
+        for path in (*self._dir.restore_files(), *self._controller.quorum.restore_files()):
+            log.warning("wrote %s again, which was damaged, missing or outdated", path)
+            self._store.rebuilt_files += 1
 
     def _new_coordinators(self) -> Coordinators:
         parts = NodeParts(

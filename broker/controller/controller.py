@@ -18,7 +18,7 @@ Not implemented: snapshots. The metadata log is kept from its first record.
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from random import Random
 from typing import Any
@@ -43,7 +43,7 @@ from ..raft.messages import (
     UnknownRecord,
     VoteRequest,
 )
-from ..raft.metadata_log import MetadataLog, is_too_large
+from ..raft.metadata_log import REMEDY, MetadataLog, is_too_large
 from ..raft.peers import CannotJoinCluster, ForeignDirectory, Peers, QuorumConfig
 from ..raft.quorum_state import QuorumState
 from ..raft.records import ControllerElected, MetadataRecord, decode_only
@@ -134,6 +134,7 @@ class Controller:
         self._admitting: dict[int, asyncio.Task[CommandResult]] = {}
         self._waiting: list[asyncio.Future[None]] = []
         self._failure: Exception | None = None
+        self._logged_damage = ""
 
     @staticmethod
     def open(
@@ -165,7 +166,7 @@ class Controller:
             log.close()
             raise
         state.check(log)  # Last: the directory of another cluster or release is not damaged.
-        controller.on_failure, log.on_damage = on_failure, controller._resign_for_good
+        controller.on_failure, log.on_damage = on_failure, controller._on_damage
         return controller
 
     async def start(self) -> None:
@@ -230,6 +231,10 @@ class Controller:
             for record in records:
                 if record.offset >= from_offset:
                     yield epoch, record
+
+    def verify(self) -> Generator[int]:
+        """Check the metadata log, as steps of the background pass; raises CorruptLog."""
+        return self._log.verify()
 
     async def find_deleted_topics(self, topic_ids: Set[bytes]) -> Set[tuple[str, bytes]]:
         """Return the (name, id) of each topic in `topic_ids` that was deleted.
@@ -439,9 +444,7 @@ class Controller:
                 ask_node,
                 cluster_exists=self._cluster_exists and not self._config.is_only_voter,
             )
-        except CorruptLog:
-            return  # The log has reported it.
-        except StorageError as error:
+        except (CorruptLog, StorageError) as error:
             self._fail(error)
 
     async def _execute_queued(self) -> None:
@@ -516,10 +519,8 @@ class Controller:
                 batches = self._log.records(self.committed_offset, self._high_watermark)
                 for epoch, records in batches:
                     await self._apply_batch(epoch, records)
-        except (StorageError, ProtocolError, UnknownRecord) as error:
+        except (CorruptLog, StorageError, ProtocolError, UnknownRecord) as error:
             self._fail(error)
-        except CorruptLog:
-            return  # The log has reported it.
         finally:
             self._applying = None
 
@@ -610,15 +611,24 @@ class Controller:
             if not future.done():
                 future.set_result(None)
 
-    def _resign_for_good(self, damage: CorruptLog) -> None:
-        """Stop voting, leading and following: this node no longer has what it has acknowledged."""
-        self.quorum.resign()
-        self._failure = ControllerUnavailable("the metadata log of this node is damaged")
-        self._on_leader_change()
-        self.on_failure(damage)
+    def _on_damage(self, damage: CorruptLog) -> None:
+        """Stop voting, leading and following: this node no longer has what it has acknowledged.
+
+        A node that the cluster needs continues with its image, because it could not start again.
+        """
+        if self._config.is_replaceable:
+            self.quorum.resign()
+            self._on_leader_change()
+            self._fail(damage)
+        elif str(damage) != self._logged_damage:
+            self._logged_damage = str(damage)
+            log.critical(
+                "%s; this node cannot start again: copy its topics now; %s", damage, REMEDY
+            )
 
     def _fail(self, error: Exception) -> None:
-        self._failure = error
+        is_damage = isinstance(error, CorruptLog)
+        self._failure = ControllerUnavailable(str(error)) if is_damage else error
         self._notify_waiters()
         self.on_failure(error)
 

@@ -10,8 +10,8 @@ After each event, one timer is set to the next deadline of the state machine. A 
 node replaces an unanswered one of the same kind, whose response would no longer count.
 
 If the disk is full, the write has not happened, and the state machine continues. The node exits
-(`on_failure`) if the disk fails, or if committed records would have to be truncated. Damage in the
-log is reported by the log itself, after which the controller calls `resign`.
+(`on_failure`) if the disk fails, or if committed records would have to be truncated. A damaged
+batch is never sent: the log reports it, and the controller calls `resign`.
 """
 
 import asyncio
@@ -254,8 +254,6 @@ class RaftDriver:
         except (RaftError, StorageError, UnknownRecord) as error:
             self._fail(error)
             return
-        except CorruptLog:
-            return
         if (raft.leader_id, raft.epoch, raft.state) != before:
             if before[2] is State.FOLLOWER and raft.state is State.PROSPECTIVE:
                 log.info(
@@ -267,7 +265,7 @@ class RaftDriver:
         self._set_timer(raft.deadline_ms())
 
     def _perform(self, effects: list[Effect]) -> None:
-        while effects:
+        while effects and not self._is_closed:
             effect, *effects = effects
             match effect:
                 case SaveVote() if self.is_only_voter:
@@ -294,9 +292,7 @@ class RaftDriver:
                 case Truncate(offset):
                     await self._state.before_truncation(self._log, offset)
                     await self._log.truncate(offset)
-        except CorruptLog:
-            return
-        except StorageFailed as error:
+        except (CorruptLog, StorageFailed) as error:
             self._fail(error)
         except StorageError as error:
             if self.write_error is None:
@@ -339,7 +335,10 @@ class RaftDriver:
         if handle.done():  # The request was cancelled or timed out.
             return
         if read is not None and isinstance(response, RaftFetchResponse):
-            response = replace(response, batches=self._log.read(*read))
+            try:
+                response = replace(response, batches=self._log.read(*read))
+            except CorruptLog:
+                return  # The log has reported it, and the request times out.
         handle.set_result(response)
 
     def _finish_proposal(self, result: ProposalResult) -> None:

@@ -71,7 +71,9 @@ class MetadataLog:
         self._log = log
         self._clock = clock
         self.on_damage: Callable[[CorruptLog], None] = lambda _: None
-        """Called before any method raises CorruptLog."""
+        """Called, perhaps repeatedly, when a method finds damage."""
+        self._is_damaged = False
+        log.on_damage = self._report
         self._epochs: list[tuple[int, int]] = []
         """(start offset, epoch) of each epoch, in order."""
         offset = 0
@@ -148,6 +150,16 @@ class MetadataLog:
         first = self._read(self.start_offset, self.end_offset, 1)
         return initial_voters(first[0][1] if first else b"")
 
+    def verify(self) -> Generator[int]:
+        """Check all files in steps, and yield the bytes of each; raises CorruptLog."""
+        from ..log.verification import MIN_BATCH_BYTES, Verification  # On use, for a fast start.
+
+        yield from Verification(self._log).of_log()
+        offset = 0  # Only this class knows the epochs.
+        while batches := self._read(offset, self.end_offset, MAX_BATCHES_READ):
+            offset = batches[-1][0].next_offset
+            yield sum(max(len(view), MIN_BATCH_BYTES) for _, view in batches)
+
     async def append(self, batches: Sequence[Batch]) -> None:
         """Write and flush batches.
 
@@ -175,8 +187,11 @@ class MetadataLog:
         self._epochs = [each for each in self._epochs if each[0] < self.end_offset]
 
     def close(self) -> None:
-        """Flush and close the files of the log."""
-        self._log.close(sync=True)
+        """Flush and close the files of the log; those of a damaged log are only closed."""
+        if self._is_damaged:
+            self._log.release_files()
+        else:
+            self._log.close(sync=True)
 
     def _read(
         self, start_offset: int, end_offset: int, max_batches: int | None = None
@@ -219,8 +234,12 @@ class MetadataLog:
         try:
             yield
         except CorruptLog as error:
-            self.on_damage(error)
+            self._report(error)
             raise
+
+    def _report(self, damage: CorruptLog) -> None:
+        self._is_damaged = True
+        self.on_damage(damage)
 
     def _note_epoch(self, base_offset: int, epoch: int) -> None:
         if not self._epochs or epoch != self.last_epoch:

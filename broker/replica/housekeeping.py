@@ -23,7 +23,7 @@ damage.
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Generator, Sequence
 from functools import cached_property
 from itertools import takewhile
 from typing import TYPE_CHECKING
@@ -80,6 +80,8 @@ class Housekeeping:
         self._tasks: list[asyncio.Task[None]] = []
         self._next_warning_s = 0.0
         """When to warn about timestamps in the future again, by `WallClock.steady_s`."""
+        self.verify_node: Callable[[], Generator[int]] | None = None
+        """The steps of the background pass for the files of the node as a whole."""
         self.first_check_ms = FIRST_CHECK_MS
         """Maximum time from `start` to the first check of retention."""
 
@@ -157,7 +159,7 @@ class Housekeeping:
         """The background pass."""
         from .verifier import Verifier  # Imported on use, for a fast start.
 
-        return Verifier(self._config_now, self._replicas, self._store)
+        return Verifier(self._config_now, self._replicas, self._store, self.verify_node)
 
     async def _verify_regularly(self) -> None:
         await asyncio.sleep(FIRST_PASS_MS / 1000)

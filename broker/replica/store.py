@@ -299,15 +299,18 @@ class PartitionStore:
 
     def has_room(self) -> bool:
         """Return whether TRIAL_BYTES can be written. The free space would not show a quota."""
-        path = f"{self._data_dir}/{TRIAL_NAME}"
+        path = f"{self._data_dir}/{TRIAL_NAME}{TEMPORARY_ENDING}"
         try:
-            self._files.write_temporary(path, bytes(TRIAL_BYTES)).close()
+            trial = self._files.open(path, create=True)
+            trial.reserve = self._files.reserve  # Like records, it gets none of that space.
+            trial.append([bytes(TRIAL_BYTES)])
+            trial.close()
         except StorageFailed:
             raise
         except StorageError:
             return False
         finally:
-            self._files.unlink(path + TEMPORARY_ENDING)
+            self._files.unlink(path)
         return True
 
     @property

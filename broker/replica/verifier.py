@@ -30,7 +30,9 @@ class Verifier:
         config_now: Callable[[], BrokerConfig],
         replicas: ReplicaManager,
         store: PartitionStore,
+        verify_node: Callable[[], Generator[int]] | None = None,
     ) -> None:
+        self._verify_node = verify_node
         self._config_now = config_now
         self._replicas = replicas
         self._store = store
@@ -51,8 +53,10 @@ class Verifier:
             await asyncio.sleep(max(began_s + interval_s - self._loop.time(), 0))
 
     async def verify_all(self, *, only_unchecked: bool = False) -> None:
-        """Make one pass over the checkpoints and the replicas."""
+        """Make one pass over the checkpoints, the node's own files and the replicas."""
         await self._run_steps(self._verify_checkpoints(), None)
+        if self._verify_node is not None:
+            await self._run_steps(self._verify_node(), None)
         for partition in list(self._replicas.partitions.values()):
             if not only_unchecked or any(each.unchecked_bytes for each in partition.log.segments):
                 await self._run_steps(self._verify(partition), partition)
@@ -100,4 +104,4 @@ class Verifier:
         except StorageFailed as error:
             self._replicas.on_failure(error)
         except StorageError as error:
-            log.warning("cannot verify %s: %s", owner or "the checkpoints", error)
+            log.warning("cannot verify %s: %s", owner or "the files of the node", error)

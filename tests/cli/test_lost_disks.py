@@ -67,6 +67,23 @@ def cut_the_power(cluster):
         Path(node.data_dir, LAST_RUN).unlink()
 
 
+def test_a_running_node_repairs_its_metadata_log(tmp_path):
+    with Cluster("-c", "log.verify.interval.ms=1000", data_dir=tmp_path) as cluster:
+        cluster.create_topic("orders", 3, replicas=3)
+        write(cluster, VALUES)
+        one = cluster.brokers[1]
+        with Path(one.data_dir, "__cluster_metadata-0", f"{0:020}.log").open("r+b") as file:
+            file.seek(70)
+            file.write(b"damage")
+        block_until(lambda: "has copied the metadata" in one.log)
+        wait_until_in_sync(cluster)
+        cluster.brokers[2].kill()
+        write(cluster, [b"later"])
+        assert_has(cluster, [*VALUES, b"later"])
+        assert one.stop() == 0
+        assert "Traceback" not in one.log
+
+
 def test_after_a_power_failure_an_empty_node_does_not_lead(cluster):
     one, two, three = cluster.brokers.values()
     cut_the_power(cluster)

@@ -11,7 +11,7 @@ from minikafka.client.errors import KafkaError
 from .machine import EPOCH_MS
 from .scenario import DATA_DIR, Scenario
 
-CAPACITY_BYTES = 1_500_000
+CAPACITY_BYTES = 3_000_000
 LONG_S = 70.0
 """Simulated time for several sessions, and two attempts to hand over the controller."""
 

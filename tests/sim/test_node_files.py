@@ -1,12 +1,14 @@
 """Damage to the files of a node as a whole: its metadata log, its vote and its identity."""
 
 import asyncio
+import logging
 import os
 from collections.abc import Callable
 from random import Random
 
 import pytest
 
+from minikafka.broker.log.files import StorageError
 from minikafka.client.admin import NewTopic
 from minikafka.protocol.batch import iterate_batches
 
@@ -152,6 +154,59 @@ def test_a_controller_that_reads_damage_resigns_and_repairs_itself(position):
     Scenario(3).play(story)
 
 
+def verify(machine: Machine) -> asyncio.Task[None]:
+    """Begin a background pass."""
+    return machine.process.create_task(machine.node._housekeeping.verifier.verify_all())
+
+
+@pytest.mark.parametrize("role", ["controller", "follower"])
+@pytest.mark.parametrize("damage", effort.sample(list(DAMAGE)))
+def test_the_background_pass_finds_damage_in_the_metadata_log(damage, role):
+    async def story(world):
+        await fill(world)
+        machine = getattr(world, role)
+        old_id, lives = disk_id(machine), machine.lives
+        put(machine, SEGMENT, DAMAGE[damage](content(machine, SEGMENT)))
+        verify(machine)
+        await check_repaired(world, machine, old_id)
+        assert machine.lives == lives
+        assert machine.node._replicas.faults.replaced_replicas == 1
+
+    Scenario(3).play(story)
+
+
+@pytest.mark.parametrize("data", [b"\xff", None], ids=["damaged", "missing"])
+def test_the_background_pass_restores_the_small_files(data):
+    async def story(world):
+        machine, lock = world.follower, f"{DATA_DIR}/.lock"
+        await asyncio.sleep(2)
+        paths = (VOTE, MANIFEST, IDENTITY, f"{DATA_DIR}/last-run")
+        before = {path: content(machine, path) for path in paths}
+        for path in (*paths, lock):
+            put(machine, path, data)
+        await verify(machine)
+        assert {path: content(machine, path) for path in paths} == before
+        with pytest.raises(StorageError, match="is locked"):
+            machine.node._files.lock(lock)
+
+    Scenario(3).play(story)
+
+
+def test_a_single_node_reports_damaged_metadata_and_serves_until_it_stops(caplog):
+    logging.disable(logging.NOTSET)
+
+    async def story(world):
+        (machine,) = world.machines
+        await world.create(NewTopic("orders", 1, 1))
+        put(machine, SEGMENT, flipped(content(machine, SEGMENT), 70))
+        await verify(machine)
+        await world.write("orders", 1, b"kept")
+        assert await world.read("orders", 1) == [b"kept"]
+
+    Scenario(1).play(story)
+    assert any(SEGMENT in each and "backup" in each for each in caplog.messages)
+
+
 def test_a_node_stops_while_it_waits_for_the_metadata():
     async def story(world):
         machine = world.controller
@@ -159,8 +214,7 @@ def test_a_node_stops_while_it_waits_for_the_metadata():
             if other is not machine:
                 other.pause()
         put(machine, SEGMENT, flipped(content(machine, SEGMENT), 70))
-        with pytest.raises(Exception, match="is corrupt"):
-            list(machine.node._controller.committed(0))
+        verify(machine)
         await world.until(lambda: set_aside(machine))
         await world.stop(machine)
         for other in world.machines:
