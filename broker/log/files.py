@@ -50,13 +50,10 @@ import os
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from threading import Lock, Thread
-from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias, TypeVar
+from typing import Any, NoReturn, Protocol, TypeAlias, TypeVar
 
 from ...protocol.primitives import Buffer
 from ..process import descriptors_for_logs
-
-if TYPE_CHECKING:
-    from .reserve import Reserve
 
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600
@@ -161,6 +158,24 @@ class SystemCalls:
 SYSTEM_CALLS = SystemCalls()
 
 
+class SpaceReserve(Protocol):
+    """What files need of `reserve.Reserve`, which writes its own file through this module."""
+
+    is_short: bool
+
+    def precedes(self, path: str) -> bool:
+        """Return whether the reserve must be whole before this file may grow."""
+        ...
+
+    def fill(self) -> None:
+        """Make the reserve whole; raises DiskFull."""
+        ...
+
+    def use(self, path: str, write: Callable[[], Result]) -> Result:
+        """Call `write`, and again with more space while it does not fit."""
+        ...
+
+
 class File:
     """An open file, which can be appended to, read at any position, and truncated."""
 
@@ -173,7 +188,7 @@ class File:
         self.size_bytes = calls.fstat(descriptor).st_size
         self.has_failed = False
         """Whether a read has failed, or has found fewer bytes than the file should have."""
-        self.reserve: Reserve | None = None
+        self.reserve: SpaceReserve | None = None
         """Must be whole before this file may grow."""
 
     def append(self, chunks: Sequence[Buffer]) -> None:
@@ -246,7 +261,7 @@ class File:
 class Files:
     """Access to the file system. The module describes the methods and their guarantees."""
 
-    reserve: "Reserve | None" = None
+    reserve: SpaceReserve | None = None
     """The reserve of the data directory, while a node has locked it."""
     reserve_bytes = 1 << 20
 

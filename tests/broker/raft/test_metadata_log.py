@@ -6,7 +6,8 @@ import pytest
 
 from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY, SECTOR_BYTES, MetadataLog
+from minikafka.broker.log.scan import SECTOR_BYTES
+from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY, MetadataLog
 from minikafka.protocol.records import Record, build_batch
 
 from ..in_process import SetClock
