@@ -17,6 +17,7 @@ class MemoryFile(File):
     def __init__(self, path: str, content: bytearray) -> None:
         self.path = path
         self.content = content
+        self.has_failed = False
         self.size_bytes = len(content)
 
     def append(self, chunks: Sequence[Buffer]) -> None:
