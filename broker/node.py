@@ -365,7 +365,7 @@ class Node:
         controller.replica_limits.by_broker[node_id] = files.max_open_logs()
         self._producer_ids = ProducerIds(controller, node_id)
         self._replicas = replicas = ReplicaManager(files, self._loop, self.fail)
-        replicas.faults.damaged_replicas = replicas.faults.replaced_replicas = self._repairs
+        replicas.faults.replaced_replicas = self._repairs
         config = replace(self.config, ignores_case=self._dir.ignores_case())
         self._live = live = LiveConfig(config, controller.image)
         self._store = store = PartitionStore(

@@ -289,7 +289,7 @@ class ReplicaHost:
 
     def _mark_damaged(self, name: LogName, error: Exception, replica_count: int) -> None:
         directory = self._store.directory(name)
-        command = f"stop the node, then run `minikafka log repair --skip --dry-run {directory}`"
+        command = f"stop the node, then run `minikafka log repair --dry-run {directory}`"
         remedy = command if replica_count == 1 else f"{SELF_REPAIR}. If none does, {command}"
         self._mark_unavailable(name, ErrorCode.CORRUPT_MESSAGE, f"{error}; {remedy}")
 

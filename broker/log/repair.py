@@ -84,6 +84,11 @@ class LogRepair:
             return self._damage.offset
         return self._segments[-1].next_offset if self._segments else 0
 
+    @property
+    def truncates(self) -> bool:
+        """Whether the repair removes everything after the damage."""
+        return self._damage is not None and not self._holes
+
     def findings(self) -> list[Finding]:
         """Return all problems of the log, with their repairs."""
         found = [

@@ -24,7 +24,7 @@ PARTITION_NAME = re.compile(r"(.+)-(\d{1,10})")
 @click.option("--dry-run", is_flag=True, help="Report damage without changing anything.")
 @click.option("--skip", is_flag=True, help="Remove only the damaged batches; keep later records.")
 def repair(directory: str, dry_run: bool, skip: bool) -> None:
-    """Repair a damaged partition by truncating its log, or by skipping the damage.
+    """Repair a damaged partition: truncate its log, or skip the damage.
 
     DIR is the directory of a partition. Stop the node first. The log will end before the first
     damaged batch. The rest stays next to it in .cut files, which the node does not serve but `log
@@ -62,6 +62,8 @@ def _repair(log: LogRepair, directory: str, dry_run: bool) -> None:
     for finding in findings:
         click.echo(f"{finding.path}\n  wrong   {finding.problem}\n  repair  {finding.remedy}")
     if dry_run:
+        if log.truncates:
+            click.echo("With --skip, only the damaged batches are removed, and later records stay.")
         click.echo("Dry run: nothing was changed.")
         return
     for path in log.mend():

@@ -162,14 +162,22 @@ async def test_a_metadata_log_of_a_newer_version_is_reported(tmp_path):
     assert "\n" not in message
 
 
+@pytest.mark.parametrize("name", [RECOVERY_POINT, HIGH_WATERMARK])
+@pytest.mark.parametrize("content", [b"1\n0\n", b"0\n2\norders 0 1\n", b"\xff\xfe"])
+async def test_a_damaged_checkpoint_is_reported_and_replaced(tmp_path, name, content, caplog):
+    async with serving(tmp_path) as node:
+        await node.create("orders")
+    (tmp_path / name).write_bytes(content)
+    async with serving(tmp_path):
+        assert str(tmp_path / name) in caplog.text
+        assert b"orders 0 0" in (tmp_path / name).read_bytes()
+
+
 @pytest.mark.parametrize(
     ("name", "content", "reason"),
     [
         (META_PROPERTIES, b"version=2\nnode.id=1\n", "unsupported version '2'"),
         (META_PROPERTIES, b"", "unsupported version None"),
-        (RECOVERY_POINT, b"1\n0\n", "unsupported version '1'"),
-        (RECOVERY_POINT, b"0\n2\norders 0 1\n", "line 2 announces '2' entries, but the file has 1"),
-        (HIGH_WATERMARK, b"\xff\xfe", "is not text"),
     ],
 )
 async def test_a_foreign_or_damaged_file_is_reported(tmp_path, name, content, reason):

@@ -154,6 +154,7 @@ def test_inherited_options_are_dynamic():
         "log.cleaner.io.buffer.load.factor",
         "log.cleaner.io.buffer.size",
         "log.cleaner.threads",
+        "log.verify.max.bytes.per.second",
         "max.connections",
         "num.io.threads",
         "num.network.threads",

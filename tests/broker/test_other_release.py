@@ -5,7 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.checkpoints import LEADER_EPOCHS, decode_snapshot, encode_snapshot
+from minikafka.broker.log.checkpoints import (
+    PARTITION_METADATA,
+    decode_snapshot,
+    encode_snapshot,
+)
 from minikafka.broker.log.last_run import LAST_RUN
 from minikafka.broker.replica import deleting
 from minikafka.protocol.errors import ErrorCode
@@ -64,13 +68,13 @@ async def test_no_old_snapshot_remains_for_a_later_recovery(data_dir):
 
 async def test_a_partition_that_could_not_be_opened_is_rebuilt_later(data_dir):
     run_other_release(data_dir)
-    epochs = data_dir / f"{TOPIC}-0" / LEADER_EPOCHS
-    content = epochs.read_bytes()
-    epochs.write_bytes(b"damaged")
-    before = listing(epochs.parent)
+    topic_id = data_dir / f"{TOPIC}-0" / PARTITION_METADATA
+    content = topic_id.read_bytes()
+    topic_id.write_bytes(b"damaged")
+    before = listing(topic_id.parent)
     async with serving(data_dir):
-        assert listing(epochs.parent) == before
-    epochs.write_bytes(content)
+        assert listing(topic_id.parent) == before
+    topic_id.write_bytes(content)
     await check_payments(data_dir)
 
 

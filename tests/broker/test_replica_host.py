@@ -132,20 +132,31 @@ async def test_the_topic_of_a_damaged_partition_can_be_deleted_and_created_again
 
 
 @pytest.mark.parametrize(
-    ("name", "nonsense"),
-    [
-        (checkpoints.PARTITION_METADATA, b"version: 7\ntopic_id: ?"),
-        (checkpoints.LEADER_EPOCHS, b"0\n2\n3 10\n"),
-        (checkpoints.LEADER_EPOCHS, b"0\n2\n3 10\n2 20\n"),
-        (checkpoints.LEADER_EPOCHS, b"1\n0\n"),
-    ],
+    "nonsense", [b"0\n2\n3 10\n", b"0\n2\n3 10\n2 20\n", b"1\n0\n", b"0\n1\n4 0\n", b""]
 )
-async def test_a_damaged_file_beside_a_log_affects_only_its_partition(
-    tmp_path, name, nonsense, caplog
-):
+async def test_wrong_leader_epochs_are_read_from_the_log(tmp_path, nonsense, caplog):
+    async with serving(tmp_path) as node:
+        await node.create("orders")
+        await node.produce("orders", batch_of())
+    path = tmp_path / "orders-0" / checkpoints.LEADER_EPOCHS
+    intact = path.read_bytes()
+    path.write_bytes(nonsense)
+    async with serving(tmp_path) as node:
+        assert node.partition("orders").epochs.entries == [(0, 0)]
+    assert path.read_bytes() == intact
+    assert str(path) in caplog.text
+
+
+@pytest.mark.parametrize(
+    "nonsense",
+    [b"version: 7\ntopic_id: ?", checkpoints.encode_partition_metadata(b"another topic id")],
+)
+async def test_a_damaged_topic_id_affects_only_its_partition(tmp_path, nonsense, caplog):
+    name = checkpoints.PARTITION_METADATA
     data_dir = tmp_path / "node"
     async with serving(data_dir) as node:
         await node.create("orders", partitions=2)
+        await node.produce("orders", batch_of())
     (data_dir / "orders-0" / name).write_bytes(nonsense)
     before = listing(data_dir / "orders-0")
     async with serving(data_dir) as node:
@@ -415,9 +426,9 @@ async def test_partitions_that_move_away_together_are_deleted_together(tmp_path)
     class Watched(Files):
         """Lists the files that are written in the event loop."""
 
-        def write_atomically(self, path, data):
+        def write_temporary(self, path, data):
             written.append(Path(path).name)
-            super().write_atomically(path, data)
+            return super().write_temporary(path, data)
 
     async with serving(tmp_path / "node", files=Watched()) as node:
         await node.create("orders", partitions=40)

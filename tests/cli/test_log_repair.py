@@ -57,6 +57,17 @@ def test_a_repaired_partition_is_served_up_to_the_damage(node: Broker, minikafka
     assert [each.value for each in node.records("orders")] == [b"a", b"d"]
 
 
+def test_skipping_keeps_the_records_after_the_damage(node: Broker, minikafka: Command) -> None:
+    node.stop()
+    directory = damage(node)
+    assert "--skip" in minikafka("log", "repair", "--dry-run", str(directory)).out
+    assert minikafka("log", "repair", "--skip", str(directory)).status == 0
+    node.start()
+    node.produce("orders", b"d")
+    found = [(each.offset, each.value) for each in node.records("orders")]
+    assert found == [(0, b"a"), (2, b"c"), (3, b"d")]
+
+
 def test_an_intact_log_is_not_changed(node: Broker, minikafka: Command) -> None:
     node.stop()
     outcome = minikafka("log", "repair", str(node.data_dir / "orders-0"))

@@ -7,6 +7,7 @@ import pytest
 
 from minikafka import Acl
 from minikafka.broker.handlers.shared import share_requests
+from minikafka.broker.log.scan import Gaps
 from minikafka.broker.share.window import ShareCounters
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
@@ -231,6 +232,7 @@ async def test_the_broker_filters_transactions(
 
 async def test_gaps_and_deleted_records_do_not_stop_a_group(queue):
     partition = queue.served.partition("jobs")
+    partition.storage.allow_gaps(partition, Gaps(9000, 0))
     for offset in (5000, 9000):  # As compaction leaves a log.
         batch = batch_of(b"a", b"b")
         assign_offset(batch, offset, partition.leader_epoch)
