@@ -564,12 +564,14 @@ class PartitionStore:
         producers.load(saved)
         if offset < opened.log_end_offset:
             now_ms = self._clock.now_ms()
+            # DeleteRecords may have moved the log start into a batch, whose rest is still served.
+            first_offset = offset if offset > opened.log_start_offset else 0
             for count, (header, marker) in enumerate(opened.headers_and_markers(offset), 1):
                 if not count % PROGRESS_BATCHES:
                     self._log_progress(
                         "reading the producers", opened.directory, header.base_offset
                     )
-                if header.producer_id < 0 or header.base_offset < offset:
+                if header.producer_id < 0 or header.base_offset < first_offset:
                     continue
                 if marker is not None:
                     aborted = producers.replay_marker(header, marker, now_ms, high_watermark)

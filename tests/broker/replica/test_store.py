@@ -387,3 +387,17 @@ def test_only_a_long_recovery_logs_its_progress(
     assert [each.args[1:] for each in caplog.records] == [
         (f"{tmp_path}/orders-0", offset) for offset in offsets
     ]
+
+
+def test_a_batch_that_contains_the_log_start_restores_its_producer(tmp_path: Path) -> None:
+    store = store_of(tmp_path)
+    partition = lead(store.open(ORDERS, CONFIG))
+    batch = memoryview(batch_of(b"deleted", b"kept", producer=(9, 0, 0)))
+    appending.append(partition, batch, NOW_MS)
+    assert send(partition, 2) == (ErrorCode.NONE, 2)
+    confirmed = partition.confirmed._replace(log_start_offset=1)
+    store.checkpoints.save_now({partition.log_name: confirmed._replace(checksums=None)}, [])
+    partition = lead(store_of(tmp_path).open(ORDERS, CONFIG))
+    assert partition.log.log_start_offset == 1
+    repeated = appending.append(partition, batch, NOW_MS)
+    assert (repeated.error_code, repeated.base_offset) == (ErrorCode.NONE, 0)
