@@ -5,6 +5,7 @@ Crash tests:
 disk        a disk in memory, with current, durable and pending data
 faults      makes a chosen disk call fail
 crash       the possible contents of a disk after a crash
+damage      flips a bit of a file, cuts it, removes it, or makes it old or unreadable
 files       the broker's `Files` on a simulated disk
 history     the batches appended to a partition, and those that a restart must find
 log_run     random operations on one partition, with flushes and restarts

@@ -117,14 +117,15 @@ def _directory_after(node: DirectoryNode, outcomes: Outcomes) -> DirectoryNode:
 
 def _file_after(node: FileNode, outcomes: Outcomes) -> FileNode:
     if not node.pending:
-        return FileNode(node.durable)
+        return FileNode(node.durable, is_unreadable=node.is_unreadable)
     kept: list[Write | Truncate] = []
     for operation in node.pending:
         if isinstance(operation, Write) and outcomes.is_torn(operation.number):
             kept += outcomes.tear(operation, operation is node.pending[-1])
         elif outcomes.is_kept(operation.number):
             kept.append(operation)
-    return FileNode(apply_to_bytes(node.durable, kept) if kept else node.durable)
+    content = apply_to_bytes(node.durable, kept) if kept else node.durable
+    return FileNode(content, is_unreadable=node.is_unreadable)
 
 
 def _fork(disk: SimulatedDisk) -> SimulatedDisk:
@@ -143,7 +144,7 @@ def _copy(
     if known is not None:
         return known
     if isinstance(node, FileNode):
-        file = copies[id(node)] = FileNode(node.durable)
+        file = copies[id(node)] = FileNode(node.durable, is_unreadable=node.is_unreadable)
         file.content = node.content if type(node.content) is bytes else bytearray(node.content)
         file.pending = list(node.pending)
         return file

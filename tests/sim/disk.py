@@ -71,9 +71,11 @@ class Rename(NamedTuple):
 class FileNode:
     """A file; `content` is immutable until the first change."""
 
-    __slots__ = ("content", "durable", "pending")
+    __slots__ = ("content", "durable", "is_unreadable", "pending")
 
-    def __init__(self, durable: bytes = b"") -> None:
+    def __init__(self, durable: bytes = b"", *, is_unreadable: bool = False) -> None:
+        self.is_unreadable = is_unreadable
+        """Whether the file is on bad sectors: reads fail until it is emptied or replaced."""
         self.durable = durable
         self.content: bytes | bytearray = durable
         self.pending: list[Write | Truncate] = []
@@ -226,17 +228,15 @@ class SimulatedDisk:
 
     def pread(self, descriptor: int, count: int, position: int) -> bytes:
         """Read bytes of a file."""
-        self._may_fail("read")
-        content = self._file(descriptor).content
+        content = self._read(descriptor)
         if position == 0 and count == len(content):
             return bytes(content)
         return bytes(content[position : position + count])
 
     def preadv(self, descriptor: int, buffers: Sequence[bytearray | memoryview], at: int) -> int:
         """Read into a single buffer."""
-        self._may_fail("read")
         (buffer,) = buffers
-        content = self._file(descriptor).content
+        content = self._read(descriptor)
         count = max(min(len(buffer), len(content) - at), 0)
         buffer[:count] = memoryview(content)[at : at + count]
         return count
@@ -264,6 +264,7 @@ class SimulatedDisk:
         """Truncate a file, or extend it with zeros."""
         self._may_fail("truncate")
         node = self._file(descriptor)
+        node.is_unreadable &= size > 0
         if len(node.content) != size:
             content = node.written()
             del content[size:]
@@ -377,7 +378,37 @@ class SimulatedDisk:
         content[bit // 8] ^= 1 << bit % 8
         node.durable = node.content = bytes(content)
 
+    def overwrite(self, path: str, content: bytes) -> None:
+        """Change a file in place, also for the processes that have opened it."""
+        node = self._file_at(path)
+        node.durable = node.content = content
+        node.pending = []
+
+    def lose(self, path: str) -> None:
+        """Remove the name of a file for good; processes that have opened it can still use it."""
+        directory, name = self._parent(path)
+        directory.fsync()
+        del directory.content[name], directory.durable[name]
+
+    def make_unreadable(self, path: str) -> None:
+        """Make all reads of a file fail with EIO."""
+        self._file_at(path).is_unreadable = True
+
     # Helpers
+
+    def _read(self, descriptor: int) -> bytes | bytearray:
+        self._may_fail("read")
+        node = self._file(descriptor)
+        if node.is_unreadable:
+            raise _error(errno.EIO, "")
+        return node.content
+
+    def _file_at(self, path: str) -> FileNode:
+        directory, name = self._parent(path)
+        node = directory.content.get(name)
+        if not isinstance(node, FileNode):
+            raise _error(errno.ENOENT, path)
+        return node
 
     def _file(self, descriptor: int) -> FileNode:
         node = self._open[descriptor].node
