@@ -3,6 +3,9 @@
 Most faults end after a random time; a node that is off is started again. Each enabled fault occurs
 once before any is repeated. There are no new faults during a quarter of the time.
 
+Only one node at a time has an empty disk, a damaged file or the wrong day. The next such fault
+waits until the node is repaired, and so does a fault that loses unflushed data.
+
 In every run, the clients of consumer groups and share groups are killed and paused too.
 This *churn* has its own random numbers, so it does not change the faults of a seed.
 """
@@ -11,11 +14,14 @@ import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from math import inf
+from posixpath import dirname, relpath
 from random import Random
 from typing import Any
 
 from .clients import TOPIC, Client
 from .crash import Way
+from .damage import damage_file, draw_damage
+from .faults import NO_FAULT
 from .loop import SimulatedLoop
 from .machine import Machine
 from .pipelining import FIRST_VALUE_BYTES
@@ -23,6 +29,9 @@ from .setup import Setup
 from .watch import Watch
 
 MAX_CLOCK_JUMP_MS = 3_300_000
+DAY_MS = 86_400_000
+WRONG_DAYS = (-400, -8, -2, 2, 8, 8, 400)
+"""Records and committed offsets are kept for seven days."""
 CHECK_EVERY_S = 0.1
 MAX_WAIT_FOR_COMMIT_S = 2.0
 MAX_CLIENT_PAUSE_S = 12.0
@@ -63,6 +72,7 @@ class Nemesis:
         self._away: Machine | None = None
         self._recovering = list(machines)
         """The machines that have not been in sync with a vote since they got their disks."""
+        self._wrong_day: Machine | None = None
         self._running: dict[asyncio.Task[None], None] = {}
 
     async def run(self, seconds: float) -> None:
@@ -152,6 +162,8 @@ class Nemesis:
             "away": self._stay_away,
             "new-disk": self._replace_disks,
             "blackout": self._black_out,
+            "damage": self._damage_file,
+            "wrong-day": self._jump_by_days,
         }
 
     # A node
@@ -177,7 +189,9 @@ class Nemesis:
     async def _lose_unflushed_data(self) -> None:
         """Cut the power of a node that does not flush, when other nodes have all its records."""
         machine = self._random.choice(self._machines)
-        while not (machine.is_on and self._watch.can_lose_data_of(machine)):
+        while self._is_a_node_wrong or not (
+            machine.is_on and self._watch.can_lose_data_of(machine)
+        ):
             await asyncio.sleep(CHECK_EVERY_S)
         self.fired["power"] += 1
         machine.lose_power()
@@ -212,6 +226,8 @@ class Nemesis:
         machine.set_flush_s(0.001)
 
     async def _fail_disk(self) -> None:
+        while self._is_a_node_wrong:
+            await asyncio.sleep(CHECK_EVERY_S)
         machine = self._victim("bad-disk")
         kind, nth = self._random.choice(("fsync", "fsync", "write")), self._random.randrange(1, 20)
         machine.fail_disk(kind, nth)
@@ -268,13 +284,45 @@ class Nemesis:
         for machine in self._random.sample(self._machines, len(self._machines)):
             await self._start_again(machine)
 
-    async def _wait_for_spare_disk(self) -> Machine:
+    async def _damage_file(self) -> None:
+        """Damage a file of a node while it runs, or after it has ended."""
+        earlier = {each: each.disk.tree() for each in self._machines}
+        await self._wait_up_to(4)
+        machine = await self._wait_for_spare_disk(self._are_all_disks_working)
+        self.fired["damage"] += 1
+        is_running = self._random.random() < 0.5
+        path, damage = draw_damage(machine.disk, self._random, is_running=is_running)
+        self._watch.note_damage(machine, dirname(relpath(path, machine.config.data_dir)))
+        if not is_running:
+            machine.kill()
+        self._trace(f"{path} of {machine.name} is damaged: {damage}")
+        damage_file(machine.disk, path, damage, earlier[machine].get(path) or b"")
+        await self._start_again(machine)
+
+    async def _jump_by_days(self) -> None:
+        machine = self._wrong_day = await self._wait_for_spare_disk()
+        self.fired["wrong-day"] += 1
+        days = self._random.choice(WRONG_DAYS)
+        self._trace(f"the clock of {machine.name} jumps by {days} days")
+        machine.clock.ahead_ms = days * DAY_MS
+        await asyncio.sleep(self._random.uniform(1, 8))
+        machine.clock.ahead_ms, self._wrong_day = 0, None
+
+    @property
+    def _is_a_node_wrong(self) -> bool:
+        return self._watch.damage is not None or self._wrong_day is not None
+
+    def _are_all_disks_working(self) -> bool:
+        return all(each.is_ready and each.disk.fault is NO_FAULT for each in self._machines)
+
+    async def _wait_for_spare_disk(self, condition: Callable[[], bool] = lambda: True) -> Machine:
         """Return a machine whose disk may be lost now, and note that it has to recover."""
         watch = self._watch
         while True:
             self._recovering = [each for each in self._recovering if not watch.has_recovered(each)]
             machine = self._random.choice(self._machines)
-            if not self._recovering and watch.has_copies_without(machine):
+            is_repaired = not self._recovering and not self._is_a_node_wrong
+            if is_repaired and watch.has_copies_without(machine) and condition():
                 self._recovering = [machine]
                 return machine
             await asyncio.sleep(CHECK_EVERY_S)

@@ -26,8 +26,10 @@ FAULTS = (
     "clock",
     "client",
 )
-RARE_FAULTS = ("first-batch", "away", "new-disk", "blackout")
+RARE_FAULTS = ("first-batch", "away", "new-disk", "blackout", "damage", "wrong-day")
 """Faults that need special clients or a cluster that can survive them; see `_can_have`."""
+OLDER_SEEDS = (18, 302, 1316, 2007, 3013, 20057)
+"""Stored seeds that are older than the last two rare faults, which would displace their own."""
 OPERATIONS = ("elect", "reassign", "min-isr", "topic")
 """The operations of the operator, see `operator`."""
 FAULTS_OF_ONE_NODE = tuple(each for each in FAULTS if each != "pair")
@@ -107,7 +109,8 @@ def draw_setup(
     """
     setup = _draw_cluster(seed, nodes, counters)
     random = Random(f"rare {seed}")
-    drawn = [each for each in RARE_FAULTS if random.random() < 0.4 and counters is None]
+    known = RARE_FAULTS[: RARE_FAULTS.index("damage")] if seed in OLDER_SEEDS else RARE_FAULTS
+    drawn = [each for each in known if random.random() < 0.4 and counters is None]
     possible = [each for each in rare or drawn if _can_have(setup, each)]
     wait_ms = Random(f"wait {seed}").choice((0, 3_600_000))
     setup = replace(setup, faults=(*setup.faults, *possible), replica_wait_ms=wait_ms)
@@ -140,6 +143,11 @@ def _can_have(setup: Setup, fault: str) -> bool:
             return setup.nodes >= CLUSTER_FAULTS_NEED and setup.replication_factor > 1
         case "blackout":
             return setup.flush == "os" and _can_have(setup, "new-disk")
+        case "damage":  # Each committed record must have a second copy.
+            has_copies = setup.min_insync_replicas > 1 and "min-isr" not in setup.operations
+            return has_copies and _can_have(setup, "new-disk")
+        case "wrong-day":  # A single node that starts with a wrong clock cannot know.
+            return _can_have(setup, "new-disk")
         case _:
             return True
 

@@ -17,6 +17,8 @@ below its high watermark. They are then read, and compared with the logs of all 
     metadata     the same invariants are true for the metadata log                          I10
     one owner    each partition has one owner in the group; see `owners`                    I11
 
+A log with damaged files is not read until its node has repaired it; its copies on other nodes are.
+
 The checks read private attributes of the node by name, so they must be adapted when these are
 renamed.
 """
@@ -65,6 +67,30 @@ class Replica(NamedTuple):
     """None for the metadata log."""
 
 
+class Damage(NamedTuple):
+    """A damaged file that its node may not have repaired yet."""
+
+    machine: Machine
+    folder: str
+    """The directory of the file's log; empty for a file of the whole node."""
+    lives: int
+    passes: int
+    """The node's starts before the damage, and its background passes since the last one."""
+
+    def is_in(self, name: Name) -> bool:
+        """Whether the file belongs to this log."""
+        return self.folder == f"{name[0]}-{name[1]}"
+
+    def is_found(self) -> bool:
+        """Whether a whole background pass has followed, and no replica waits for its repair."""
+        if not self.machine.is_ready:
+            return False
+        replicas = self.machine.node._replicas
+        passes = self.passes + 2 if self.machine.lives == self.lives else 1
+        is_waiting = replicas.unserved or any(each.damage for each in replicas.partitions.values())
+        return replicas.faults.passes >= passes and not is_waiting
+
+
 class LastState:
     """The state of a log on one node at the last check."""
 
@@ -83,6 +109,7 @@ class Watch:
     def __init__(self, machines: list[Machine]) -> None:
         self.violations: list[str] = []
         self.owners = Owners(GROUP, machines)
+        self.damage: Damage | None = None
         self.looks = 0
         self.leader_changes = 0
         self.moves = 0
@@ -105,10 +132,14 @@ class Watch:
     def check_visible(self, client: str, name: Name, offset: int) -> None:
         """Check an offset that a client read, or that was acknowledged."""
         committed = self.committed_offset(name)
-        if offset >= committed:
+        if offset >= committed and not (self.damage and self.damage.is_in(name)):
             self._report(
                 f"early: {client} has {name[0]}-{name[1]}@{offset}, {committed} is committed"
             )
+
+    def note_damage(self, machine: Machine, folder: str) -> None:
+        """Note that a file of a running node is about to be damaged."""
+        self.damage = Damage(machine, folder, machine.lives, machine.node._replicas.faults.passes)
 
     def can_lose_data_of(self, machine: Machine) -> bool:
         """Whether each partition has two other running replicas that are in sync."""
@@ -156,6 +187,15 @@ class Watch:
             return
         self.looks += 1
         self._update_image(machine.node)
+        damage = self.damage
+        if (
+            damage
+            and damage.machine is machine
+            and damage.is_found()
+            and self.has_recovered(machine)
+        ):
+            self.damage = None
+            self._states.pop(machine.process.name, None)  # Compare the log that was left out.
         for each in self._machines:
             if each.may_have_lost:
                 self._check_new_broker(each)
@@ -197,7 +237,8 @@ class Watch:
                 f"kept: the high watermark {replica.high_watermark} of {where} is beyond its "
                 f"end {replica.end_offset}"
             )
-        if replica.high_watermark > seen.compared:
+        is_damaged = self.damage and self.damage.machine is machine and self.damage.is_in(name)
+        if replica.high_watermark > seen.compared and not is_damaged:
             self._compare(where, name, replica, seen)
             self._check_members(name)
             self._check_maximal_isr(where, name, replica)

@@ -70,6 +70,7 @@ from .sharing import (
 from .watch import COMPACTED, GROUP, READ_BYTES, Watch
 
 CLIENT_PORT, CONTROL_PORT = 9092, 19092
+DATA_DIR = "/srv/minikafka"
 START_S = 60.0
 LIVENESS_S = 60.0
 """Simulated time after the last fault until the cluster must be healthy again."""
@@ -200,7 +201,7 @@ class World:
             "node_id": node_id,
             "listen": f"{host}:{CLIENT_PORT}",
             "controller_listen": f"{host}:{CONTROL_PORT}",
-            "data_dir": "/srv/minikafka",
+            "data_dir": DATA_DIR,
             "flush": setup.flush,
             "log_segment_bytes": setup.segment_bytes,
             "log_cleaner_enable": "away" in setup.faults,
@@ -213,6 +214,10 @@ class World:
             "share_coordinator_state_topic_num_partitions": 2,
             "group_share_min_record_lock_duration_ms": 1000,
         }
+        if "damage" in setup.faults:
+            options["log_verify_interval_ms"] = 2000
+        if "wrong-day" in setup.faults:  # No record is older than the default retention time.
+            options["log_retention_check_interval_ms"] = 500
         for kind in ("group_consumer", "group_share"):
             for name in (kind, f"{kind}_min"):
                 options[f"{name}_session_timeout_ms"] = SESSION_TIMEOUT_MS
@@ -363,6 +368,7 @@ class World:
             if isinstance(client, Visitor):
                 client.is_settled = True
         await self._until(self._are_clients_done, "clients finish")
+        await self._until(lambda: self.watch.damage is None, "the damaged node is repaired")
         await self._until(self._is_healthy, "replicas are in sync")
         await self._until(lambda: all(map(self.watch.has_recovered, self.machines)), "voters vote")
         await self._until(self._is_group_at_the_end, "the group reaches the end")
