@@ -6,7 +6,6 @@ and nothing is acknowledged after that. In either case every acknowledged record
 """
 
 import asyncio
-import os
 import re
 import shutil
 import subprocess
@@ -34,6 +33,7 @@ from ..broker.in_process import (
     produce_request,
     records_of,
 )
+from ..volumes import small_volume
 from ..waiting import DEADLINE_MS, DEADLINE_S, until
 
 TOPIC = "orders"
@@ -49,13 +49,8 @@ _TRACED = re.compile(r"TracerPid:\t[1-9]")
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[Path]:
     """A file system of a few MiB."""
-    mount_point = tmp_path / "disk"
-    mount_point.mkdir()
-    command = ["mount", "-t", "tmpfs", "-o", f"size={DISK}", "tmpfs", str(mount_point)]
-    if os.geteuid() != 0 or subprocess.run(command, capture_output=True, check=False).returncode:
-        pytest.skip("a file system can be mounted by root only")
-    yield mount_point
-    subprocess.run(["umount", "--lazy", str(mount_point)], check=True)
+    with small_volume(tmp_path / "disk", DISK) as mount_point:
+        yield mount_point
 
 
 @pytest.fixture
