@@ -45,7 +45,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format run demo test test-quick kills chaos streams churn scenarios fuzz crash sequences sim mutants hostile clients labs \
+.PHONY: help check format run demo test test-quick kills chaos streams churn scenarios fuzz crash damage sequences sim mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers
 
@@ -96,6 +96,9 @@ crash: $(VENV)/.dev ## start from a million disk states after a power cut, and c
 	MINIKAFKA_CRASH_STATES=1000000 $(LONG_RUN) tests/sim/test_log_states.py \
 		tests/sim/test_node_states.py tests/sim/test_transaction_states.py \
 		tests/sim/test_share_states.py $(ARGS)
+
+damage: $(VENV)/.dev ## damage each kind of file in each way, and check what clients get (ARGS="-k txnindex")
+	$(LONG_RUN) --numprocesses $(JOBS) tests/damage $(ARGS)
 
 sequences: $(VENV)/.dev ## try new examples in all Hypothesis tests, 1,000 in the largest ones (EXAMPLES=5000)
 	MINIKAFKA_RAFT_EXAMPLES=$(EXAMPLES) MINIKAFKA_DECIDE_EXAMPLES=$(EXAMPLES) \

@@ -30,6 +30,7 @@ HEAVY = (
 LONGEST_FIRST = (
     *HEAVY,
     "tests/sim/",
+    "tests/damage/",
     "tests/stored/",
     "tests/chaos/",
     "tests/hostile/",

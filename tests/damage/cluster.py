@@ -1,0 +1,210 @@
+"""Simulated nodes for the sweep, and an operator who moves leaders and replaces disks."""
+
+import asyncio
+import logging
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from random import Random
+from typing import Any
+
+from minikafka import ElectionType
+from minikafka.broker.config import BrokerConfig
+from minikafka.broker.log.reserve import STEP_BYTES
+from minikafka.client.errors import KafkaError
+from minikafka.protocol.topic_partition import TopicPartition
+
+from ..sim.loop import SimulatedLoop
+from ..sim.machine import EPOCH_MS, Machine
+from ..sim.world import CLIENT_PORT, CONTROL_PORT, DATA_DIR, node_host
+from .content import OPTIONS, Clients
+
+VERIFY_INTERVAL_S = 10
+FIRST_PASS_S = 3.0
+"""Time after a start in which the first background pass ends."""
+WAIT_S = 60.0
+CHECK_EVERY_S = 0.1
+CLIENT_TIMEOUT_MS = 5000
+MAX_TURNS = 300_000
+MAX_DISK_OPERATIONS = 10_000
+"""In one run of a node. Both limits end an endless loop."""
+
+
+class Cluster(logging.Handler):
+    """One node or three in a new simulation; it keeps their warnings and errors."""
+
+    def __init__(self, nodes: int, now_s: float = 0.0) -> None:
+        super().__init__(logging.WARNING)
+        self.loop = loop = SimulatedLoop(Random(1))
+        loop.now_s, loop.max_turns = now_s, MAX_TURNS
+        self.machines = [self._machine(node_id, nodes) for node_id in range(1, nodes + 1)]
+        self.messages: list[str] = []
+        """What the nodes have logged, and the reasons for which they have ended."""
+        self.ended: dict[Machine, str] = {}
+        """The nodes that have ended by themselves, with their reasons."""
+        self._uncaught: list[str] = []
+        bootstrap = [f"{each.host}:{CLIENT_PORT}" for each in self.machines]
+        options = {"bootstrap_servers": bootstrap, "random": Random(1)}
+        self.clients = Clients(options, CLIENT_TIMEOUT_MS, lambda: EPOCH_MS / 1000 + loop.now_s)
+
+    def _machine(self, node_id: int, nodes: int) -> Machine:
+        host = node_host(node_id)
+        voters = [f"{each}@{node_host(each)}:{CONTROL_PORT}" for each in range(1, nodes + 1)]
+        config = BrokerConfig(
+            node_id=node_id,
+            listen=f"{host}:{CLIENT_PORT}",
+            controller_listen=f"{host}:{CONTROL_PORT}",
+            voters=",".join(voters) if nodes > 1 else "",
+            data_dir=DATA_DIR,
+            log_verify_interval_ms=VERIFY_INTERVAL_S * 1000,
+            **OPTIONS,
+        )
+        machine = Machine(self.loop, host, config, Random(node_id))
+        machine.on_end = self._note_end
+        return machine
+
+    def run(self, work: Coroutine[Any, Any, Any]) -> Any:
+        """Run a coroutine in a client's process, and end the simulation."""
+        logger = logging.getLogger("minikafka")
+        logger.addHandler(self)
+        self.loop.set_exception_handler(self._note_uncaught)
+        asyncio.set_event_loop(self.loop)
+        try:
+            task = self.loop.new_process("127.0.2.1", "client").create_task(work)
+            result = self.loop.run_until_complete(task)
+            assert not self._uncaught, self._uncaught[0]
+            return result
+        finally:
+            logger.removeHandler(self)
+            asyncio.set_event_loop(None)
+            self.loop.end()
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.messages.append(record.getMessage())
+
+    def _note_end(self, machine: Machine, reason: str) -> None:
+        self.ended[machine] = reason
+        self.messages.append(reason)
+
+    def _note_uncaught(self, loop: Any, context: dict[str, Any]) -> None:
+        if not isinstance(error := context.get("exception"), KafkaError):
+            self._uncaught.append(f"{context['message']}: {error!r}")
+
+    # State
+
+    @property
+    def controller(self) -> Machine | None:
+        """The machine with the active controller."""
+        running = (each for each in self.machines if each.is_ready and not each.process.is_paused)
+        return next((each for each in running if each.node._controller.is_active), None)
+
+    def others(self, machine: Machine) -> list[Machine]:
+        """Return all machines but one."""
+        return [each for each in self.machines if each is not machine]
+
+    def _faults(self) -> list[str]:
+        """Return what keeps the cluster from being whole: all nodes vote and are in sync."""
+        if away := [f"{each.name} is not ready" for each in self.machines if not each.is_ready]:
+            return away
+        faults = [] if self.controller else ["there is no controller"]
+        for machine in self.machines:
+            controller, served = machine.node._controller, machine.node._replicas.partitions
+            for voter in (each.node._controller.quorum.me for each in self.others(machine)):
+                if controller.image.voters.get(voter.node_id) != voter.directory_id:
+                    faults.append(f"node-{voter.node_id} does not vote")
+            for name, partition in partitions_of(machine).items():
+                if len(partition.isr) < len(self.machines) or partition.leader < 0:
+                    faults.append(f"{name}: leader {partition.leader}, in sync {partition.isr}")
+                elif name not in served:
+                    faults.append(f"{machine.name} does not serve {name}")
+                elif served[name].high_watermark != served[name].log.log_end_offset:
+                    faults.append(f"{name} on {machine.name} has uncommitted records")
+        return list(dict.fromkeys(faults))
+
+    async def until(self, condition: Callable[[], object], explain: Callable[[], object]) -> None:
+        """Wait for a condition; fails if a node ends, or after WAIT_S."""
+        give_up_s = self.loop.now_s + WAIT_S
+        while not condition():
+            assert not self.ended, f"a node has ended: {[*self.ended.values()]}"
+            assert self.loop.now_s < give_up_s, f"after {WAIT_S:.0f} s: {explain()}"
+            await asyncio.sleep(CHECK_EVERY_S)
+
+    async def until_whole(self) -> None:
+        """Wait until all nodes vote and all replicas are in sync."""
+        await self.until(lambda: not self._faults(), self._faults)
+
+    async def wait_for_pass(self) -> None:
+        """Wait until each running node has verified its files once more."""
+        await asyncio.sleep(VERIFY_INTERVAL_S + FIRST_PASS_S)
+
+    # Operations
+
+    def start(self) -> None:
+        """Start all nodes that are off."""
+        for machine in self.machines:
+            if not machine.is_on:
+                machine.disk.max_operations = machine.disk.operations + MAX_DISK_OPERATIONS
+                machine.start()
+                machine._files.reserve_bytes = STEP_BYTES  # An endless disk would have no reserve.
+
+    async def stop(self, machine: Machine) -> None:
+        """Shut a node down."""
+        machine.stop()
+        await self.until(lambda: not machine.is_on, lambda: f"{machine.name} does not stop")
+
+    async def replace_disk(self, machine: Machine) -> None:
+        """Give a node an empty disk, and wait until it has copied everything."""
+        await self.stop(machine)
+        machine.replace_disk()
+        self.start()
+        await self.until_whole()
+
+    async def make_leader(self, machine: Machine) -> None:
+        """Let a node lead the metadata log and all partitions."""
+        give_up_s = self.loop.now_s + 5 * WAIT_S
+        while True:
+            await self.until_whole()
+            assert self.loop.now_s < give_up_s, f"{machine.name} does not become the leader"
+            if self.controller is not machine:
+                await self._elect_another_controller()
+            elif not all(_leads_all(machine, each) for each in self.machines):
+                await self._elect(machine)
+            else:
+                return
+
+    async def _elect_another_controller(self) -> None:
+        paused = self.controller
+        paused.pause()
+        await self.until(lambda: self.controller, lambda: "no other controller is elected")
+        paused.resume()
+        await asyncio.sleep(CHECK_EVERY_S)
+
+    async def _elect(self, machine: Machine) -> None:
+        replicas = [each.config.node_id for each in (machine, *self.others(machine))]
+        with suppress(KafkaError):  # The caller tries again.
+            async with self.clients.admin() as admin:
+                targets = dict.fromkeys(partitions_of(machine), replicas)
+                await admin.alter_partition_reassignments(targets)
+                await admin.elect_leaders(ElectionType.PREFERRED)
+        await asyncio.sleep(CHECK_EVERY_S)
+
+
+def _leads_all(machine: Machine, witness: Machine) -> bool:
+    return all(each.leader == machine.config.node_id for each in partitions_of(witness).values())
+
+
+def partitions_of(machine: Machine) -> dict[TopicPartition, Any]:
+    """Return all partitions in the metadata of a node."""
+    return {
+        TopicPartition(topic.name, index): partition
+        for topic in machine.node._controller.image.topics.values()
+        for index, partition in topic.partitions.items()
+    }
+
+
+def files_of(machine: Machine) -> dict[str, bytes]:
+    """Return the content of each file, by its path in the data directory."""
+    return {
+        path.removeprefix(f"{DATA_DIR}/"): content
+        for path, content in machine.disk.tree().items()
+        if content is not None
+    }
