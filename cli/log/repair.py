@@ -24,7 +24,7 @@ PARTITION_NAME = re.compile(r"(.+)-(\d{1,10})")
 @click.option("--dry-run", is_flag=True, help="Report damage without changing anything.")
 @click.option("--skip", is_flag=True, help="Remove only the damaged batches; keep later records.")
 def repair(directory: str, dry_run: bool, skip: bool) -> None:
-    """Repair a damaged partition: truncate its log, or skip the damage.
+    """Repair a damaged partition that has no other replica.
 
     DIR is the directory of a partition. Stop the node first. The log will end before the first
     damaged batch. The rest stays next to it in .cut files, which the node does not serve but `log
