@@ -280,6 +280,22 @@ def test_a_voter_without_any_copy_of_its_vote_becomes_a_new_disk(vote):
     Scenario(3).play(story)
 
 
+@pytest.mark.parametrize(
+    "path", [SEGMENT, VOTE, MANIFEST, MARKER, f"{DATA_DIR}/last-run"], ids=os.path.basename
+)
+def test_a_node_starts_although_a_file_cannot_be_read(path):
+    async def story(world):
+        await fill(world)
+        machine = world.follower
+        await world.stop(machine)
+        machine.disk.make_unreadable(path)
+        await world.heal()
+        assert bool(set_aside(machine)) == (path == SEGMENT)
+        assert await world.read("single", 3) == [b"kept"] * 3
+
+    Scenario(3).play(story)
+
+
 async def refusal(world: Scenario, machine: Machine) -> str:
     """Start a node that must end by itself without changing a file, and return its message."""
     before, reasons = machine.disk.tree(), []
