@@ -8,13 +8,17 @@ import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
 import pytest
 
+from minikafka.testing import Broker
+
 from ..agreement import Cluster
-from ..waiting import DEADLINE_S
+from ..waiting import DEADLINE_S, block_until
 from .content import confluent, read_content, read_records
 
 RELEASES = Path(__file__).parent
@@ -61,11 +65,23 @@ def test_stored_data_opens_whole_and_can_be_written_to(release, name, tmp_path):
 
 @contextmanager
 def running(directory: Path, count: int) -> Iterator[str]:
-    """Serve the data directories node-1, node-2, ...; the address for clients."""
+    """Serve the data directories node-1, node-2, ..., and check that none is called damaged."""
     options = [part for key, value in NO_EXPIRY.items() for part in ("-c", f"{key}={value}")]
-    with Cluster(*options, nodes=count, data_dir=directory) as cluster:
+    with Cluster(*options, nodes=count, data_dir=directory, has_metrics=True) as cluster:
         yield cluster.bootstrap_servers
+        for node in cluster.brokers.values():
+            block_until(partial(storage_metric, node, "verificationpasses_total"))
+            for name in ("damagedreplicacount", "damageddirectorycount", "repairedfiles_total"):
+                assert storage_metric(node, name) == 0, node.log
         assert cluster.stop() == [0] * count
+
+
+def storage_metric(node: Broker, name: str) -> float:
+    with urlopen(f"http://{node.metrics_address}/metrics", timeout=DEADLINE_S) as page:
+        (line,) = (
+            each for each in page if each.startswith(f"kafka_log_logmanager_{name}".encode())
+        )
+    return float(line.split()[-1])
 
 
 def check_new_records(bootstrap: str, topics: dict[str, Any]) -> None:

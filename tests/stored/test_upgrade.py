@@ -30,6 +30,7 @@ ROOT = Path(__file__).parent.parent.parent
 RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/surface.json"))
 WITHOUT_TRANSACTIONS = "1618d42"
 WITHOUT_NEW_GROUPS = "e687fdc"
+BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
 pytestmark = [
@@ -71,8 +72,10 @@ def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path
         for node_id in trial.cluster.brokers:
             trial.suffer(partial(upgrade, node_id))
         assert not trial.finish()
+        assert not [*tmp_path.rglob("*-damaged")]
 
 
+@pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 async def test_a_broker_with_listeners_works_with_nodes_of_a_release(release, tmp_path):
     new = Cluster(tmp_path)
     options = NO_LISTEN | {
@@ -124,6 +127,7 @@ def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
             assert consumer.getone().value == b"value"
 
 
+@pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 async def test_the_offsets_of_new_groups_survive_a_return_to_a_release(release, tmp_path):
     """The offsets are years old, as those of a quiet partition can be."""
     orders = TopicPartition("orders", 0)
@@ -172,6 +176,7 @@ def configure_group(admin):
     admin.alter_configs({ConfigResource.group("g"): {"share.auto.offset.reset": "earliest"}})
 
 
+@pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 @pytest.mark.parametrize("change", [add_user, configure_group])
 def test_a_release_refuses_a_node_in_a_later_format_and_changes_nothing(release, change, tmp_path):
     with Broker(data_dir=tmp_path / "node") as node:
@@ -185,6 +190,7 @@ def test_a_release_refuses_a_node_in_a_later_format_and_changes_nothing(release,
         assert listing(Path(node.data_dir)) == before
 
 
+@pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 async def test_later_formats_are_refused_while_the_controller_runs_a_release(release, tmp_path):
     secret = tmp_path / "secret"
     secret.write_text("the secret of this cluster")
