@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import click
 
-from ..broker.handlers.routes import APIS
+from ..broker.requests.routes import APIS
 from ..protocol.api import api_name, request_class, response_class
 from ..protocol.codec import source
 from ..protocol.primitives import ZERO_UUID, Fixed, Variable

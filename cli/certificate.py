@@ -5,8 +5,8 @@ from typing import Final
 
 import click
 
-from ..broker.data_dir import SECURITY_DIRECTORY
-from ..broker.options import ConfigError
+from ..broker.config.options import ConfigError
+from ..broker.node.data_dir import SECURITY_DIRECTORY
 from .failure import Failure
 
 FIRST_NODE: Final = Path("minikafka-data/node-1", SECURITY_DIRECTORY)

@@ -25,13 +25,13 @@ from typing import Final, TypeAlias
 
 import click
 
-from ..broker.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
+from ..broker.config.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
 from ..broker.log.checkpoints import META_PROPERTIES, CorruptCheckpoint, decode_meta_properties
 from ..broker.log.files import Files, StorageError
-from ..broker.process import raise_descriptor_limit
 from ..broker.raft.messages import UnknownRecord
 from ..broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
 from ..broker.raft.quorum_state import QUORUM_STATE
+from ..broker.runtime.process import raise_descriptor_limit
 from ..protocol.primitives import ProtocolError
 from ..testing import cluster_server
 from ..testing.broker import HOST, SECURE, Broker, BrokerFailed
@@ -213,7 +213,9 @@ def last_node(data_dir: Path) -> int:
 
 def _is_running(node_dir: Path) -> bool:
     """Return whether a node uses this data directory."""
-    from ..broker.data_dir import LOCK_FILE  # Not at the top: the import would delay every start.
+    from ..broker.node.data_dir import (
+        LOCK_FILE,  # Not at the top: the import would delay every start.
+    )
 
     try:
         Files().lock(str(node_dir / LOCK_FILE)).close()

@@ -10,9 +10,9 @@ from typing import Any, Final, NamedTuple
 
 import click
 
-from ..broker.config import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
-from ..broker.group_config import GroupConfig
-from ..broker.options import OptionRule, option_rules, option_text, unknown_option
+from ..broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
+from ..broker.config.group import GroupConfig
+from ..broker.config.options import OptionRule, option_rules, option_text, unknown_option
 from .command import output_option
 from .node_options import ENVIRONMENT_PREFIX
 from .table import show

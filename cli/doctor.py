@@ -20,12 +20,12 @@ from typing import Final, NamedTuple
 import click
 from click.core import ParameterSource
 
-from ..broker.config import BrokerConfig
+from ..broker.config.broker import BrokerConfig
 from ..broker.installation import how_to_install
-from ..broker.kafka_directory import refuse_kafka_directory
 from ..broker.log import checkpoints
-from ..broker.process import raise_descriptor_limit
+from ..broker.node.kafka_directory import refuse_kafka_directory
 from ..broker.raft.peers import ForeignDirectory
+from ..broker.runtime.process import raise_descriptor_limit
 from ..client.cluster import Cluster
 from ..client.config import parse_servers
 from ..client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol

@@ -13,8 +13,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
-from ..broker.config import BrokerConfig, CoarseTimes, split_list, split_listener_option
-from ..broker.options import ConfigError, option_rules, unknown_option
+from ..broker.config.broker import BrokerConfig, CoarseTimes, split_list, split_listener_option
+from ..broker.config.options import ConfigError, option_rules, unknown_option
 from .text_encoding import unify_line_ends
 
 _LINE = re.compile(r"[ \t\f]*(?:[#!].*|((?:\\\n|\\.|[^\\\n])+))")

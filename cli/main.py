@@ -150,7 +150,7 @@ def main(arguments: Sequence[str] | None = None, run_node: object = None) -> Non
 def run(arguments: Sequence[str] | None = None, run_node: object = None) -> int:
     """Run the command line and return its exit status; an error is one sentence on stderr.
 
-    Tests pass `run_node`, which replaces `broker/node_process.py::run` in `minikafka serve`.
+    Tests pass `run_node`, which replaces `broker/node/node_process.py::run` in `minikafka serve`.
     """
     try:
         return cli.main(arguments, prog_name="minikafka", standalone_mode=False, obj=run_node)

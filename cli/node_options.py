@@ -9,7 +9,7 @@
     log.segment.bytes=1048576              in a file whose name ends with .properties: Kafka's
                                            properties, see kafka_properties.py
 
-All sources use Kafka's names and give values as text; broker/config.py declares the types, ranges
+All sources use Kafka's names and give values as text; broker/config/broker.py declares the types, ranges
 and meanings. The error for a wrong name or value names its source.
 """
 
@@ -20,8 +20,8 @@ from typing import Any, Final, cast
 
 import click
 
-from ..broker.config import BrokerConfig, in_milliseconds
-from ..broker.options import ConfigError
+from ..broker.config.broker import BrokerConfig, in_milliseconds
+from ..broker.config.options import ConfigError
 from .text_encoding import decode, unify_line_ends
 
 log = logging.getLogger("minikafka.node")

@@ -1,6 +1,6 @@
 """`minikafka recover-quorum`: continues a cluster whose voters have lost their majority.
 
-broker/quorum_recovery.py changes the metadata log. The command takes the node's lock, so the node
+broker/node/quorum_recovery.py changes the metadata log. The command takes the node's lock, so the node
 must not be running.
 """
 
@@ -11,10 +11,10 @@ from random import SystemRandom
 
 import click
 
-from ..broker.data_dir import LOCK_FILE, forget_metadata
 from ..broker.log import checkpoints
 from ..broker.log.files import CorruptLog, Files, StorageError
-from ..broker.quorum_recovery import QuorumRecovery
+from ..broker.node.data_dir import LOCK_FILE, forget_metadata
+from ..broker.node.quorum_recovery import QuorumRecovery
 from ..broker.raft.messages import UnknownRecord
 from ..broker.raft.peers import ForeignDirectory
 from ..broker.replica.store import STRAY_ENDING

@@ -20,19 +20,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from ..broker import addresses
-from ..broker.config import (
+from ..broker.config import addresses
+from ..broker.config.broker import (
     SECURITY_PROTOCOLS,
     STANDARD_AUTHORIZER,
     BrokerConfig,
     format_address,
     split_list,
 )
-from ..broker.data_dir import LOCK_FILE, SECURITY_DIRECTORY, data_dir_of
-from ..broker.kafka_directory import refuse_kafka_directory
+from ..broker.config.options import ConfigError, field_name
 from ..broker.log.files import Files, StorageError
-from ..broker.node import Node
-from ..broker.options import ConfigError, field_name
+from ..broker.node.data_dir import LOCK_FILE, SECURITY_DIRECTORY, data_dir_of
+from ..broker.node.kafka_directory import refuse_kafka_directory
+from ..broker.node.node import Node
 from ..broker.raft.peers import ForeignDirectory
 from ..broker.security.client_settings import MECHANISM, client_settings, keywords
 from ..broker.security.directory import SecurityDirectory

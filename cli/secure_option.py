@@ -14,7 +14,7 @@ secure_option: Final = click.option(
 
 def refuse_to_open(data_dir: str | os.PathLike[str]) -> None:
     """Raise click.UsageError if --secure has been used with this data directory."""
-    from ..broker.data_dir import SECURITY_DIRECTORY  # Not at the top, as in `serve`.
+    from ..broker.node.data_dir import SECURITY_DIRECTORY  # Not at the top, as in `serve`.
 
     if os.path.lexists(path := os.path.join(data_dir, SECURITY_DIRECTORY)):
         raise click.UsageError(

@@ -1,6 +1,6 @@
 """`minikafka serve`: runs a node in this process until SIGTERM or Ctrl-C.
 
-The command reads the options, sets up logging and runs broker/node_process.py.
+The command reads the options, sets up logging and runs broker/node/node_process.py.
 The imports of this file are part of the start-up time of a node: the broker and click, never the
 client or rich.
 """
@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import click
 
-from ..broker.addresses import local_address
-from ..broker.config import BrokerConfig, format_address
-from ..broker.options import ConfigError
+from ..broker.config.addresses import local_address
+from ..broker.config.broker import BrokerConfig, format_address
+from ..broker.config.options import ConfigError
 from .failure import Failure
 from .node_options import build_config, read_pairs
 from .printable import printable
@@ -27,8 +27,8 @@ from .secure_option import refuse_to_open, secure_option
 from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
 
 if TYPE_CHECKING:
-    from ..broker.node import Node
-    from ..broker.node_process import OnReady
+    from ..broker.node.node import Node
+    from ..broker.node.node_process import OnReady
     from .secure import SecuredNode
 
     RunNode: TypeAlias = Callable[[BrokerConfig, OnReady | None], int]
@@ -156,7 +156,7 @@ def serve(
     for warning in warnings:
         logging.getLogger("minikafka.node").warning("%s", warning)
     with _without_collections():  # Not at the top: a wrong option is reported sooner.
-        from ..broker import data_dir, node, node_process
+        from ..broker.node import data_dir, node, node_process
 
     run_node = run_node or node_process.run
     try:

@@ -21,11 +21,11 @@ from typing import Any, Final, cast
 
 import click
 
-from ..broker.addresses import is_loopback
-from ..broker.config import Address, format_address, parse_address
+from ..broker.config.addresses import is_loopback
+from ..broker.config.broker import Address, format_address, parse_address
+from ..broker.config.options import ConfigError
 from ..broker.controller.topics import refuse_topic_name
 from ..broker.installation import how_to_install
-from ..broker.options import ConfigError
 from ..client.consume.session import RebalanceListener
 from ..client.consumer import Consumer, GroupProtocol
 from ..client.errors import KafkaError

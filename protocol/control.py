@@ -124,7 +124,7 @@ class NodeEvent:
     """A log line of a node: one sentence, with the place in the source code that wrote it.
 
     `level` is "debug", "info", "warning", "error" or "critical", and `area` the part of the node,
-    such as "controller". `file` is relative to the package, such as "broker/node.py".
+    such as "controller". `file` is relative to the package, such as "broker/node/node.py".
     """
 
     node_id: int

@@ -27,7 +27,7 @@ from collections.abc import Iterator
 from importlib import import_module
 from typing import Any, Final
 
-from ..broker.handlers.routes import APIS, find_route
+from ..broker.requests.routes import APIS, find_route
 from ..protocol.api import ApiKey
 from .child import stop_with_parent
 from .node import port

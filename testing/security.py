@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from ..broker.data_dir import SECURITY_DIRECTORY
+from ..broker.node.data_dir import SECURITY_DIRECTORY
 from ..broker.security.directory import SecurityDirectory
 from .forked_process import BrokerFailed, ForkedProcess
 from .ports import HOST

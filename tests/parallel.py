@@ -36,7 +36,7 @@ LONGEST_FIRST = (
     "tests/hostile/",
     "tests/compat/",
     "tests/client/test_cancellation.py",
-    "tests/broker/test_cluster_start.py",
+    "tests/broker/node/test_cluster_start.py",
     "tests/cli/test_cluster.py",
     "tests/cli/test_lab.py",
     "tests/test_",

@@ -19,7 +19,6 @@ from types import CodeType, FrameType
 from typing import Any
 
 from minikafka.broker.handlers import fetch, produce
-from minikafka.broker.handlers.dispatcher import Dispatcher
 from minikafka.broker.log.files import File, Files
 from minikafka.broker.log.log import Log
 from minikafka.broker.log.segment import Segment
@@ -28,6 +27,7 @@ from minikafka.broker.network.scheduler import Scheduler
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.purgatory import Purgatory
+from minikafka.broker.requests.dispatcher import Dispatcher
 from minikafka.transport.framing import FrameReceiver
 from minikafka.transport.outbox import SocketOutbox
 

@@ -41,15 +41,15 @@ from typing import Any
 import click
 import pytest
 
-from minikafka.broker import addresses
-from minikafka.broker.config import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
-from minikafka.broker.group import group
-from minikafka.broker.group_config import GroupConfig
-from minikafka.broker.handlers.permissions import Permissions
-from minikafka.broker.handlers.routes import APIS
+from minikafka.broker.config import addresses
+from minikafka.broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
+from minikafka.broker.config.group import GroupConfig
+from minikafka.broker.config.options import OptionRule, option_rules, option_text, option_texts
+from minikafka.broker.group.classic import group
 from minikafka.broker.metrics.families import all_families
-from minikafka.broker.options import OptionRule, option_rules, option_text, option_texts
 from minikafka.broker.raft import raft
+from minikafka.broker.requests.permissions import Permissions
+from minikafka.broker.requests.routes import APIS
 from minikafka.broker.transaction import transaction
 from minikafka.cli import main
 from minikafka.cli.api import list_row
@@ -167,7 +167,7 @@ def options_read() -> set[str]:
     """The options that some code reads; a node's also by way of a topic's or a group's."""
     paths = [path for folder in ("broker", "cli") for path in (ROOT / folder).rglob("*.py")]
     read = {name for path in paths for name in OPTION_READ.findall(path.read_text())}
-    for path in ("broker/config.py", "broker/group_config.py"):
+    for path in ("broker/config/broker.py", "broker/config/group.py"):
         read.update(OPTION_READ_BY_PROPERTY.findall((ROOT / path).read_text()))
     for name, node_name in (node_options_of(TopicConfig) | node_options_of(GroupConfig)).items():
         if name.replace(".", "_") in read:

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.group import group
+from minikafka.broker.group.classic import group
 from minikafka.broker.raft import raft
 
 from .state_diagrams import ANY, transitions

@@ -63,7 +63,7 @@ TESTED_ELSEWHERE = {
     "broker/replica/deleting": "tests/broker/replica/test_housekeeping.py",
     "broker/replica/following": "tests/broker/replica/test_replication.py",
     "broker/replica/leading": "tests/broker/replica/test_replication.py",
-    "broker/replica/verifier": "tests/broker/test_damage.py",
+    "broker/replica/verifier": "tests/broker/node/test_damage.py",
     "client/background_loop": "tests/client/test_sync.py",
     "client/errors": "tests/client/test_public_face.py",
     "client/process_end": "tests/client/test_hosts.py",

@@ -268,7 +268,7 @@ only for its first questions. Then it connects to the addresses in the Metadata 
 ## The full broker
 
 - **Many versions.** minikafka knows all versions that today's clients use
-  (`broker/handlers/routes.py::APIS`). It declares each message once, as a class such as
+  (`broker/requests/routes.py::APIS`). It declares each message once, as a class such as
   `protocol/api/metadata.py::MetadataResponse`, and generates the functions that read and write it.
   `minikafka api Metadata` prints the fields of each version.
 - **Limits.** If a client announces a message of two gigabytes, your broker waits for it, and keeps

@@ -390,7 +390,7 @@ members that are only slow. Most clients use 45 s.
 
 ## The full broker
 
-`broker/group/group.py::Group` has the same task as your `Group`. It uses no clock and no sockets:
+`broker/group/classic/group.py::Group` has the same task as your `Group`. It uses no clock and no sockets:
 each method receives the time, and returns the responses to send. So tests can run through every
 order of events in milliseconds. It does more than yours:
 

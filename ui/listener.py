@@ -12,10 +12,10 @@ import secrets
 import socket
 from typing import Final
 
-from ..broker.addresses import is_loopback
-from ..broker.config import format_address, parse_address
+from ..broker.config.addresses import is_loopback
+from ..broker.config.broker import format_address, parse_address
+from ..broker.config.options import ConfigError
 from ..broker.installation import how_to_install
-from ..broker.options import ConfigError
 from ..transport.shared_port import refuse_shared_port
 
 TOKEN_BYTES: Final = 18

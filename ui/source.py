@@ -20,7 +20,7 @@ def url_of(file: str, line: int) -> str | None:
 
 
 def find_source(file: str) -> Path | None:
-    """Return the path of a source file such as "broker/node.py"; None for any other file."""
+    """Return the path of a source file such as "broker/node/node.py"; None for any other file."""
     return _shown_files().get(file)
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from minikafka.broker.config import STANDARD_AUTHORIZER
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER
 from minikafka.protocol.acls import Acl, AclOperation, ResourceType
 from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
 from minikafka.sync import AdminClient

@@ -2,8 +2,6 @@
 
 controller         executes commands and applies committed records, on every node
 broker_lifecycle   serves the brokers, on the active controller
-image              the state of the cluster
-records            the types of records that change it
 
 command            what a command returns; the commands are in
   topics           create, extend and delete topics; placement of replicas
@@ -17,7 +15,6 @@ command            what a command returns; the commands are in
   acls             create and delete ACLs
   voters           give the vote of a node to its disk
 first_user         stores the user that a node's options name, if there has never been one
-configs            the options that are in force
 partitions         chooses leader, ISR and ELR after each change, also when a broker fails
 log_ends           which replica has the longest log, if none is in sync
 faults             takes damaged and full replicas out of the ISR

@@ -8,10 +8,10 @@ from ipaddress import ip_network
 
 from ...protocol.acls import CLUSTER_NAME, Acl, AclFilter, PatternType, ResourceType
 from ...protocol.errors import ErrorCode
-from ..options import shown
+from ..config.options import shown
+from ..metadata.image import Image
+from ..metadata.records import AclCreated, AclDeleted
 from .command import CommandResult
-from .image import Image
-from .records import AclCreated, AclDeleted
 
 MAX_ACLS_PER_REQUEST = 10_000
 """Maximum number of ACLs that one request creates or deletes, as in Kafka."""

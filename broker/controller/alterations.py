@@ -22,14 +22,9 @@ from ...protocol.api.describe_configs import ConfigResourceType
 from ...protocol.api.incremental_alter_configs import AlterConfigOperation
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
-from ..config import (
-    BrokerConfig,
-    BrokerFacts,
-    CoarseTimes,
-    TopicConfig,
-)
-from ..group_config import GroupConfig
-from ..options import (
+from ..config.broker import BrokerConfig, BrokerFacts, CoarseTimes, TopicConfig
+from ..config.group import GroupConfig
+from ..config.options import (
     ConfigError,
     canonical_texts,
     option_name,
@@ -39,11 +34,11 @@ from ..options import (
     shown,
     unknown_option,
 )
+from ..metadata.image import ALL_BROKERS, Image
+from ..metadata.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
 from ..raft.records import MetadataRecord
 from .command import CommandResult
-from .image import ALL_BROKERS, Image
 from .partitions import all_partitions, change_records
-from .records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
 from .topics import MIN_INSYNC_REPLICAS, refuse_topic_name
 
 _OPERATIONS = frozenset(AlterConfigOperation)

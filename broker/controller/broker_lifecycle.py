@@ -43,8 +43,17 @@ from ...protocol.control import (
     ReserveProducerIds,
 )
 from ...protocol.errors import ErrorCode
-from ..config import format_address
+from ..config.broker import format_address
 from ..coordinator.registry import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from ..metadata.image import BrokerImage, Image
+from ..metadata.live_config import LiveConfig
+from ..metadata.records import (
+    BrokerChanged,
+    BrokerRegistered,
+    BrokerState,
+    BrokerUnregistered,
+    TopicDeleted,
+)
 from ..raft.records import MetadataRecord
 from .brokers import (
     Liveness,
@@ -57,15 +66,12 @@ from .brokers import (
 )
 from .clocks import Clocks
 from .command import CommandResult
-from .configs import LiveConfig
 from .controller import Command, Controller
 from .elections import balance, elect_longest_logs
 from .faults import remove_faulty
 from .features import upgrade_format
-from .image import BrokerImage, Image
 from .isr import alter_partition
 from .producer_ids import PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
-from .records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered, TopicDeleted
 from .topics import NewTopic, create_internal_topic, create_topic
 
 RETRY_S = 0.5

@@ -41,11 +41,12 @@ from typing import Any
 from ...protocol.control import Heartbeat, HeartbeatAnswer, RegisterBroker
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
+from ..metadata.image import BrokerImage, Image, PartitionImage
+from ..metadata.records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .command import CommandResult
-from .image import BrokerImage, Image, PartitionImage
 from .partitions import (
     PartitionRules,
     all_partitions,
@@ -53,7 +54,6 @@ from .partitions import (
     rules_of,
     update_partition,
 )
-from .records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered
 
 CLOSED_SESSION_MS = 1000
 """Time until a broker is fenced after the connection of its heartbeats has closed.

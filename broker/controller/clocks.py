@@ -2,7 +2,7 @@
 
 Each heartbeat reports the sender's clock, and the response has the agreed time: the median, if most
 clocks are near it. The clock of the active controller counts like any other, and also arrives in a
-heartbeat. `now_ms` is monotonic. `broker/cluster_clock.py` has the broker's side.
+heartbeat. `now_ms` is monotonic. `broker/node/cluster_clock.py` has the broker's side.
 """
 
 from typing import NamedTuple

@@ -16,14 +16,8 @@ from collections.abc import Callable, Iterable, Mapping
 from logging import INFO, WARNING
 from typing import NamedTuple
 
-from ..raft.messages import NO_NODE
-from ..raft.raft import Raft
-from ..raft.records import ControllerElected, MetadataRecord, VoterPinned, VoterRemoved
-from .brokers import change_broker_state, register_broker, unregister_broker
-from .features import upgrade_format
-from .image import ALL_BROKERS, Image, PartitionImage
-from .partitions import update_partition
-from .records import (
+from ..metadata.image import ALL_BROKERS, Image, PartitionImage
+from ..metadata.records import (
     BrokerChanged,
     BrokerConfigsChanged,
     BrokerRegistered,
@@ -37,6 +31,12 @@ from .records import (
     TopicCreated,
     TopicDeleted,
 )
+from ..raft.messages import NO_NODE
+from ..raft.raft import Raft
+from ..raft.records import ControllerElected, MetadataRecord, VoterPinned, VoterRemoved
+from .brokers import change_broker_state, register_broker, unregister_broker
+from .features import upgrade_format
+from .partitions import update_partition
 from .topics import create_topic
 from .voters import admit_voter
 

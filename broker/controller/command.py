@@ -11,8 +11,8 @@ from typing import Any
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
+from ..metadata.image import Image
 from ..raft.records import ClusterCreated, MetadataRecord
-from .image import Image
 
 
 @dataclass(frozen=True, slots=True)

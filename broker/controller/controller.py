@@ -27,11 +27,12 @@ from ...protocol.control import Refused, VoterAddress, Voters, WhoVotes
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record as LogRecord
-from ..config import Address
+from ..config.broker import Address
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, StorageError
 from ..log.recovery import Confirmed
-from ..process import WallClock
+from ..metadata.image import Image
+from ..metadata.records import TopicCreated, TopicDeleted, decode
 from ..raft.driver import RaftDriver
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import (
@@ -48,10 +49,9 @@ from ..raft.peers import CannotJoinCluster, ForeignDirectory, Peers, QuorumConfi
 from ..raft.quorum_state import QuorumState
 from ..raft.records import ControllerElected, MetadataRecord, decode_only
 from ..raft.voters import voter_pinned
+from ..runtime.process import WallClock
 from .command import Command, CommandResult, create_cluster
-from .image import Image
 from .log_ends import LogEnds
-from .records import TopicCreated, TopicDeleted, decode
 from .replica_limits import ReplicaLimits
 from .voters import admit_voter
 

@@ -16,11 +16,11 @@ from itertools import islice
 
 from ...protocol.control import LogEnd
 from ...protocol.errors import ErrorCode
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
+from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .command import CommandResult
-from .image import Image, PartitionImage, TopicImage
 from .log_ends import LogEnds
 from .partitions import Election, all_partitions, change_records, rules_of, update_partition
 

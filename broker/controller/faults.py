@@ -16,12 +16,12 @@ from collections.abc import Set
 from dataclasses import replace
 
 from ...protocol.control import FaultyReplica, ReportFaults
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
+from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .brokers import check_broker_epoch
 from .command import CommandResult
-from .image import Image, PartitionImage
 from .partitions import PartitionRules, change_records, rules_of, update_partition
 
 

@@ -29,9 +29,9 @@ from dataclasses import replace
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import GROUP_VERSION, SHARE_VERSION, TRANSACTION_VERSION
+from ..metadata.image import LATEST_FORMAT, Image
+from ..metadata.records import FormatUpgraded, GroupConfigsChanged, SecurityRecord
 from .command import CommandResult
-from .image import LATEST_FORMAT, Image
-from .records import FormatUpgraded, GroupConfigsChanged, SecurityRecord
 
 SUPPORTED_FEATURES: Mapping[str, int] = {GROUP_VERSION: 1, SHARE_VERSION: 2, TRANSACTION_VERSION: 2}
 """The highest version of each feature that this release supports."""

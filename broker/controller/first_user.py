@@ -9,14 +9,14 @@ import logging
 from contextlib import suppress
 from dataclasses import asdict
 
+from ..config.options import shown
 from ..log.files import StorageError
-from ..options import shown
+from ..metadata.image import Image
+from ..metadata.records import UserCredentialChanged
 from ..security.users import Credentials
 from .command import CommandResult
 from .controller import Controller
 from .features import with_needed_format
-from .image import Image
-from .records import UserCredentialChanged
 
 log = logging.getLogger("minikafka.security")
 

@@ -34,12 +34,12 @@ from ...protocol.control import (
     PartitionIsr,
 )
 from ...protocol.errors import ErrorCode
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
+from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .brokers import check_broker_epoch
 from .command import CommandResult
-from .image import Image, PartitionImage, TopicImage
 from .partitions import change_records, rules_of, update_partition
 
 ANY_EPOCH = -1

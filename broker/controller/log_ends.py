@@ -10,9 +10,9 @@ controller; brokers repeat them.
 """
 
 from ...protocol.control import LogEnd, ReportLogEnds
+from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from .features import STORAGE_FORMAT
-from .image import Image, PartitionImage
 from .partitions import all_partitions
 
 DAMAGED_END = EpochAndOffset(-1, 1)

@@ -38,12 +38,12 @@ from dataclasses import field, fields, replace
 from enum import Enum
 
 from ...protocol.lazy_dataclass import dataclass
-from ..config import BrokerConfig, TopicConfig
-from ..options import read_valid_options
+from ..config.broker import BrokerConfig, TopicConfig
+from ..config.options import read_valid_options
+from ..metadata.image import Image, PartitionImage, TopicImage
+from ..metadata.records import PartitionChanged
 from ..raft.messages import NO_NODE, EpochAndOffset
 from ..raft.records import MetadataRecord
-from .image import Image, PartitionImage, TopicImage
-from .records import PartitionChanged
 
 _NO_LOG = EpochAndOffset(-1, 0)
 

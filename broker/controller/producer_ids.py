@@ -8,11 +8,11 @@ import asyncio
 
 from ...protocol.control import Refused, ReservedProducerIds, ReserveProducerIds
 from ...protocol.errors import ErrorCode
+from ..metadata.image import Image
+from ..metadata.records import ProducerIdsReserved
 from ..raft.link import ControllerUnavailable
 from .command import CommandResult
 from .controller import Controller
-from .image import Image
-from .records import ProducerIdsReserved
 
 PRODUCER_IDS_PER_BLOCK = 1000
 TIMEOUT_MS = 5000

@@ -18,12 +18,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from ...protocol.errors import ErrorCode
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
+from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .elections import TopicPartition
-from .image import Image, PartitionImage, TopicImage
 from .partitions import (
     Election,
     PartitionRules,

@@ -10,10 +10,10 @@ from collections.abc import Sequence
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import INTERNAL_TOPICS
+from ..metadata.image import Image
+from ..metadata.records import PartitionChanged, PartitionCreated, TopicCreated
 from ..raft.records import MetadataRecord
 from .command import CommandResult
-from .image import Image
-from .records import PartitionChanged, PartitionCreated, TopicCreated
 
 
 class ReplicaLimits:

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
-from ..config import BrokerConfig, TopicConfig
+from ..config.broker import BrokerConfig, TopicConfig
+from ..config.options import ConfigError, canonical_texts
 from ..coordinator.registry import INTERNAL_TOPICS
-from ..options import ConfigError, canonical_texts
+from ..metadata.image import ALL_BROKERS, Image, PartitionImage
+from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
 from ..raft.messages import METADATA_TOPIC
 from ..raft.records import MetadataRecord
 from .command import CommandResult
-from .image import ALL_BROKERS, Image, PartitionImage
-from .records import PartitionCreated, TopicCreated, TopicDeleted
 
 if TYPE_CHECKING:
     from random import Random

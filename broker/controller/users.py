@@ -13,11 +13,11 @@ from ...protocol.api.alter_user_scram_credentials import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.scram import MAX_ITERATIONS, MIN_ITERATIONS, credential_of
-from ..config import NODE_USER
-from ..options import shown
+from ..config.broker import NODE_USER
+from ..config.options import shown
+from ..metadata.image import Image
+from ..metadata.records import UserCredentialChanged, UserCredentialDeleted
 from .command import CommandResult
-from .image import Image
-from .records import UserCredentialChanged, UserCredentialDeleted
 
 
 def alter_users(image: Image, request: AlterUserScramCredentialsRequest) -> CommandResult:

@@ -6,14 +6,14 @@
 from collections.abc import Collection
 from dataclasses import replace
 
+from ..metadata.image import Image
+from ..metadata.records import FormatUpgraded, ProducerIdsReserved
 from ..raft.messages import NO_NODE, ReplicaKey
 from ..raft.records import MetadataRecord, VoterRemoved
 from ..raft.voters import majority_of, voter_pinned
 from .command import CommandResult
 from .features import FORMAT_WITH_VOTER_CHANGES
-from .image import Image
 from .partitions import all_partitions, change_records
-from .records import FormatUpgraded, ProducerIdsReserved
 
 SKIPPED_PRODUCER_IDS = 1_000_000
 SKIPPED_PARTITION_EPOCHS = 10_000

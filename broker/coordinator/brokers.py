@@ -22,9 +22,9 @@ from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...protocol.schema import schema_of
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..config import Address
-from ..refusal_log import RefusalLog
+from ..config.broker import Address
 from ..replica.partition import NO_LEADER
+from ..runtime.refusal_log import RefusalLog
 
 CONNECT_TIMEOUT_MS = 5_000
 RESPONSE_TIMEOUT_MS = 30_000

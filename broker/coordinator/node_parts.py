@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Any
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
 from ...transport.connector import Connector
-from ..addresses import peer_address, peer_listener
-from ..config import BrokerConfig
-from ..process import ExpirationClock, WallClock
+from ..config.addresses import peer_address, peer_listener
+from ..config.broker import BrokerConfig
 from ..replica.manager import ReplicaManager
+from ..runtime.process import ExpirationClock, WallClock
 
 if TYPE_CHECKING:
-    from ..controller.image import Image
-    from ..group_config import GroupConfig
+    from ..config.group import GroupConfig
+    from ..metadata.image import Image
     from .brokers import Brokers
 
 

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
 
 OFFSETS_TOPIC: Final = "__consumer_offsets"
 TRANSACTIONS_TOPIC: Final = "__transaction_state"

@@ -28,10 +28,10 @@ from ...protocol.errors import ErrorCode
 from ...protocol.markers import read_marker
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import BatchBuilder, iterate, iterate_batches, read_header
-from ..process import WallClock
 from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
+from ..runtime.process import WallClock
 from .table import NO_PRODUCER_ID, Table
 
 READ_BYTES = 32 << 10

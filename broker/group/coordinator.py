@@ -19,18 +19,18 @@ from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
 from ..replica.partition import Partition
-from .classic import ClassicGroups
+from .classic.service import ClassicGroups
 from .offset_manager import OffsetManager
 from .records import GROUP_TYPES, ModernKey
 from .shard import GroupShard, GroupState
 
 if TYPE_CHECKING:
-    from .consumer import ConsumerGroups
-    from .modern import ModernGroups
+    from .consumer.service import ConsumerGroups
+    from .modern.service import ModernGroups
 
 MODERN_KINDS: dict[str, str] = {
-    "share": ".share_groups:ShareGroups",
-    "consumer": ".consumer:ConsumerGroups",
+    "share": ".share.service:ShareGroups",
+    "consumer": ".consumer.service:ConsumerGroups",
 }
 """The module and the subclass of `ModernGroups` for each type of group."""
 

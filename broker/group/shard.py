@@ -14,11 +14,11 @@ from typing import TypeAlias
 from ...protocol.errors import ErrorCode
 from ..coordinator.shard import CompactedShard, Done, KeyValue
 from ..coordinator.table import NO_PRODUCER_ID
-from ..process import WallClock
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
+from ..runtime.process import WallClock
 from . import records
-from .group import Group
+from .classic.group import Group
 from .kind import AnyGroup
 from .offsets import Change, Offsets
 

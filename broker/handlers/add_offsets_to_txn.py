@@ -8,9 +8,9 @@ from ...protocol.api.add_offsets_to_txn import AddOffsetsToTxnRequest, AddOffset
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import OFFSETS_TOPIC
 from ..coordinator.shard import partition_of
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..transaction.transaction import ProducerEpoch
-from .context import Context
-from .exchange import Exchange
 from .shared.transactions import for_client
 
 

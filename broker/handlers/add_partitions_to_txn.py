@@ -19,10 +19,10 @@ from ...protocol.api.add_partitions_to_txn import (
 )
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import INTERNAL_TOPICS
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import TOPIC, WRITE
 from ..transaction.transaction import ProducerEpoch, TopicPartition
-from .context import Context
-from .exchange import Exchange
-from .permissions import TOPIC, WRITE
 from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_MANY = 4

@@ -8,8 +8,8 @@ from ...protocol.api.alter_configs import (
 )
 from ...protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..controller.alterations import Alteration, OptionChange
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.alterations import alter_all
 
 

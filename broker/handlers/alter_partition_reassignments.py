@@ -14,10 +14,10 @@ from ...protocol.api.alter_partition_reassignments import (
 from ...protocol.errors import ErrorCode
 from ..controller.command import CommandResult
 from ..controller.elections import TopicPartition
-from ..controller.image import Image
 from ..controller.reassignments import Refusal, alter_reassignments
-from .context import Context
-from .exchange import Exchange
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 Targets = dict[TopicPartition, tuple[int, ...] | None]
 Outcomes = dict[TopicPartition, Refusal | None]

@@ -11,8 +11,8 @@ from ...protocol.api.alter_replica_log_dirs import (
 )
 from ...protocol.errors import ErrorCode
 from ..replica.partition import Partition
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 def handle(

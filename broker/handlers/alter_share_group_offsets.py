@@ -12,12 +12,12 @@ from ...protocol.api.alter_share_group_offsets import (
     AlterShareGroupOffsetsResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image
-from ..group.modern_group import Refusal
-from ..group.modern_records import PartitionId
+from ..group.modern.group import Refusal
+from ..group.modern.records import PartitionId
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..share.state import NO_OFFSET
-from .context import Context
-from .exchange import Exchange
 from .shared.share_groups import share_groups_for, topic_id_of
 
 

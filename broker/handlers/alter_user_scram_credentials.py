@@ -7,8 +7,8 @@ from ...protocol.api.alter_user_scram_credentials import (
 )
 from ..controller.command import CommandResult
 from ..controller.users import alter_users
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared import security
 
 

@@ -24,9 +24,9 @@ from ...protocol.api.api_versions import (
 )
 from ...protocol.errors import ErrorCode
 from ..controller.features import SUPPORTED_FEATURES, finalized_features
-from .context import Context
-from .exchange import Exchange
-from .routes import advertised_versions, served_until
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.routes import advertised_versions, served_until
 
 _SOFTWARE = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?", re.ASCII)
 FIRST_VERSION_WITH_SOFTWARE = 3

@@ -15,13 +15,13 @@ from ...protocol.api.consumer_group_describe import (
     ConsumerGroupDescribeResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image
-from ..group.consumer_group import ConsumerMember
-from ..group.modern_group import Refusal
-from ..group.modern_records import PartitionId, by_topic
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, GROUP, TOPIC, Access
+from ..group.consumer.group import ConsumerMember
+from ..group.modern.group import Refusal
+from ..group.modern.records import PartitionId, by_topic
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
 from .shared.consumer_groups import refuse_unless_enabled
 
 

@@ -16,12 +16,12 @@ from ...protocol.api.consumer_group_heartbeat import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.patterns import InvalidPattern
-from ..group.consumer_group import MAX_SUBSCRIPTION_BYTES, ConsumerHeartbeat, matcher
-from ..group.modern_group import Refusal, Reply
-from ..group.modern_records import by_topic, partition_ids
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, TOPIC
+from ..group.consumer.group import MAX_SUBSCRIPTION_BYTES, ConsumerHeartbeat, matcher
+from ..group.modern.group import Refusal, Reply
+from ..group.modern.records import by_topic, partition_ids
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, TOPIC
 from .shared.consumer_groups import refuse_unless_enabled
 
 FIRST_VERSION_WITH_OWN_ID = 1

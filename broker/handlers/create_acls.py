@@ -9,8 +9,8 @@ from ...protocol.api.create_acls import (
 )
 from ..controller.acls import check_acl, create_acls
 from ..controller.command import CommandResult
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared import security
 
 

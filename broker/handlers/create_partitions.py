@@ -9,12 +9,12 @@ from ...protocol.api.create_partitions import (
     CreatePartitionsTopicResult,
 )
 from ...protocol.errors import ErrorCode
+from ..config.options import shown
 from ..controller.command import CommandResult
-from ..controller.image import Image
 from ..controller.topics import NewPartitions, create_partitions
-from ..options import shown
-from .context import Context
-from .exchange import Exchange
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 async def handle(

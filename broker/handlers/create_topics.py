@@ -13,16 +13,16 @@ from ...protocol.api.create_topics import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..config import TopicConfig
+from ..config.broker import TopicConfig
+from ..config.options import shown, warn_of_no_effect
 from ..controller.command import CommandResult
-from ..controller.image import Image, TopicImage
-from ..controller.records import PartitionCreated, TopicCreated
 from ..controller.topics import NewTopic, create_topic
-from ..options import shown, warn_of_no_effect
+from ..metadata.image import Image, TopicImage
+from ..metadata.records import PartitionCreated, TopicCreated
 from ..raft.records import MetadataRecord
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE_CONFIGS, TOPIC
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE_CONFIGS, TOPIC
 from .shared.configs import ConfigEntry, topic_entries
 
 log = logging.getLogger("minikafka.create_topics")

@@ -13,8 +13,8 @@ from ...protocol.api.delete_acls import (
 from ...protocol.errors import ErrorCode
 from ..controller.acls import delete_acls
 from ..controller.command import CommandResult
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared import security
 
 

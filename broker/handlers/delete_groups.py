@@ -8,8 +8,8 @@ from ...protocol.api.delete_groups import (
     DeleteGroupsResponseResult,
 )
 from ...protocol.errors import ErrorCode
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 async def handle(

@@ -28,8 +28,8 @@ from ..log.files import StorageError, StorageFailed
 from ..replica.deleting import TO_HIGH_WATERMARK
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import look_up
 
 NO_LOW_WATERMARK = -1

@@ -10,9 +10,9 @@ from ...protocol.api.delete_share_group_offsets import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..group.modern_group import Refusal
-from .context import Context
-from .exchange import Exchange
+from ..group.modern.group import Refusal
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.share_groups import share_groups_for, topic_id_of
 
 

@@ -8,10 +8,10 @@ from ...protocol.api.delete_topics import (
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..controller.command import CommandResult
-from ..controller.image import Image
 from ..controller.topics import delete_topic
-from .context import Context
-from .exchange import Exchange
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_DELETION_DISABLED = 3

@@ -9,8 +9,8 @@ from ...protocol.api.describe_acls import (
 )
 from ...protocol.errors import ErrorCode
 from ..controller.command import CommandResult
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared import security
 
 

@@ -12,9 +12,9 @@ from ...protocol.api.describe_client_quotas import (
     QuotaMatchType,
 )
 from ...protocol.errors import ErrorCode
-from ..options import shown
-from .context import Context
-from .exchange import Exchange
+from ..config.options import shown
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 _ENTITY_TYPES = frozenset({"user", "client-id", "ip"})
 

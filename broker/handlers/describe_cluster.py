@@ -8,10 +8,10 @@ from ...protocol.api.describe_cluster import (
     DescribeClusterResponse,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.records import BrokerState
+from ..metadata.records import BrokerState
 from ..raft.messages import NO_NODE
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import controller_of, endpoint_of
 
 

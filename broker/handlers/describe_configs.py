@@ -24,13 +24,13 @@ from ...protocol.api.describe_configs import (
     DescribeConfigsResult,
 )
 from ...protocol.errors import ErrorCode
-from ..addresses import client_listeners, security_protocol
-from ..config import BrokerFacts, format_address
-from ..controller.configs import ALL_BROKERS
+from ..config.addresses import client_listeners, security_protocol
+from ..config.broker import BrokerFacts, format_address
+from ..config.options import shown
 from ..controller.topics import refuse_topic_name
-from ..options import shown
-from .context import Context
-from .exchange import Exchange
+from ..metadata.live_config import ALL_BROKERS
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.configs import (
     ConfigEntry,
     all_brokers_entries,

@@ -10,11 +10,11 @@ from ...protocol.api.describe_groups import (
     DescribeGroupsResponseMember,
 )
 from ...protocol.errors import ErrorCode
-from ..group.group import Group, State
+from ..group.classic.group import Group, State
 from ..group.kind import MemberDescription
-from .context import Context
-from .exchange import Exchange
-from .permissions import GROUP
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import GROUP
 
 FIRST_VERSION_WITH_NOT_FOUND = 6
 

@@ -13,8 +13,8 @@ from ...protocol.errors import ErrorCode
 from ..log.files import StorageError
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 def handle(

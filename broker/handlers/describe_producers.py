@@ -18,8 +18,8 @@ from ..controller.topics import refuse_topic_name
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
 from ..replica.producers import NO_SEQUENCE, TransactionState
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import look_up
 
 

@@ -20,8 +20,8 @@ from ...protocol.primitives import ZERO_UUID
 from ..log.checkpoints import decode_uuid
 from ..raft.driver import RaftDriver
 from ..raft.messages import UNKNOWN_OFFSET, ReplicaKey
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 UNKNOWN_TIME = -1
 CONTROLLER_LISTENER = "CONTROLLER"

@@ -28,13 +28,13 @@ from ...protocol.api.list_offsets import (
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..coordinator.outcome import outcome
-from ..group.modern_group import Refusal
-from ..group.modern_records import PartitionId, by_topic
-from ..group.share_groups import ShareGroups
+from ..group.modern.group import Refusal
+from ..group.modern.records import PartitionId, by_topic
+from ..group.share.service import ShareGroups
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, TOPIC, Access
 from ..share.state import NO_OFFSET
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, TOPIC, Access
 from .shared.share_groups import share_groups_for, topic_id_of
 
 UNKNOWN = -1

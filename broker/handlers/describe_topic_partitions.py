@@ -11,13 +11,13 @@ from ...protocol.api.describe_topic_partitions import (
     DescribeTopicPartitionsResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image, PartitionImage, TopicImage
 from ..controller.topics import refuse_topic_name
 from ..coordinator.registry import INTERNAL_TOPICS
+from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, TOPIC
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, TOPIC
 from .shared.topics import leader_of
 
 MAX_PARTITIONS_PER_PAGE = 2000

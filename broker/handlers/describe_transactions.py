@@ -8,10 +8,10 @@ from ...protocol.api.describe_transactions import (
 )
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import TRANSACTIONS_TOPIC
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, TOPIC, Access
 from ..transaction.transaction import TransactionMetadata, indexes_by_topic
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, TOPIC, Access
 
 
 def handle(

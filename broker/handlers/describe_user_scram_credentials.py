@@ -10,10 +10,10 @@ from ...protocol.api.describe_user_scram_credentials import (
     DescribeUserScramCredentialsResponseResult,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Credentials
-from ..options import shown
-from .context import Context
-from .exchange import Exchange
+from ..config.options import shown
+from ..metadata.image import Credentials
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 def handle(

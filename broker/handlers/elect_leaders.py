@@ -18,10 +18,10 @@ from ...protocol.errors import ErrorCode
 from ..controller.command import CommandResult
 from ..controller.controller import Controller
 from ..controller.elections import TopicPartition, elect_leaders
-from ..controller.image import Image
 from ..controller.partitions import Election
-from .context import Context
-from .exchange import Exchange
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 REPORT_CHECKS = 20
 REPORT_CHECK_INTERVAL_S = 0.1

@@ -6,9 +6,9 @@ From version 5 on, the response contains the producer id and epoch for the next 
 from ...protocol.api.end_txn import EndTxnRequest, EndTxnResponse
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import EPOCH_PER_TRANSACTION
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..transaction.transaction import ProducerEpoch
-from .context import Context
-from .exchange import Exchange
 from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_EPOCH = 5

@@ -33,8 +33,8 @@ from ...protocol.api.fetch import (
     FetchResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import TopicImage
 from ..log.segment import FileSlice
+from ..metadata.image import TopicImage
 from ..replica import leading
 from ..replica.fetch_sessions import (
     FINAL_EPOCH,
@@ -45,10 +45,11 @@ from ..replica.fetch_sessions import (
 )
 from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
-from . import follower_fetch
-from .context import Context
-from .exchange import Exchange
-from .fetch_responses import (
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import FULL_ACCESS, READ, TOPIC, Access
+from .shared import follower_fetch
+from .shared.fetch_responses import (
     MAX_WAIT_MS,
     NO_EPOCH,
     READ_ERRORS,
@@ -57,7 +58,6 @@ from .fetch_responses import (
     failed_read,
     refusal,
 )
-from .permissions import FULL_ACCESS, READ, TOPIC, Access
 from .shared.topics import find_replica, find_topic
 
 FIRST_VERSION_WITH_TOPIC_IDS = 13

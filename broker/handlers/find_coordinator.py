@@ -21,8 +21,8 @@ from ...protocol.errors import ErrorCode
 from ..controller.topics import refuse_coordinator
 from ..coordinator.registry import find_topic_of
 from ..coordinator.shard import partition_of
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import alive_endpoint, create_internal_topic
 
 FIRST_VERSION_WITH_KEYS = 4

@@ -2,8 +2,8 @@
 
 from ...protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from ..group.kind import Identity
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 def handle(exchange: Exchange, request: HeartbeatRequest, context: Context) -> HeartbeatResponse:

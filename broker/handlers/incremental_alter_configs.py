@@ -7,8 +7,8 @@ from ...protocol.api.incremental_alter_configs import (
     IncrementalAlterConfigsResponse,
 )
 from ..controller.alterations import Alteration, OptionChange
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.alterations import alter_all
 
 

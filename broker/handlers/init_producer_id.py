@@ -15,9 +15,9 @@ from ...protocol.api.init_producer_id import InitProducerIdRequest, InitProducer
 from ...protocol.errors import ErrorCode
 from ..controller.topics import refuse_coordinator
 from ..coordinator.registry import TRANSACTIONS_TOPIC
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..transaction.transaction import ProducerEpoch
-from .context import Context
-from .exchange import Exchange
 from .shared.transactions import for_client
 
 FIRST_EPOCH = 0

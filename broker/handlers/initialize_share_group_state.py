@@ -7,9 +7,9 @@ from ...protocol.api.initialize_share_group_state import (
     InitializeShareGroupStateResponsePartition,
     InitializeShareGroupStateResponseTopic,
 )
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..share.state import SharePartitionKey
-from .context import Context
-from .exchange import Exchange
 from .shared.share_states import for_each_partition
 
 

@@ -12,9 +12,9 @@ from ...protocol.api.join_group import (
     JoinGroupResponseMember,
 )
 from ...protocol.errors import ErrorCode
-from ..group.group import Join, Joined
-from .context import Context
-from .exchange import Exchange
+from ..group.classic.group import Join, Joined
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 FIRST_VERSION_WITH_ID_FIRST = 4
 FIRST_VERSION_WITH_NULL_PROTOCOL = 7

@@ -7,8 +7,8 @@ from ...protocol.api.leave_group import (
 )
 from ...protocol.errors import ErrorCode
 from ..group.kind import Identity
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 FIRST_VERSION_WITH_MEMBERS = 3
 

@@ -8,9 +8,9 @@ from ...protocol.api.list_config_resources import (
     ListConfigResourcesResponse,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image
-from .context import Context
-from .exchange import Exchange
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 FIRST_VERSION_WITH_TYPES = 1
 

@@ -6,9 +6,9 @@ from ...protocol.api.list_groups import (
     ListGroupsResponseGroup,
 )
 from ...protocol.errors import ErrorCode
-from .context import Context
-from .exchange import Exchange
-from .permissions import CLUSTER, DESCRIBE, GROUP
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import CLUSTER, DESCRIBE, GROUP
 
 
 async def handle(

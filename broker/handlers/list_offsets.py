@@ -35,8 +35,8 @@ from ...protocol.primitives import ProtocolError
 from ..log.files import CorruptLog, StorageError
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import look_up, unreadable
 
 log = logging.getLogger("minikafka.list_offsets")

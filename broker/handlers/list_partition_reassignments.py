@@ -8,10 +8,10 @@ from ...protocol.api.list_partition_reassignments import (
 )
 from ..controller.command import CommandResult
 from ..controller.elections import TopicPartition
-from ..controller.image import PartitionImage
 from ..controller.reassignments import list_reassignments
-from .context import Context
-from .exchange import Exchange
+from ..metadata.image import PartitionImage
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 async def handle(

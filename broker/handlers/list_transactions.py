@@ -12,10 +12,10 @@ from ...protocol.api.list_transactions import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.patterns import InvalidPattern, Pattern
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import TRANSACTIONAL_ID
 from ..transaction.transaction import State, TransactionMetadata
-from .context import Context
-from .exchange import Exchange
-from .permissions import TRANSACTIONAL_ID
 
 IDS_PER_TURN = 2_000
 """Number of transactional ids that are described before other tasks run."""

@@ -22,12 +22,12 @@ from ...protocol.api.metadata import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..controller.image import PartitionImage, TopicImage
 from ..controller.topics import refuse_topic_name
 from ..coordinator.registry import INTERNAL_TOPICS
-from .context import Context
-from .exchange import Exchange
-from .permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
+from ..metadata.image import PartitionImage, TopicImage
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
 from .shared.topics import alive_endpoints, auto_create, controller_of, find_topic, leader_of
 
 ALL_TOPICS_BY_EMPTY_LIST = 0

@@ -12,8 +12,8 @@ from ...protocol.api.offset_commit import (
 )
 from ...protocol.errors import ErrorCode
 from ..group.kind import Identity
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.commits import RequestedCommits
 
 

@@ -9,11 +9,11 @@ from ...protocol.api.offset_delete import (
     OffsetDeleteResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image
 from ..group.coordinator import GroupCoordinator
 from ..group.offsets import TopicPartition
-from .context import Context
-from .exchange import Exchange
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 async def handle(

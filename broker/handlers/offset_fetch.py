@@ -22,12 +22,12 @@ from ...protocol.api.offset_fetch import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..controller.image import Image, TopicImage
 from ..group.kind import Identity
 from ..group.offsets import NO_EPOCH, CommittedOffset, Offsets, TopicPartition
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, TOPIC, Access
+from ..metadata.image import Image, TopicImage
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, TOPIC, Access
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_GROUPS = 8

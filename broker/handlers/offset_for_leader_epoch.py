@@ -13,8 +13,8 @@ from ...protocol.api.offset_for_leader_epoch import (
 )
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import look_up
 
 

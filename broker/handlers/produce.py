@@ -32,12 +32,12 @@ from ...protocol.batch import CODEC_MASK, CRC_END, TRANSACTIONAL_BIT
 from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import Buffer
+from ..config.options import shown
 from ..coordinator.registry import INTERNAL_TOPICS
-from ..options import shown
 from ..replica.manager import Unserved
 from ..replica.partition import AppendResult, Partition
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from .shared.topics import LeaderHints, find_replica, find_topic
 
 ALL_REPLICAS = -1
@@ -113,7 +113,10 @@ def note_rejected(
 
 def _begins_transaction(exchange: Exchange, request: ProduceRequest, context: Context) -> bool:
     """Whether the request begins a transaction; it then continues when the coordinator answers."""
-    from .produce_transaction import Refusal, begin  # Imported late because few producers need it.
+    from .shared.produce_transaction import (  # Imported late because few producers need it.
+        Refusal,
+        begin,
+    )
 
     def resume(refused: Iterable[Refusal]) -> None:
         wait = ProduceWait(exchange, request.acks, context)

@@ -9,10 +9,10 @@ from ...protocol.api.read_share_group_state import (
     ReadShareGroupStateResponseTopic,
 )
 from ...protocol.errors import ErrorCode
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..share.records import batches_as
 from ..share.state import SharePartitionKey, ShareState
-from .context import Context
-from .exchange import Exchange
 from .shared.share_states import for_each_partition
 
 

@@ -8,9 +8,9 @@ from ...protocol.api.read_share_group_state_summary import (
     ReadShareGroupStateSummaryResponseTopic,
 )
 from ...protocol.errors import ErrorCode
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..share.state import SharePartitionKey, ShareSummary
-from .context import Context
-from .exchange import Exchange
 from .shared.share_states import for_each_partition
 
 

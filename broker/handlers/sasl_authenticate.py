@@ -10,8 +10,8 @@ from typing import Any
 from ...protocol.api.sasl_authenticate import SaslAuthenticateRequest, SaslAuthenticateResponse
 from ...protocol.errors import ErrorCode
 from ...protocol.sasl import Refused
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 def handle(

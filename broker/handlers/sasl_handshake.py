@@ -8,8 +8,8 @@ a re-authentication with another mechanism                SASL_AUTHENTICATION_FA
 from ...protocol.api.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse
 from ...protocol.errors import ErrorCode
 from ...protocol.sasl import Refused
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 def handle(

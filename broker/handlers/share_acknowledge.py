@@ -7,9 +7,9 @@ from ...protocol.api.share_acknowledge import (
     ShareAcknowledgeResponsePartition,
     ShareAcknowledgeResponseTopic,
 )
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..share.window import Refusal
-from .context import Context
-from .exchange import Exchange
 from .shared.share_requests import ShareRequest, find_session
 
 

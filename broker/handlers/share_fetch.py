@@ -28,15 +28,15 @@ from ...protocol.api.share_fetch import (
     ShareFetchResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image
 from ..log.files import CorruptLog, StorageError
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..share.partition import Delivery, SharePartition, Wanted
 from ..share.sessions import MAX_UNKNOWN_PARTITIONS, ShareSession
 from ..share.state import SharePartitionKey
 from ..share.window import Refusal
-from .context import Context
-from .exchange import Exchange
-from .fetch_responses import MAX_WAIT_MS
+from .shared.fetch_responses import MAX_WAIT_MS
 from .shared.share_requests import ShareRequest, find_session, share_leader
 from .shared.topics import unreadable
 

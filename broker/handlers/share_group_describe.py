@@ -12,13 +12,13 @@ from ...protocol.api.share_group_describe import (
     ShareGroupDescribeResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.image import Image
-from ..group import share_assignor
-from ..group.modern_group import ModernMember, Refusal
-from ..group.modern_records import by_topic
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, GROUP, TOPIC, Access
+from ..group.modern.group import ModernMember, Refusal
+from ..group.modern.records import by_topic
+from ..group.share import assignors as share_assignor
+from ..metadata.image import Image
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
 from .shared.share_groups import share_groups_for
 
 

@@ -11,11 +11,11 @@ from ...protocol.api.share_group_heartbeat import (
     ShareGroupHeartbeatResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..group.modern_group import JOIN_EPOCH, LEAVE_EPOCH, Heartbeat, Refusal, Reply
-from ..group.modern_records import by_topic
-from .context import Context
-from .exchange import Exchange
-from .permissions import DESCRIBE, TOPIC
+from ..group.modern.group import JOIN_EPOCH, LEAVE_EPOCH, Heartbeat, Refusal, Reply
+from ..group.modern.records import by_topic
+from ..requests.context import Context
+from ..requests.exchange import Exchange
+from ..requests.permissions import DESCRIBE, TOPIC
 from .shared.share_groups import share_groups_for
 
 

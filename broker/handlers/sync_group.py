@@ -2,10 +2,10 @@
 
 from ...protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
 from ...protocol.errors import ErrorCode
-from ..group.group import Sync, Synced
+from ..group.classic.group import Sync, Synced
 from ..group.kind import Identity
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 FIRST_VERSION_WITH_PROTOCOL = 5
 

@@ -27,11 +27,11 @@ from ...protocol.api.txn_offset_commit import (
 from ...protocol.errors import ErrorCode
 from ..group.kind import Identity
 from ..replica.partition import Partition
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..transaction.markers import Results
 from ..transaction.participation import Participation
 from ..transaction.transaction import ProducerEpoch
-from .context import Context
-from .exchange import Exchange
 from .shared.commits import RequestedCommits
 from .shared.transactions import NO_VERSION, for_client
 

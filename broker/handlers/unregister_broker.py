@@ -6,8 +6,8 @@ broker that is still running registers again. A standalone node cannot be remove
 
 from ...protocol.api.unregister_broker import UnregisterBrokerRequest, UnregisterBrokerResponse
 from ..controller.brokers import unregister_broker
-from .context import Context
-from .exchange import Exchange
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 
 
 async def handle(

@@ -10,10 +10,10 @@ from ...protocol.api.write_share_group_state import (
     WriteShareGroupStateResponsePartition,
     WriteShareGroupStateResponseTopic,
 )
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..share.records import batches_of
 from ..share.state import SharePartitionKey
-from .context import Context
-from .exchange import Exchange
 from .shared.share_states import for_each_partition
 
 

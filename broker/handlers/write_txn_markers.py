@@ -15,10 +15,10 @@ from ...protocol.api.write_txn_markers import (
     WriteTxnMarkersResponse,
 )
 from ...protocol.markers import Marker
+from ..requests.context import Context
+from ..requests.exchange import Exchange
 from ..transaction.markers import Results, TransactionEnd, append_markers
 from ..transaction.transaction import ProducerEpoch
-from .context import Context
-from .exchange import Exchange
 
 
 def handle(exchange: Exchange, request: WriteTxnMarkersRequest, context: Context) -> None:

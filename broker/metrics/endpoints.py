@@ -13,7 +13,7 @@ from http import HTTPStatus
 from typing import Final
 
 from ...transport.connector import Connector
-from ..config import Address
+from ..config.broker import Address
 from ..http_server import Response
 from ..network.server import Server
 from .node_metrics import SHUTTING_DOWN, NodeMetrics

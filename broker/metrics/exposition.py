@@ -15,7 +15,7 @@ from typing import Final
 
 from prometheus_client import REGISTRY, generate_latest
 
-from ..process import stopwatch_s
+from ..runtime.process import stopwatch_s
 from .families import Family
 
 MAX_BLOCK_S: Final = 0.001

@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
-from ..controller.image import Image
 from ..group.shard import GroupState
+from ..metadata.image import Image
 from . import families
 from .exposition import Page, format_labels
 

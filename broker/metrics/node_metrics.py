@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING, Final
 
 from ...protocol.api.describe_quorum import missing_votes
 from ...transport.connector import Connector
-from ..addresses import peer_listener
-from ..controller.image import Image, PartitionImage
-from ..controller.records import BrokerState
+from ..config.addresses import peer_listener
 from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from ..durations import Durations
+from ..metadata.image import Image, PartitionImage
+from ..metadata.records import BrokerState
 from ..network.server import Server
-from ..process import stopwatch_s, thread_cpu_s
 from ..raft.driver import RaftDriver
 from ..raft.messages import NO_NODE
 from ..replica.counters import PartitionCounters, add_up
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..replica.store import PartitionStore
+from ..runtime.process import stopwatch_s, thread_cpu_s
 from . import families
 from .consumer_lag import ConsumerLag, committed_readers, share_readers
 from .exposition import Page, format_labels

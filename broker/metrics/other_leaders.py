@@ -27,10 +27,10 @@ from ...protocol.batch import read_header
 from ...protocol.errors import KafkaError
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..addresses import peer_address
-from ..config import Address
-from ..controller.image import Image
+from ..config.addresses import peer_address
+from ..config.broker import Address
 from ..group.offsets import TopicPartition
+from ..metadata.image import Image
 from ..raft.messages import NO_NODE
 from .unread import Batch
 

@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from typing import Final, TypeAlias
 
-from ..addresses import is_loopback, without_port
-from ..config import Address
+from ..config.addresses import is_loopback, without_port
+from ..config.broker import Address
 from ..http_server import HttpServer, Limits, Request, Response
 
 LIMITS: Final = Limits(

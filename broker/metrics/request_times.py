@@ -8,9 +8,9 @@ from typing import Final
 
 from ...protocol.api import ApiKey, api_name
 from ..durations import Durations
-from ..handlers.exchange import Exchange
-from ..process import stopwatch_s
 from ..replica.fetcher import CLIENT_ID_END
+from ..requests.exchange import Exchange
+from ..runtime.process import stopwatch_s
 
 CONSUMER_FETCH: Final = ApiKey.FETCH
 FOLLOWER_FETCH: Final = -CONSUMER_FETCH

@@ -12,10 +12,10 @@ from typing import Final
 
 from ...protocol.sasl import PLAIN
 from ...protocol.scram import HASHES
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
+from ..config.options import ConfigError
 from ..controller.controller import Controller
 from ..controller.first_user import FirstUser
-from ..options import ConfigError
 from ..raft.cluster_secret import ClusterSecret
 from ..security.listeners import ListenerSecurity, listener_security
 from ..security.users import Users, read_first_user

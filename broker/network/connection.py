@@ -26,17 +26,17 @@ from ...protocol.header import REQUEST_START, RequestStart, decode_client_id, de
 from ...protocol.primitives import ProtocolError
 from ...transport.framing import FrameBuffers, FrameReceiver
 from ...transport.outbox import Chunk, Outbox, SocketOutbox, TransportOutbox
-from ..handlers.api import RECORDS, SMALL_REQUEST_BYTES
-from ..handlers.dispatcher import Dispatcher
-from ..handlers.exchange import Exchange, Route, Session
-from ..handlers.routes import served_until
-from ..process import stopwatch_s
+from ..requests.api import RECORDS, SMALL_REQUEST_BYTES
+from ..requests.dispatcher import Dispatcher
+from ..requests.exchange import Exchange, Route, Session
+from ..requests.routes import served_until
+from ..runtime.process import stopwatch_s
 from .flow import Flow
 from .scheduler import Scheduler
 from .timeouts import Timeouts
 
 if TYPE_CHECKING:
-    from ..handlers.produce_shortcut import Shortcuts
+    from ..handlers.shared.produce_shortcut import Shortcuts
 
 MAX_LOGGED_CLIENT_ID = 256
 log = logging.getLogger("minikafka.connection")
@@ -161,7 +161,7 @@ class Connection(asyncio.BufferedProtocol):
     def _remember_produce(self, frame: memoryview, request: Any, route: Route) -> None:
         if self._shortcuts is None:
             # Imported late because it makes the start of a node slower.
-            from ..handlers.produce_shortcut import Shortcuts
+            from ..handlers.shared.produce_shortcut import Shortcuts
 
             self._shortcuts = Shortcuts()
         self._shortcuts.remember(frame, request, route, self._scheduler.context)

@@ -66,18 +66,18 @@ from ...protocol.control_frame import (
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import ProtocolError
 from ..controller.controller import Controller
-from ..controller.records import public_fields
-from ..events import RecentEvents
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import Segment as LogSegment
-from ..process import first_refused_descriptor
+from ..metadata.records import public_fields
 from ..raft.cluster_secret import ClusterSecret
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import RaftFetchRequest, VoteRequest
 from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
 from ..replica.partition import Partition
-from ..security_problems import SecurityProblems
+from ..runtime.events import RecentEvents
+from ..runtime.process import first_refused_descriptor
+from ..security.problems import SecurityProblems
 from .control_access import PeerAccess
 
 if TYPE_CHECKING:

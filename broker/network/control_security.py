@@ -26,14 +26,14 @@ from ...protocol.control import (
     WatchPartition,
 )
 from ...protocol.primitives import ProtocolError
-from ..addresses import admits_anonymous, control_entrance, is_guarded
-from ..controller.image import Image
-from ..handlers.context import Context
-from ..handlers.exchange import ANONYMOUS, Session
-from ..handlers.limited_access import Denials, LimitedAccess
-from ..handlers.permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, Access
+from ..config.addresses import admits_anonymous, control_entrance, is_guarded
+from ..metadata.image import Image
 from ..raft.cluster_secret import ClusterSecret, channel_binding
-from ..refusal_log import RefusalLog
+from ..requests.context import Context
+from ..requests.exchange import ANONYMOUS, Session
+from ..requests.limited_access import Denials, LimitedAccess
+from ..requests.permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, Access
+from ..runtime.refusal_log import RefusalLog
 from ..security.authentication import Authentication, State
 from ..security.authorizer import Authorizer, configured_authorizer, super_users_of
 from ..security.listeners import ListenerSecurity

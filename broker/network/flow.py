@@ -21,7 +21,7 @@ from collections.abc import Callable
 
 from ...transport.framing import FrameBuffers, FrameReceiver
 from ...transport.outbox import Outbox
-from ..handlers.exchange import Exchange
+from ..requests.exchange import Exchange
 from .scheduler import Scheduler
 from .timeouts import Timeouts
 

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from ..handlers.context import Context
+from ..requests.context import Context
 
 
 class Scheduler:

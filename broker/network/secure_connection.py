@@ -16,8 +16,8 @@ from ...protocol.api import ApiKey, api_name
 from ...protocol.header import decode_request_start
 from ...protocol.primitives import ProtocolError
 from ...protocol.sasl import Refused
-from ..handlers.exchange import ANONYMOUS, Exchange, Route
-from ..handlers.routes import find_route
+from ..requests.exchange import ANONYMOUS, Exchange, Route
+from ..requests.routes import find_route
 from ..security.authentication import Authentication, State
 from .admission import Admission
 from .connection import Connection

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, TypeVar
 
 from ...transport.closed_peers import closed_peers
 from ...transport.framing import FrameBuffers
-from .. import process
-from ..addresses import PLAINTEXT, control_listener, secure_listeners, security_protocol
-from ..config import BrokerConfig
-from ..handlers.context import Context
-from ..handlers.dispatcher import Dispatcher
-from ..handlers.routes import find_route_until
-from ..process import first_refused_descriptor
+from ..config.addresses import PLAINTEXT, control_listener, secure_listeners, security_protocol
+from ..config.broker import BrokerConfig
+from ..requests.context import Context
+from ..requests.dispatcher import Dispatcher
+from ..requests.routes import find_route_until
+from ..runtime import process
+from ..runtime.process import first_refused_descriptor
 from .connection import Connection
 from .scheduler import Scheduler
 

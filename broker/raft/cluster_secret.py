@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...protocol.lazy_dataclass import dataclass
-from ..options import ConfigError
+from ..config.options import ConfigError
 
 if TYPE_CHECKING:
     from ssl import SSLObject

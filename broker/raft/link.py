@@ -22,7 +22,7 @@ from ...protocol.control_frame import Known, message_type
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed
-from ..config import Address, format_address
+from ..config.broker import Address, format_address
 from .cluster_secret import (
     CLIENT_ROLE,
     NONCE_BYTES,

@@ -41,7 +41,7 @@ from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
 from ..log.recovery import Confirmed
 from ..log.scan import is_torn
-from ..process import WallClock
+from ..runtime.process import WallClock
 from .messages import METADATA_TOPIC, Batch, UnknownRecord
 from .records import ClusterCreated, MetadataRecord, decode_only, encode
 

@@ -20,7 +20,7 @@ from ...protocol.control import AlterPartition, Heartbeat, RegisterBroker, Voter
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import ProtocolError
 from ...transport.connector import PLAINTEXT, Connector
-from ..config import Address, format_address
+from ..config.broker import Address, format_address
 from .cluster_secret import ClusterSecret
 from .link import ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
 from .messages import (

@@ -28,7 +28,7 @@ from ..log.compaction import (
 )
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
 from ..log.scan import Gaps
-from ..process import ExpirationClock
+from ..runtime.process import ExpirationClock
 from .manager import ReplicaManager
 from .partition import Partition
 

@@ -10,7 +10,7 @@ The log start never passes the high watermark, and the leader epochs below it ar
 from ...protocol.errors import ErrorCode
 from ..log.retention import UNLIMITED, Retention, count_below_start, count_deletable
 from ..log.segment import Segment
-from ..process import ExpirationClock
+from ..runtime.process import ExpirationClock
 from .partition import Partition
 
 TO_HIGH_WATERMARK = -1

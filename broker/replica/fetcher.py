@@ -51,10 +51,10 @@ from ...protocol.api.fetch import (
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..addresses import peer_address, peer_listener
-from ..config import BrokerConfig
+from ..config.addresses import peer_address, peer_listener
+from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
-from ..process import WallClock
+from ..runtime.process import WallClock
 from . import aside, following
 from .fetch_sessions import INITIAL_EPOCH, MAX_INT32, NO_SESSION
 from .following import StaleCopy, UnsoundBatch
@@ -62,7 +62,7 @@ from .manager import ReplicaManager
 from .partition import NO_LEADER, Partition
 
 if TYPE_CHECKING:
-    from ..controller.image import BrokerImage
+    from ..metadata.image import BrokerImage
 
 
 CLIENT_ID_END = "-fetcher"

@@ -29,10 +29,10 @@ from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
 from ..log.segment import Segment
-from ..process import ExpirationClock
+from ..runtime.process import ExpirationClock
 from .deleting import (
     delete_records,
     expired_segments,

@@ -39,7 +39,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from ...protocol.errors import ErrorCode
 
 if TYPE_CHECKING:
-    from ..controller.image import BrokerImage, PartitionImage
+    from ..metadata.image import BrokerImage, PartitionImage
 
 UNKNOWN = -1
 """Stands for the end offset of a follower that has not fetched in this leader epoch, and for an

@@ -27,8 +27,8 @@ from ...protocol.primitives import Buffer
 from ..durations import Durations
 from ..log.files import CorruptLog, DiskFull, Files, StorageFailed
 from ..log.log import FlushPoint
-from ..process import stopwatch_s
-from ..refusal_log import RefusalLog
+from ..runtime.process import stopwatch_s
+from ..runtime.refusal_log import RefusalLog
 from . import appending, leading
 from .counters import PartitionCounters, add_up
 from .follower_sessions import FollowerSessions

@@ -18,7 +18,7 @@ from collections.abc import Hashable
 from typing import Final, NamedTuple
 
 from ...protocol.control import FollowerOffset, Movement, Movements
-from ..process import WallClock
+from ..runtime.process import WallClock
 from .manager import ReplicaManager
 from .partition import Partition
 

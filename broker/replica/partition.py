@@ -29,7 +29,7 @@ from ...protocol.batch import (
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ...protocol.primitives import ZERO_UUID
-from ..config import TopicConfig
+from ..config.broker import TopicConfig
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.log import FlushMode, Log, LogOptions
 from ..log.recovery import Checksums, Confirmed, first_unconfirmed
@@ -42,7 +42,7 @@ from .producers import Producers
 from .purgatory import Watcher
 
 if TYPE_CHECKING:
-    from ..controller.image import BrokerImage, PartitionImage
+    from ..metadata.image import BrokerImage, PartitionImage
 
 
 NO_LEADER = -1

@@ -26,7 +26,7 @@ from types import MappingProxyType
 
 from ...protocol.batch import MAX_SEQUENCE
 from ...protocol.lazy_dataclass import dataclass
-from ..config import TopicConfig
+from ..config.broker import TopicConfig
 from ..log import checkpoints, last_run
 from ..log.checkpoints import (
     CorruptCheckpoint,
@@ -50,7 +50,7 @@ from ..log.offset_checkpoints import LogName, OffsetCheckpoints, directory_name
 from ..log.recovery import Confirmed
 from ..log.scan import PROGRESS_BATCHES, Expectations, Gaps
 from ..log.segment import Segment
-from ..process import WallClock
+from ..runtime.process import WallClock
 from .epochs import UNDEFINED, LeaderEpochs
 from .in_sync import MAX_LAG_MS
 from .partition import Partition, checksums_of, log_options

@@ -11,7 +11,7 @@ import logging
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 
-from ..config import BrokerConfig
+from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.segment import Segment
 from ..log.verification import Verification

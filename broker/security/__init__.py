@@ -7,10 +7,10 @@ principal_rules   from the subject of a certificate to the name of a user
 authentication    SASL on one connection
 users             the users that SASL accepts, and the check of a password
 node_connector    this node's connections to the secured listeners of other nodes
-acl_table         the ACLs of the cluster, by resource; part of the image
 authorizer        decides whether a principal may perform an operation
 acl_command       the `minikafka acl add` command that would allow a denied request
 certificates      creates an authority and the certificates of nodes
 directory         the files of `--secure`
 client_settings   the settings of a client, as the usual clients spell them
+problems           what is wrong with the security between nodes, for `doctor`
 """

@@ -15,8 +15,8 @@ from typing import Final, NoReturn, Protocol
 from ...protocol.errors import ErrorCode
 from ...protocol.sasl import PLAIN, Refused, SaslError, read_plain_message
 from ...protocol.scram import HASHES, Credential, ScramServer, WrongProof
-from ..config import NODE_USER
-from ..options import shown
+from ..config.broker import NODE_USER
+from ..config.options import shown
 from .listeners import ListenerSecurity
 from .users import Users
 

@@ -26,8 +26,8 @@ from ...protocol.acls import (
     PatternType,
     ResourceType,
 )
-from ..config import BrokerConfig
-from .acl_table import AclTable
+from ..config.broker import BrokerConfig
+from ..metadata.acl_table import AclTable
 
 MAX_CACHED_HOSTS = 16_384
 """Maximum number of pairs of an ACL's host and a client's address whose match is remembered."""

@@ -19,9 +19,9 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
+from ..config.options import ConfigError
 from ..log.files import Files, StorageError
-from ..options import ConfigError
-from ..process import WallClock
+from ..runtime.process import WallClock
 from . import certificates
 from .client_settings import java_properties, librdkafka_properties
 

@@ -14,9 +14,9 @@ from typing import Final, NamedTuple
 
 from ...transport import pem
 from ...transport.tls import version_range
-from ..config import BrokerConfig
-from ..options import ConfigError
-from ..process import WallClock, stopwatch_s
+from ..config.broker import BrokerConfig
+from ..config.options import ConfigError
+from ..runtime.process import WallClock, stopwatch_s
 from .x509 import read_certificate
 
 RENEWAL_INTERVAL_S: Final = 1.0

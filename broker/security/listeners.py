@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Final
 
 from ...protocol.sasl import PLAIN, read_jaas
 from ...protocol.scram import HASHES
-from ..addresses import listener_config, security_protocol
-from ..config import NODE_USER, BrokerConfig, split_list
-from ..options import ConfigError, Secret, shown
+from ..config.addresses import listener_config, security_protocol
+from ..config.broker import NODE_USER, BrokerConfig, split_list
+from ..config.options import ConfigError, Secret, shown
 from .principal_rules import PrincipalRules
 from .x509 import read_certificate
 

@@ -19,11 +19,11 @@ from ...transport.connector import DIAGNOSIS_TIMEOUT_MS, PLAINTEXT, Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed, CannotConnect, WrongSecurityProtocol
 from ...transport.login import Login
-from ..addresses import control_listener, inter_broker_listener
-from ..config import NODE_USER, BrokerConfig, format_address
-from ..options import ConfigError
-from ..security_problems import SecurityProblems
+from ..config.addresses import control_listener, inter_broker_listener
+from ..config.broker import NODE_USER, BrokerConfig, format_address
+from ..config.options import ConfigError
 from .listeners import ListenerSecurity
+from .problems import SecurityProblems
 
 _NO_TLS: Final = "its control port does not use TLS: give every node the same listeners"
 

@@ -10,7 +10,7 @@ import re
 from functools import partial
 from typing import Final, NamedTuple
 
-from ..options import ConfigError, shown
+from ..config.options import ConfigError, shown
 
 _PART: Final = r"((?:\\.|[^\\/])*+)"
 _RULE: Final = re.compile(rf"\s*+(?:DEFAULT|RULE:{_PART}/{_PART}/([LU]?))\s*+(?:,\s*+|\Z)")

@@ -24,11 +24,11 @@ from weakref import WeakValueDictionary
 
 from ...protocol.scram import HASHES, MIN_ITERATIONS, Credential, credential_of, salt_password
 from ...transport import pem
-from ..config import NODE_USER
-from ..options import ConfigError
+from ..config.broker import NODE_USER
+from ..config.options import ConfigError
 
 if TYPE_CHECKING:
-    from ..controller.image import Image
+    from ..metadata.image import Image
 
 SALT_BYTES: Final = 32
 MAX_REMEMBERED: Final = 10_000

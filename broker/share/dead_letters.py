@@ -22,22 +22,22 @@ from ...protocol.batch import HEADER_BYTES, read_header
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import BatchBuilder, Record, RecordHeader
+from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
 from ..coordinator.shard import NO_DEADLINE_MS, AppendWait
 from ..log.files import CorruptLog, StorageError
 from ..log.log import Log
 from ..log.scan import open_batch
-from ..options import shown
-from ..refusal_log import RefusalLog
 from ..replica.appending import ALL_ACKS
 from ..replica.partition import Partition
+from ..runtime.refusal_log import RefusalLog
 from .state import SharePartitionKey
 from .window import Run, Status
 
 if TYPE_CHECKING:
-    from ..controller.configs import LiveConfig
-    from ..controller.image import TopicImage
+    from ..metadata.image import TopicImage
+    from ..metadata.live_config import LiveConfig
 
 HEADER_PREFIX = "__dlq.errors."
 REJECTED = "Offset rejected by client."

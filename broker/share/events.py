@@ -7,9 +7,9 @@ A group gets one line of level "info" for each cause within INTERVAL_S. The othe
 import logging
 from collections.abc import Callable, Hashable
 
-from ..events import DECIDED_BY
-from ..options import shown
-from ..refusal_log import INTERVAL_S, MAX_KINDS
+from ..config.options import shown
+from ..runtime.events import DECIDED_BY
+from ..runtime.refusal_log import INTERVAL_S, MAX_KINDS
 from .sessions import ShareSessions
 from .window import Cause, Returned, Window
 

@@ -17,7 +17,7 @@ from .state import SharePartitionKey
 from .window import ShareCounters
 
 if TYPE_CHECKING:
-    from ..controller.configs import LiveConfig
+    from ..metadata.live_config import LiveConfig
 
 MAX_COUNTERS = 10_000
 """With more counters than this, each close drops those that were loaded least recently."""

@@ -25,11 +25,11 @@ from typing import Any, NamedTuple
 
 from ...protocol.control import ShareWindow, WindowRun
 from ...protocol.errors import ErrorCode
+from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import FileSlice
-from ..options import shown
 from ..replica.epochs import UNDEFINED
 from ..replica.partition import Partition
 from . import reading

@@ -30,14 +30,14 @@ from ...protocol.api.write_txn_markers import (
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ..coordinator.brokers import Brokers
-from ..process import WallClock
 from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
+from ..runtime.process import WallClock
 from .transaction import ProducerEpoch, TopicPartition, TransactionMetadata, indexes_by_topic
 
 if TYPE_CHECKING:
-    from ..controller.image import Image
+    from ..metadata.image import Image
 
 REPLICATION_TIMEOUT_MS = 25_000
 """Maximum time to replicate a marker; shorter than that for the response between brokers."""

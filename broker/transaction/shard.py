@@ -16,9 +16,9 @@ from collections.abc import Callable, Collection
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.shard import CompactedShard, Done
-from ..process import WallClock
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
+from ..runtime.process import WallClock
 from . import records
 from .transaction import State, TransactionMetadata, TransactionStateMachine
 

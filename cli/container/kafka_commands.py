@@ -32,7 +32,7 @@ from pathlib import PurePath
 from time import monotonic, sleep
 from typing import Final
 
-from ...broker.config import split_list
+from ...broker.config.broker import split_list
 from ...broker.log.checkpoints import encode_uuid
 from ...client.config import parse_servers
 from ...client.consumer import ISOLATION

@@ -13,8 +13,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from ...broker.config import SECURITY_PROTOCOLS, BrokerConfig, split_list
-from ...broker.options import ConfigError
+from ...broker.config.broker import SECURITY_PROTOCOLS, BrokerConfig, split_list
+from ...broker.config.options import ConfigError
 from ..text_encoding import decode, unify_line_ends
 
 SECRETS: Final = "etc/kafka/secrets"

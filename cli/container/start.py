@@ -23,10 +23,11 @@ from pathlib import Path
 from struct import Struct
 from typing import Final
 
-from ...broker import addresses, node, node_process
-from ...broker.config import BrokerConfig
-from ...broker.kafka_directory import refuse_kafka_directory
-from ...broker.options import ConfigError
+from ...broker.config import addresses
+from ...broker.config.broker import BrokerConfig
+from ...broker.config.options import ConfigError
+from ...broker.node import node, node_process
+from ...broker.node.kafka_directory import refuse_kafka_directory
 from ...broker.raft.peers import ForeignDirectory
 from ...protocol.api import ApiKey
 from ..failure import WRONG_USAGE

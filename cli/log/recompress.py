@@ -8,11 +8,11 @@ import os
 
 import click
 
-from ...broker.data_dir import LOCK_FILE
 from ...broker.log.checkpoints import META_PROPERTIES
 from ...broker.log.files import CorruptLog, Files, StorageError
 from ...broker.log.offset_checkpoints import OffsetCheckpoints
 from ...broker.log.recompression import recompress_segment, segments_with_linked_blocks
+from ...broker.node.data_dir import LOCK_FILE
 from ...protocol.primitives import ProtocolError
 from ..failure import Failure
 from ..table import counted

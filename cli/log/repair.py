@@ -9,10 +9,10 @@ import re
 
 import click
 
-from ...broker.data_dir import LOCK_FILE
 from ...broker.log.checkpoints import META_PROPERTIES
 from ...broker.log.files import CorruptLog, Files, StorageError
 from ...broker.log.repair import LogRepair
+from ...broker.node.data_dir import LOCK_FILE
 from ...broker.raft.metadata_log import METADATA_DIRECTORY, REMEDY
 from ..failure import Failure
 

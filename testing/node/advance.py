@@ -10,7 +10,7 @@ Clients cannot act in the time that an advance skips. So it spares
 
 from typing import Any, Final
 
-from ...broker.group.consumer_group import ConsumerMember
+from ...broker.group.consumer.group import ConsumerMember
 from ..json_server import BadInput
 from .clock import stamp_records, wait_for_writes, wait_until
 from .members import members_of

@@ -26,15 +26,15 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
-from ...broker.process import WallClock
+from ...broker.runtime.process import WallClock
 from ...protocol.batch import HEADER_BYTES, crc_matches, read_header, write_header
 from ..clock_file import read_ahead_s, write_ahead_s
 from ..json_server import BadInput
 
 if TYPE_CHECKING:
-    from ...broker.handlers.context import Context as NodeContext
     from ...broker.replica.manager import ReplicaManager
     from ...broker.replica.partition import AppendResult, Partition
+    from ...broker.requests.context import Context as NodeContext
 
 MAX_DELIVERY_MS: Final = 120_000
 """How long a producer may take to deliver a record (delivery.timeout.ms)."""

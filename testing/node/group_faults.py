@@ -3,11 +3,11 @@
 from dataclasses import dataclass, replace
 
 from ...broker.coordinator.registry import OFFSETS_TOPIC
-from ...broker.group.consumer_group import ConsumerGroup
+from ...broker.group.classic.group import Group, Joined
+from ...broker.group.consumer.group import ConsumerGroup
 from ...broker.group.coordinator import GroupCoordinator
-from ...broker.group.group import Group, Joined
 from ...broker.group.kind import AnyGroup, Identity
-from ...broker.group.share_group import ShareGroup
+from ...broker.group.share.group import ShareGroup
 from ...protocol.api.find_coordinator import GROUP
 from ...protocol.errors import ErrorCode
 from .fault import Fault

@@ -4,7 +4,7 @@ from typing import Any, cast
 
 from ...broker.group.coordinator import GroupCoordinator
 from ...broker.group.kind import AnyGroup, Identity
-from ...broker.group.modern_group import LEAVE_EPOCH, Heartbeat, ModernGroup, ModernMember
+from ...broker.group.modern.group import LEAVE_EPOCH, Heartbeat, ModernGroup, ModernMember
 
 
 def members_of(group: AnyGroup) -> list[ModernMember]:

@@ -5,18 +5,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ...broker.config import BrokerConfig
+from ...broker.config.broker import BrokerConfig
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command, Controller
-from ...broker.controller.image import Image
-from ...broker.controller.records import PartitionCreated, TopicDeleted
 from ...broker.coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
+from ...broker.metadata.image import Image
+from ...broker.metadata.records import PartitionCreated, TopicDeleted
 from ...broker.network.server import Server
-from ...broker.node import Node
-from ...broker.process import ExpirationClock, WallClock
+from ...broker.node.node import Node
 from ...broker.raft.records import MetadataRecord
+from ...broker.runtime.process import ExpirationClock, WallClock
 from .clock import AdjustableClock, GroupTimers, stamp_records
 from .outgoing_connections import OutgoingConnections
 from .saved_logs import place_logs

@@ -15,8 +15,8 @@ from inspect import isawaitable
 from itertools import count
 from typing import Any, Final
 
-from ...broker import node_process
-from ...broker.config import BrokerConfig
+from ...broker.config.broker import BrokerConfig
+from ...broker.node import node_process
 from ..json_server import JsonServer, find_route
 from .fault import Fault
 from .node import TestedNode

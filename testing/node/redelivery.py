@@ -33,15 +33,15 @@ from http.client import HTTPException
 from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
-from ...broker.controller.image import TopicImage
-from ...broker.group.consumer_group import ConsumerGroup
-from ...broker.group.group import Group
+from ...broker.group.classic.group import Group
+from ...broker.group.consumer.group import ConsumerGroup
 from ...broker.group.kind import AnyGroup, Identity, MemberDescription
 from ...broker.group.offsets import NO_EPOCH, Change, CommittedOffset, TopicPartition
 from ...broker.group.shard import GroupState
-from ...broker.handlers.context import Context
-from ...broker.handlers.error_response import Failure, error_response
 from ...broker.handlers.shared.topics import find_topic
+from ...broker.metadata.image import TopicImage
+from ...broker.requests.context import Context
+from ...broker.requests.error_response import Failure, error_response
 from ...client.delay_steps import PREFIX as DELAY_PREFIX
 from ...protocol.api.fetch import FetchRequest
 from ...protocol.api.offset_commit import OffsetCommitRequest, OffsetCommitResponse

@@ -14,15 +14,15 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from ...broker.controller.records import PartitionCreated
-from ...broker.handlers.context import Context
 from ...broker.log import checkpoints
 from ...broker.log.offset_checkpoints import LogName, directory_name
 from ...broker.log.recovery import Confirmed
 from ...broker.log.segment import INDEX_SUFFIXES
+from ...broker.metadata.records import PartitionCreated
 from ...broker.raft.records import MetadataRecord
 from ...broker.replica.producers import NO_TRANSACTION
 from ...broker.replica.store import to_entries
+from ...broker.requests.context import Context
 
 if TYPE_CHECKING:
     from ...broker.replica.partition import Partition

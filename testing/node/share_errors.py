@@ -6,11 +6,11 @@ broker's own handler runs, but finds the error in place of each partition.
 
 from typing import Final
 
-from ...broker.handlers.context import Context
-from ...broker.handlers.exchange import Exchange
 from ...broker.handlers.share_acknowledge import ShareAcknowledge
 from ...broker.handlers.share_fetch import ShareFetch
 from ...broker.handlers.shared.share_requests import Request, find_session
+from ...broker.requests.context import Context
+from ...broker.requests.exchange import Exchange
 from ...broker.share.sessions import ShareSession
 from ...broker.share.state import SharePartitionKey
 from ...protocol.api.share_fetch import ShareFetchRequest

@@ -41,8 +41,10 @@ from typing import TYPE_CHECKING, Any, Final
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command
 from ...broker.controller.features import with_needed_format
-from ...broker.controller.image import Image
-from ...broker.controller.records import (
+from ...broker.coordinator.registry import SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
+from ...broker.log.offset_checkpoints import directory_name
+from ...broker.metadata.image import Image
+from ...broker.metadata.records import (
     BrokerConfigsChanged,
     GroupConfigsChanged,
     PartitionCreated,
@@ -50,8 +52,6 @@ from ...broker.controller.records import (
     TopicDeleted,
     decode,
 )
-from ...broker.coordinator.registry import SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
-from ...broker.log.offset_checkpoints import directory_name
 from ...broker.raft.records import MetadataRecord, encode, from_map
 from ...broker.replica.fetcher import CLIENT_ID_END
 from ...protocol.errors import ErrorCode

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from functools import cache
 
-from ...broker.config import BrokerConfig
-from ...broker.controller.image import Image
-from ...broker.controller.records import (
+from ...broker.config.broker import BrokerConfig
+from ...broker.metadata.image import Image
+from ...broker.metadata.records import (
     AclCreated,
     AclDeleted,
     UserCredentialChanged,

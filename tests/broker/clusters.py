@@ -9,8 +9,8 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig
-from minikafka.broker.node import Node
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.node.node import Node
 from minikafka.testing.ports import ReservedPorts
 
 from ..waiting import DEADLINE_S, until

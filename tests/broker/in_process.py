@@ -18,11 +18,11 @@ from random import Random
 from struct import Struct
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.log.files import Files
-from minikafka.broker.node import Node
-from minikafka.broker.process import WallClock
+from minikafka.broker.node.node import Node
 from minikafka.broker.replica.partition import Partition
+from minikafka.broker.runtime.process import WallClock
 from minikafka.protocol.api import response_class
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,

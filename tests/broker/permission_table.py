@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from minikafka import Acl
-from minikafka.broker.handlers.routes import APIS
+from minikafka.broker.requests.routes import APIS
 from minikafka.protocol.acls import CLUSTER_NAME, RESOURCE_OPERATIONS
 from minikafka.protocol.api import ApiKey, request_class
 from minikafka.protocol.api.fetch import ReplicaState

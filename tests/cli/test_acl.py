@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from minikafka import Acl, AclFilter, sync
-from minikafka.broker.config import STANDARD_AUTHORIZER
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER
 from minikafka.broker.security.acl_command import allow_command
 from minikafka.client.delay_steps import PREFIX
 from minikafka.protocol.acls import AclOperation, ResourceType

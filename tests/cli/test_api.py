@@ -2,7 +2,7 @@
 
 import json
 
-from minikafka.broker.handlers.routes import APIS
+from minikafka.broker.requests.routes import APIS
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from minikafka.protocol.codec import source
 

@@ -19,9 +19,9 @@ from urllib.request import Request, urlopen
 import pytest
 from click import UsageError
 
-from minikafka.broker.data_dir import LOCK_FILE
 from minikafka.broker.log.checkpoints import META_PROPERTIES, MetaProperties, encode_meta_properties
 from minikafka.broker.log.files import Files
+from minikafka.broker.node.data_dir import LOCK_FILE
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.raft.quorum_state import QUORUM_STATE
 from minikafka.broker.raft.records import ClusterCreated, encode

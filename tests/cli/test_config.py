@@ -2,9 +2,9 @@
 
 import json
 
-from minikafka.broker.config import BrokerConfig, CoarseTimes, TopicConfig
-from minikafka.broker.group_config import GroupConfig
-from minikafka.broker.options import option_rules
+from minikafka.broker.config.broker import BrokerConfig, CoarseTimes, TopicConfig
+from minikafka.broker.config.group import GroupConfig
+from minikafka.broker.config.options import option_rules
 from minikafka.cli.config import DIFFERENCES
 
 from .conftest import Command

@@ -5,7 +5,7 @@ from pathlib import Path
 import click
 import pytest
 
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config.options import ConfigError
 from minikafka.cli.kafka_properties import read_properties, to_options
 from minikafka.cli.node_options import build_config, read_file
 

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.data_dir import LOCK_FILE
 from minikafka.broker.log.checkpoints import META_PROPERTIES
 from minikafka.broker.log.files import Files
+from minikafka.broker.node.data_dir import LOCK_FILE
 from minikafka.protocol.records import Record, iterate, read_header
 from minikafka.protocol.rewrite import is_linked
 

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 from aiohttp import ClientSession
 
-from minikafka.broker import addresses
-from minikafka.broker.config import BrokerConfig
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config import addresses
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.options import ConfigError
 from minikafka.broker.security import certificates
 from minikafka.cli.client_config import read_client_config
 from minikafka.cli.secure import SecuredNode

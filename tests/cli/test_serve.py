@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.data_dir import LOCK_FILE
 from minikafka.broker.log.files import Files
+from minikafka.broker.node.data_dir import LOCK_FILE
 from minikafka.testing.broker import Broker
 
 from .conftest import Command, run_process
 
 FORBIDDEN_AT_START = (
-    "minikafka.broker.cluster_member",
+    "minikafka.broker.node.cluster_member",
     "minikafka.broker.controller.alterations",
     "minikafka.broker.controller.broker_lifecycle",
     "minikafka.broker.group",
-    "minikafka.broker.handlers.gate",
+    "minikafka.broker.requests.gate",
     "minikafka.broker.metrics",
     "minikafka.broker.replica.fetcher",
     "minikafka.broker.security.listeners",
@@ -46,7 +46,7 @@ FORBIDDEN_AT_START = (
 REPORT_START = """
 import json, os, sys
 from minikafka.broker import node_process
-from minikafka.broker.handlers.routes import APIS, find_route
+from minikafka.broker.requests.routes import APIS, find_route
 from minikafka.cli import main
 from minikafka.protocol.api import ApiKey
 

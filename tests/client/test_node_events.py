@@ -72,5 +72,5 @@ async def test_a_cluster_without_control_planes_is_an_error() -> None:
 
 def test_an_event_belongs_to_a_chapter_of_the_tutorials() -> None:
     assert chapter_of(event(1, 1, 1, "broker/group/coordinator.py")) == 7
-    assert chapter_of(event(1, 1, 1, "broker/group/share_group.py")) == 13
-    assert chapter_of(event(1, 1, 1, "broker/node.py")) is None
+    assert chapter_of(event(1, 1, 1, "broker/group/share/group.py")) == 13
+    assert chapter_of(event(1, 1, 1, "broker/node/node.py")) is None

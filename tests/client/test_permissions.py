@@ -14,7 +14,7 @@ from minikafka import (
     TopicPartition,
     Worker,
 )
-from minikafka.broker.config import format_address
+from minikafka.broker.config.broker import format_address
 from minikafka.cli.acl_options import AclOptions
 from minikafka.protocol.errors import ErrorCode
 

@@ -33,7 +33,7 @@ from minikafka import (
     current_attempt,
     sync,
 )
-from minikafka.broker.config import STANDARD_AUTHORIZER
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER
 from minikafka.client.work import share_group
 from minikafka.client.work.share_group import ISOLATION, LIMIT, RENEWAL, RESET, TOPIC
 from minikafka.testing.broker import Broker

@@ -12,7 +12,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from minikafka import TopicPartition
-from minikafka.broker.handlers.routes import LAST_CHAPTER, served_until
+from minikafka.broker.requests.routes import LAST_CHAPTER, served_until
 from minikafka.protocol.api import api_name
 from minikafka.sync import Consumer, Producer
 from minikafka.testing.broker import Broker

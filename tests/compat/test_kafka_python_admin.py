@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.handlers.routes import APIS, advertised_versions
+from minikafka.broker.requests.routes import APIS, advertised_versions
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 

@@ -12,7 +12,7 @@ from random import Random
 import pytest
 from kio.records.readers import read_batch
 
-from minikafka.broker.handlers.routes import APIS
+from minikafka.broker.requests.routes import APIS
 from minikafka.protocol.batch import write_header
 from minikafka.protocol.compression import CompressionType, decompress
 from minikafka.protocol.records import (

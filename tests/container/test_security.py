@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config.options import ConfigError
 from minikafka.cli.container.security import read_jaas_file, with_secrets
 from minikafka.cli.container.start import PROPERTIES, check_health
 from minikafka.client.admin import NewTopic

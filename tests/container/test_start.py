@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker import node, node_process
-from minikafka.broker.config import BrokerConfig
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.options import ConfigError
+from minikafka.broker.node import node, node_process
 from minikafka.cli.container.start import read_variables, run_node, with_listeners
 
-from ..broker.test_kafka_directory import JAVA_COMMENT
+from ..broker.node.test_kafka_directory import JAVA_COMMENT
 
 
 def test_an_underscore_is_a_dot_as_in_kafkas_image() -> None:

@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 from minikafka import ElectionType
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.log.reserve import STEP_BYTES
 from minikafka.client.errors import KafkaError
 from minikafka.protocol.topic_partition import TopicPartition

@@ -3,10 +3,10 @@
 from contextlib import suppress
 from random import Random
 
-from minikafka.broker.config import BrokerConfig, TopicConfig, parse_address
-from minikafka.broker.controller.image import BrokerImage, Image
+from minikafka.broker.config.broker import BrokerConfig, TopicConfig, parse_address
+from minikafka.broker.config.options import ConfigError, option_rules, option_texts
 from minikafka.broker.controller.topics import NewTopic, create_topic, refuse_topic_name
-from minikafka.broker.options import ConfigError, option_rules, option_texts
+from minikafka.broker.metadata.image import BrokerImage, Image
 
 from .choices import Choices
 

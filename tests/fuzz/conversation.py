@@ -11,12 +11,12 @@ from functools import cache
 from random import Random
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.topics import NewTopic, create_topic, delete_topic
-from minikafka.broker.handlers.routes import find_route
-from minikafka.broker.node import Node
+from minikafka.broker.metadata.image import Image
+from minikafka.broker.node.node import Node
+from minikafka.broker.requests.routes import find_route
 from minikafka.protocol.api import response_class
 from minikafka.protocol.api.produce import (
     ProduceRequest,

@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from minikafka.broker.handlers.routes import find_route
+from minikafka.broker.requests.routes import find_route
 from minikafka.protocol.header import decode_client_id, decode_request_start
 from minikafka.protocol.primitives import ProtocolError
 from minikafka.transport.framing import SHARED_BUFFER_BYTES, FrameBuffers, FrameReceiver

@@ -7,10 +7,10 @@ import msgpack
 from minikafka.broker.controller.controller import Controller
 from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.process import WallClock
 from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.raft.peers import ForeignDirectory
+from minikafka.broker.runtime.process import WallClock
 from minikafka.protocol.records import Record, build_batch
 
 from .choices import Choices

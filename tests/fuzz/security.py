@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
 
-from minikafka.broker.config import BrokerConfig
-from minikafka.broker.controller.image import Image
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.options import ConfigError
+from minikafka.broker.metadata.image import Image
 from minikafka.broker.security.authentication import Authentication, State
 from minikafka.broker.security.listeners import MECHANISMS, listener_security
 from minikafka.broker.security.principal_rules import PrincipalRules

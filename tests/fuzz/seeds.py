@@ -9,10 +9,10 @@ from functools import cache
 from random import Random
 from struct import pack
 
-from minikafka.broker.handlers.routes import find_route
 from minikafka.broker.log import checkpoints
 from minikafka.broker.log.checkpoints import ProducerEntry, encode_snapshot
 from minikafka.broker.log.log import Log
+from minikafka.broker.requests.routes import find_route
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.compression import CompressionType, compress
 from minikafka.protocol.control import (

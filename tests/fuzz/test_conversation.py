@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.handlers.routes import APIS, find_route
+from minikafka.broker.requests.routes import APIS, find_route
 from minikafka.protocol.api import api_name, request_class
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.api.produce import ProduceRequest

@@ -3,8 +3,8 @@
 import pytest
 
 from minikafka import ConfigResource
-from minikafka.broker.group_config import GroupConfig
-from minikafka.broker.options import option_rules, option_texts
+from minikafka.broker.config.group import GroupConfig
+from minikafka.broker.config.options import option_rules, option_texts
 
 from ..cli.conftest import minikafka as minikafka
 from ..cli.test_group_types import TestGroupTypes as TestGroupTypes

@@ -104,7 +104,7 @@ def main(words: list[str]) -> int:
         print("no mutation has these words in its name")
         return 1
     tests = tuple(dict.fromkeys(test for one in wanted for test in one.tests))
-    tried = [Mutation(CONTROL, "broker/node.py", (), tests), *wanted]
+    tried = [Mutation(CONTROL, "broker/node/node.py", (), tests), *wanted]
     if is_simulated:
         tried = [replace(one, tests=(SIMULATION,)) for one in tried]
     started, found, is_control_sound = time.perf_counter(), 0, False

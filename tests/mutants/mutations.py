@@ -38,8 +38,8 @@ DECIDE_ISR = "tests/broker/controller/test_isr.py"
 LEADERSHIP = "tests/broker/controller/test_partitions.py"
 FETCHER = "tests/broker/replica/test_fetcher.py"
 FOLLOWER_SESSIONS = "tests/broker/replica/test_follower_sessions.py"
-GROUP = "tests/broker/group/test_group.py"
-CONSUMER_GROUP = "tests/broker/group/test_consumer_group.py::test_a_consumer_group"
+GROUP = "tests/broker/group/classic/test_group.py"
+CONSUMER_GROUP = "tests/broker/group/consumer/test_group.py::test_a_consumer_group"
 CONSUMER_HEARTBEAT = "tests/broker/handlers/test_consumer_group_heartbeat.py"
 MOVES = "tests/broker/group/test_moves.py"
 TRANSACTION = "tests/broker/transaction/test_transaction.py"
@@ -47,8 +47,8 @@ COORDINATOR = "tests/broker/transaction/test_coordinator.py"
 MARKERS = "tests/broker/transaction/test_markers.py"
 WHOLE_TRANSACTIONS = "tests/broker/transaction/test_whole_transactions.py"
 GROUP_TRANSACTIONS = "tests/broker/group/test_transactions.py"
-GATE = "tests/broker/handlers/test_gate.py"
-PERMISSIONS = "tests/broker/handlers/test_permissions.py"
+GATE = "tests/broker/requests/test_gate.py"
+PERMISSIONS = "tests/broker/requests/test_permissions.py"
 CONSUMER_MEMBER = "tests/client/group/test_consumer_member.py"
 CONTROL_SECURITY = "tests/broker/network/test_control_security.py"
 NODE_FAULTS = "tests/sim/test_faults.py::test_a_node_survives_the_failure_of_every_call[fsync-EIO]"
@@ -162,7 +162,7 @@ MUTATIONS = (
     ),
     Mutation(
         "clean marker deleted late",
-        "broker/node.py",
+        "broker/node/node.py",
         (
             (
                 "previous_epoch = self._dir.take_clean_marker()",
@@ -248,7 +248,7 @@ MUTATIONS = (
     ),
     _mutation(
         "what a failed flush left in doubt is believed",
-        "broker/data_dir.py",
+        "broker/node/data_dir.py",
         "        if not self.is_clean and not last_run.exists(files, path):\n",
         "        if False:\n",
         NODE_FAULTS,
@@ -617,42 +617,42 @@ MUTATIONS = (
     ),
     _mutation(
         "group: an older generation is believed",
-        "broker/group/group.py",
+        "broker/group/classic/group.py",
         "        if identity.generation != self.generation:\n",
         "        if identity.generation > self.generation:\n",
         GROUP,
     ),
     _mutation(
         "consumer group: a null list of partitions confirms a revocation",
-        "broker/group/consumer_group.py",
+        "broker/group/consumer/group.py",
         "(owned is None or not owned.isdisjoint(partitions))",
         "(owned is not None and not owned.isdisjoint(partitions))",
         CONSUMER_GROUP,
     ),
     _mutation(
         "consumer group: a partition is assigned before its release",
-        "broker/group/consumer_group.py",
+        "broker/group/consumer/group.py",
         "[each for each in missing if each not in self._owners]",
         "list(missing)",
-        "tests/broker/group/test_consumer_group_machine.py",
+        "tests/broker/group/consumer/test_group_machine.py",
     ),
     _mutation(
         "consumer group: an old epoch commits for a partition that has moved",
-        "broker/group/consumer_group.py",
+        "broker/group/consumer/group.py",
         "member.owned_since.get(each, member.epoch)",
         "member.owned_since.get(each, 0)",
         CONSUMER_GROUP,
     ),
     _mutation(
         "consumer group: a list from before an assignment releases its partitions",
-        "broker/group/consumer_group.py",
+        "broker/group/consumer/group.py",
         "member.unlisted = member.unlisted.union(free)",
         "pass",
         CONSUMER_GROUP,
     ),
     _mutation(
         "consumer group: a response does not wait for replication",
-        "broker/group/modern.py",
+        "broker/group/modern/service.py",
         "state.when_saved(done)",
         "done(ErrorCode.NONE)",
         f"{CONSUMER_HEARTBEAT}::test_no_response_tells_of_a_change_before_it_is_replicated",
@@ -701,7 +701,7 @@ MUTATIONS = (
     ),
     _mutation(
         "transactions: a partition accepts batches that the coordinator refuses",
-        "broker/handlers/produce_transaction.py",
+        "broker/handlers/shared/produce_transaction.py",
         "            if not results[name]:\n",
         "            if True:\n",
         f"{WHOLE_TRANSACTIONS}::test_a_late_batch_reaches_no_transaction",
@@ -736,28 +736,28 @@ MUTATIONS = (
     ),
     _mutation(
         "acls: a repeated produce request keeps a revoked permission",
-        "broker/handlers/gate.py",
+        "broker/requests/gate.py",
         "writable.get(topic.name or topic.topic_id) != self._acls.version",
         "writable.get(topic.name or topic.topic_id) is None",
         f"{GATE}::test_a_revocation_stops_repeated_produce_requests",
     ),
     _mutation(
         "acls: a session keeps its decisions",
-        "broker/handlers/limited_access.py",
+        "broker/requests/limited_access.py",
         "self._decided_at != self.version or ",
         "",
         f"{GATE}::test_a_revocation_reaches_a_waiting_fetch",
     ),
     _mutation(
         "acls: the handler gets the denied topics too",
-        "broker/handlers/gate.py",
+        "broker/requests/gate.py",
         "replace(request, **remaining)",
         "request",
         f"{GATE}::test_the_allowed_part_of_a_request_is_handled",
     ),
     _mutation(
         "acls: a repeated request may have a transactional batch",
-        "broker/handlers/produce_shortcut.py",
+        "broker/handlers/shared/produce_shortcut.py",
         " or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT",
         "",
         f"{GATE}::test_a_repeated_request_does_not_smuggle_a_batch_into_a_transaction",
@@ -778,21 +778,21 @@ MUTATIONS = (
     ),
     _mutation(
         "acls: a consumer fetches as a follower",
-        "broker/handlers/follower_fetch.py",
+        "broker/handlers/shared/follower_fetch.py",
         "return access is not FULL_ACCESS and bool(access.refuse(CLUSTER_ACTION, CLUSTER))",
         "return False",
         PERMISSIONS,
     ),
     _mutation(
         "acls: a forwarded request without a principal is any user's",
-        "broker/handlers/limited_access.py",
+        "broker/requests/limited_access.py",
         "if not self._client[0]:",
         "if False:",
         f"{GATE}::test_the_controller_checks_a_forwarded_request",
     ),
     _mutation(
         "acls: a list shows everything",
-        "broker/handlers/limited_access.py",
+        "broker/requests/limited_access.py",
         "if self._decide(DESCRIBE, resource_type, name_of(item)):",
         "if True:",
         f"{GATE}::test_lists_have_only_what_the_client_may_describe_and_log_nothing",
@@ -925,7 +925,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: an authorizer alone does not guard the control port",
-        "broker/addresses.py",
+        "broker/config/addresses.py",
         "return bool(config.authorizer_class_name) or any(",
         "return any(",
         f"{CONTROL_SECURITY}::test_without_a_secret_a_guarded_node_takes_no_stranger_for_a_node",
@@ -953,7 +953,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: the control port serves plaintext beside TLS",
-        "broker/addresses.py",
+        "broker/config/addresses.py",
         " if config.controller_accept_plaintext else []",
         "",
         f"{CONTROL_SECURITY}::test_a_node_proves_the_secret_inside_tls",
@@ -981,7 +981,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: the control port serves anonymous clients that no listener serves",
-        "broker/addresses.py",
+        "broker/config/addresses.py",
         "return is_open and not",
         "return not",
         f"{CONTROL_SECURITY}::test_a_plaintext_control_port_is_not_open_if_no_listener_is",
@@ -1037,7 +1037,7 @@ MUTATIONS = (
     ),
     _mutation(
         "simulated groups: a member gets a partition that another one still has",
-        "broker/group/consumer_group.py",
+        "broker/group/consumer/group.py",
         "[each for each in missing if each not in self._owners]",
         "list(missing)",
         SIMULATED_GROUPS,
@@ -1079,7 +1079,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: a secret that is optional passes for a guard",
-        "broker/addresses.py",
+        "broker/config/addresses.py",
         "    if config.cluster_secret_optional:\n        raise",
         "    if False:\n        raise",
         "tests/broker/security/test_node_connector.py"
@@ -1154,7 +1154,7 @@ MUTATIONS = (
         "broker/replica/leading.py",
         " or replica_id not in in_sync.isr",
         "",
-        "tests/broker/test_damage.py",
+        "tests/broker/node/test_damage.py",
     ),
     _mutation(
         "damage: the last complete replica resigns",
@@ -1168,7 +1168,7 @@ MUTATIONS = (
         "broker/replica/manager.py",
         "            self.faults.is_full = True",
         "            pass",
-        "tests/broker/test_damage.py",
+        "tests/broker/node/test_damage.py",
     ),
     _mutation(
         "log start: a follower applies retention by itself",
@@ -1179,17 +1179,17 @@ MUTATIONS = (
     ),
     _mutation(
         "clock: a node deletes by a clock that is far from the others",
-        "broker/process.py",
+        "broker/runtime/process.py",
         "        if not self.wall.is_trusted():",
         "        if False:",
-        "tests/broker/test_cluster_clock.py",
+        "tests/broker/node/test_cluster_clock.py",
     ),
     _mutation(
         "share group: a partition is assigned before it has a state",
-        "broker/group/share_group.py",
+        "broker/group/share/group.py",
         " if each in self.initialized]",
         "]",
-        "tests/broker/group/test_share_group.py",
+        "tests/broker/group/share/test_group.py",
     ),
     _mutation(
         "worker: a stop accepts the records that it has not finished",

@@ -27,6 +27,6 @@ def test_names_tell_mutations_apart() -> None:
 
 
 def test_a_mutation_that_no_longer_fits_is_told() -> None:
-    stale = Mutation("stale", "broker/node.py", (("no such text", ""),), ())
+    stale = Mutation("stale", "broker/node/node.py", (("no such text", ""),), ())
     with pytest.raises(ValueError, match="0 times"):
         stale.apply("class Node:")

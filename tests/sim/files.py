@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from random import Random
 
 from minikafka.broker.log.files import File, Files
-from minikafka.broker.process import WallClock
+from minikafka.broker.runtime.process import WallClock
 
 from .disk import SimulatedDisk
 

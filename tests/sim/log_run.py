@@ -14,12 +14,12 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
-from minikafka.broker.config import TopicConfig
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.config.broker import TopicConfig
 from minikafka.broker.log import checkpoints, last_run, unflushed
 from minikafka.broker.log.files import CorruptLog, StorageError, StorageFailed
 from minikafka.broker.log.offset_checkpoints import LogName, OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import appending, deleting
 from minikafka.broker.replica.partition import AppendResult, Partition
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore

@@ -14,9 +14,9 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig
-from minikafka.broker.node import Node
-from minikafka.broker.process import WallClock
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.node.node import Node
+from minikafka.broker.runtime.process import WallClock
 
 from .crash import Way, crash
 from .disk import SimulatedDisk

@@ -8,9 +8,9 @@ import asyncio
 from dataclasses import dataclass, field, replace
 from random import Random
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.log.files import StorageError
-from minikafka.broker.node import Node, NodeError
+from minikafka.broker.node.node import Node, NodeError
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode

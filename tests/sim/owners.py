@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
-from minikafka.broker.group.consumer_group import ConsumerGroup
+from minikafka.broker.group.consumer.group import ConsumerGroup
 from minikafka.broker.group.shard import GroupState
 from minikafka.protocol.api.consumer_group_heartbeat import STATIC_LEAVE_EPOCH
 

@@ -10,9 +10,9 @@ from math import inf
 from random import Random
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.records import ProducerIdsReserved, decode
+from minikafka.broker.metadata.records import ProducerIdsReserved, decode
 
 from .loop import SimulatedLoop
 from .machine import Machine

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.producer import Producer
 from minikafka.client.record import RecordMetadata

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 from typing import Any
 
-from minikafka.broker.group.consumer_group import ConsumerGroup, ConsumerMember
+from minikafka.broker.group.consumer.group import ConsumerGroup, ConsumerMember
 
 from .owners import Owners
 

@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.metadata.image import PartitionImage
 
 from .. import effort
 from .crash import Way, crash

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import following
 from minikafka.broker.replica.partition import Partition
 

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.replica.partition import Partition
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.producer import Producer

@@ -7,15 +7,15 @@ import asyncio
 from random import Random
 from typing import Any, cast
 
-from minikafka.broker.addresses import control_address
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.addresses import control_address
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.controller import Controller
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.network.control_port import ControlContext, ControlServer
-from minikafka.broker.process import WallClock
 from minikafka.broker.raft.metadata_log import METADATA_LOG
 from minikafka.broker.raft.peers import QuorumConfig
+from minikafka.broker.runtime.process import WallClock
 
 CHECKPOINT_S = 5.0
 

@@ -20,7 +20,7 @@ from functools import partial
 from random import Random
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.administration.configs import ConfigResource
 from minikafka.client.consumer import Consumer

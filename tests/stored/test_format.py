@@ -12,7 +12,7 @@ from minikafka.testing.broker import BrokerFailed
 
 from ..agreement import Cluster
 from ..broker.metrics.pages import Samples
-from ..broker.test_node import listing
+from ..broker.node.test_node import listing
 from ..cli.conftest import run_process
 from ..ui.conftest import open_page
 from ..waiting import block_until

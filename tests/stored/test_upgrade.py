@@ -17,10 +17,10 @@ from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.transport.connection import UnsupportedByCluster
 
 from ..broker.clusters import Cluster
+from ..broker.config.test_listeners import NO_LISTEN, advertised
 from ..broker.handlers.test_incremental_alter_configs import resource_of
 from ..broker.handlers.test_users_and_acls import READ, WITH_ACLS, altering, creating, upsertion
 from ..broker.in_process import SetClock, batch_of, listing, serving
-from ..broker.test_listeners import NO_LISTEN, advertised
 from ..chaos.cluster_trial import ClusterTrial
 from ..chaos.transaction_trial import TransactionTrial
 from ..waiting import DEADLINE_S, block_until, carry_out

@@ -16,7 +16,7 @@ def test_every_decision_has_a_korean_sentence():
     known = SENTENCE.findall(SENTENCES.read_text())
     decisions = {
         *texts_of("broker/controller/cluster_log.py"),
-        *texts_of("broker/group/group.py"),
+        *texts_of("broker/group/classic/group.py"),
         *texts_of("broker/share/events.py"),
         *logged_decisions(),
     }

@@ -35,7 +35,7 @@ async def test_a_decision_is_an_event_with_its_source(page, shared_broker):
 
 async def test_an_event_that_arrives_late_is_not_lost(monkeypatch):
     answers = [
-        [NodeEvent(node, 1, time_ms, "info", "controller", "elected", "broker/node.py", 1)]
+        [NodeEvent(node, 1, time_ms, "info", "controller", "elected", "broker/node/node.py", 1)]
         for node, time_ms in ((1, 2000), (2, 1000))
     ]
     reader = SimpleNamespace(read=AsyncMock(side_effect=answers), close=AsyncMock())
@@ -144,8 +144,8 @@ async def test_a_missing_partition_is_an_error(page):
 
 
 def test_only_source_files_are_shown():
-    assert find_source("broker/node.py") is not None
-    assert url_of("broker/node.py", 7) == "/source/broker/node.py#L7"
+    assert find_source("broker/node/node.py") is not None
+    assert url_of("broker/node/node.py", 7) == "/source/broker/node/node.py#L7"
     for file in (
         "cli/main.py",
         "../etc/passwd",

@@ -10,4 +10,9 @@ share_groups      finds the share groups, if the cluster supports them
 share_requests    the session and the acknowledgements of ShareFetch and ShareAcknowledge
 share_states      the partitions in requests to the share coordinator
 transactions      errors for transactional producers
+
+follower_fetch        the Fetch requests of followers
+fetch_responses       the parts of a Fetch response that consumers and followers share
+produce_shortcut      a fast path for Produce requests that resemble the previous one
+produce_transaction   Produce requests that begin a transaction in a partition
 """

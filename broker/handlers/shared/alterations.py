@@ -5,17 +5,15 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from ....protocol.errors import ErrorCode
-from ...config import BrokerConfig, TopicConfig
+from ...config.broker import BrokerConfig, TopicConfig
+from ...config.group import GroupConfig
+from ...config.options import warn_of_no_effect
 from ...controller.alterations import Alteration, alter_configs
 from ...controller.command import CommandResult
 from ...controller.features import with_needed_format
-from ...controller.image import Image
-from ...controller.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
-from ...group_config import GroupConfig
-from ...options import (
-    warn_of_no_effect,
-)
-from ..context import Context
+from ...metadata.image import Image
+from ...metadata.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
+from ...requests.context import Context
 
 log = logging.getLogger("minikafka.configs")
 

@@ -13,9 +13,9 @@ from ....protocol.api.txn_offset_commit import (
     TxnOffsetCommitResponsePartition,
 )
 from ....protocol.errors import ErrorCode
-from ...controller.image import TopicImage
 from ...group.offsets import Change, CommittedOffset
-from ..context import Context
+from ...metadata.image import TopicImage
+from ...requests.context import Context
 from .topics import find_topic
 
 ResultT = TypeVar("ResultT", OffsetCommitResponsePartition, TxnOffsetCommitResponsePartition)

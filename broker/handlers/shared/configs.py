@@ -24,18 +24,12 @@ from ....protocol.api.describe_configs import (
     ConfigType,
     DescribeConfigsSynonym,
 )
-from ... import config
-from ...config import BrokerConfig
-from ...controller.configs import ConfigLayers, LiveConfig
-from ...controller.image import TopicImage
-from ...group_config import GroupConfig
-from ...options import (
-    OptionRule,
-    Secret,
-    option_rules,
-    option_text,
-    option_texts,
-)
+from ...config import broker as config
+from ...config.broker import BrokerConfig
+from ...config.group import GroupConfig
+from ...config.options import OptionRule, Secret, option_rules, option_text, option_texts
+from ...metadata.image import TopicImage
+from ...metadata.live_config import ConfigLayers, LiveConfig
 
 
 class ConfigEntry(NamedTuple):

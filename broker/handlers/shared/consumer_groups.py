@@ -3,8 +3,8 @@
 from ....protocol.errors import ErrorCode
 from ...controller.features import finalized_version
 from ...coordinator.registry import GROUP_VERSION
-from ...group.modern_group import Refusal
-from ..context import Context
+from ...group.modern.group import Refusal
+from ...requests.context import Context
 
 
 def refuse_unless_enabled(context: Context) -> Refusal | None:

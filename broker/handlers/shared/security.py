@@ -3,7 +3,7 @@
 from ....protocol.errors import ErrorCode
 from ...controller.command import Command, CommandResult
 from ...controller.features import FORMAT_WITH_SECURITY, refuse_format, with_needed_format
-from ..context import Context
+from ...requests.context import Context
 
 NO_AUTHORIZER = CommandResult(
     [],

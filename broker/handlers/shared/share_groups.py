@@ -3,11 +3,11 @@
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import ZERO_UUID
 from ...controller.features import finalized_version
-from ...controller.image import Image
 from ...coordinator.registry import SHARE_VERSION
-from ...group.modern_group import Refusal
-from ...group.share_groups import ShareGroups
-from ..context import Context
+from ...group.modern.group import Refusal
+from ...group.share.service import ShareGroups
+from ...metadata.image import Image
+from ...requests.context import Context
 
 
 def share_groups_for(

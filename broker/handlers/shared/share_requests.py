@@ -25,14 +25,14 @@ from ...coordinator.outcome import outcome
 from ...coordinator.registry import SHARE_VERSION
 from ...replica.manager import Unserved
 from ...replica.partition import NO_LEADER, Partition
+from ...requests.context import Context
+from ...requests.exchange import Exchange
+from ...requests.permissions import READ, TOPIC
 from ...share.leader import ShareLeader
 from ...share.partition import NO_LOCKS
 from ...share.sessions import ShareSession
 from ...share.state import SharePartitionKey
 from ...share.window import Acknowledgement, Refusal
-from ..context import Context
-from ..exchange import Exchange
-from ..permissions import READ, TOPIC
 from .topics import LeaderHints, controller_of, find_replica
 
 CONFIRM_TIMEOUT_MS = 15_000

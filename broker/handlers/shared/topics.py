@@ -22,16 +22,16 @@ from ....protocol.control import (
 )
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import ZERO_UUID
+from ...config.options import shown
 from ...controller.controller import ControllerUnavailable
-from ...controller.image import BrokerImage, Image, PartitionImage, TopicImage
 from ...coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...log.files import CorruptLog, StorageError
-from ...options import shown
+from ...metadata.image import BrokerImage, Image, PartitionImage, TopicImage
 from ...raft.messages import NO_NODE
 from ...replica.manager import ReplicaManager, Unserved
 from ...replica.partition import Partition
-from ..context import Context
-from ..exchange import Exchange
+from ...requests.context import Context
+from ...requests.exchange import Exchange
 
 CREATION_TIMEOUT_MS = 5_000
 UNKNOWN_EPOCH = -1

@@ -1,7 +1,7 @@
 """Parts that the requests of transactional producers have in common."""
 
 from ....protocol.errors import ErrorCode
-from ..exchange import Exchange
+from ...requests.exchange import Exchange
 
 NO_VERSION = 2**15
 """The value of `fenced_from` for an API whose responses never contain PRODUCER_FENCED."""

@@ -16,10 +16,10 @@ from typing import Any, cast
 
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.controller import Controller
-from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.producer_ids import reserve_producer_ids
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.metadata.image import Image
 from minikafka.broker.network.control_port import ControlContext, ControlServer
 from minikafka.broker.raft.peers import QuorumConfig
 from minikafka.broker.replica.manager import ReplicaManager

@@ -25,7 +25,7 @@ What is refused is told at the end of its line.
 from dataclasses import replace
 from random import Random
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.brokers import (
     change_broker_state,
     register_broker,
@@ -34,13 +34,13 @@ from minikafka.broker.controller.brokers import (
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.elections import elect_leaders, elect_longest_logs
 from minikafka.broker.controller.faults import remove_faulty
-from minikafka.broker.controller.image import Image, PartitionImage
 from minikafka.broker.controller.isr import alter_partition
 from minikafka.broker.controller.log_ends import LogEnds
 from minikafka.broker.controller.partitions import Election
 from minikafka.broker.controller.reassignments import alter_reassignments
-from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic
+from minikafka.broker.metadata.image import Image, PartitionImage
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.protocol.control import (
     AlterPartition,
     FaultyReplica,

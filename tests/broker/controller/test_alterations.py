@@ -4,11 +4,11 @@ import copy
 
 import pytest
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.alterations import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.image import BrokerImage, Image, TopicImage
-from minikafka.broker.controller.records import BrokerConfigsChanged, TopicConfigsChanged
+from minikafka.broker.metadata.image import BrokerImage, Image, TopicImage
+from minikafka.broker.metadata.records import BrokerConfigsChanged, TopicConfigsChanged
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.api.incremental_alter_configs import AlterConfigOperation
 from minikafka.protocol.errors import ErrorCode

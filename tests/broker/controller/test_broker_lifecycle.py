@@ -8,7 +8,7 @@ import pytest
 from minikafka.broker.controller import brokers, controller
 from minikafka.broker.controller.brokers import unregister_broker
 from minikafka.broker.controller.features import finalized_features
-from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft import metadata_log
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.control import (

@@ -6,8 +6,8 @@ from minikafka.broker.controller.brokers import (
     Liveness,
     StateChange,
 )
-from minikafka.broker.controller.image import BrokerImage
-from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.metadata.image import BrokerImage
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.protocol.control import Heartbeat, HeartbeatAnswer
 from minikafka.protocol.errors import ErrorCode
 

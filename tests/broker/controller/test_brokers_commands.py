@@ -12,7 +12,7 @@ from minikafka.broker.controller.brokers import (
     register_broker,
     unregister_broker,
 )
-from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
 

@@ -5,13 +5,13 @@ from dataclasses import replace
 from pathlib import Path
 from random import Random
 
-from minikafka.broker.cluster_member import BrokerSession
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.broker_lifecycle import BrokerLifecycle
-from minikafka.broker.controller.configs import LiveConfig
-from minikafka.broker.controller.image import Image
-from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic
+from minikafka.broker.metadata.image import Image
+from minikafka.broker.metadata.live_config import LiveConfig
+from minikafka.broker.metadata.records import BrokerState
+from minikafka.broker.node.cluster_member import BrokerSession
 from minikafka.protocol.control import RegisterBroker
 
 from ...waiting import until

@@ -5,7 +5,7 @@ from functools import partial
 import pytest
 
 from minikafka.broker.controller.cluster_log import ClusterLog
-from minikafka.broker.controller.records import (
+from minikafka.broker.metadata.records import (
     BrokerChanged,
     BrokerRegistered,
     BrokerState,
@@ -19,7 +19,7 @@ from minikafka.broker.controller.records import (
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.broker.raft.records import ControllerElected, MetadataRecord
 
-from .test_image import CREATED, ORDERS, image_of
+from ..metadata.test_image import CREATED, ORDERS, image_of
 
 changed = partial(PartitionChanged, topic_id=ORDERS, index=0)
 

@@ -8,17 +8,17 @@ from random import Random
 import msgpack
 import pytest
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller import controller as service_module
 from minikafka.broker.controller.brokers import register_broker
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.controller import Controller
-from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.producer_ids import reserve_producer_ids
-from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import NewTopic, create_topic, delete_topic
 from minikafka.broker.log.files import Files, StorageFailed
 from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.metadata.image import Image
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.raft.records import MetadataRecord

@@ -7,8 +7,8 @@ import pytest
 from minikafka.broker.controller import elections
 from minikafka.broker.controller.elections import balance, elect_leaders
 from minikafka.broker.controller.partitions import Election
-from minikafka.broker.controller.records import PartitionChanged
 from minikafka.broker.controller.topics import NewTopic, create_topic
+from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.errors import ErrorCode
 

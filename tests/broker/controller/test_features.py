@@ -10,8 +10,8 @@ from minikafka.broker.controller.features import (
     upgrade_format,
     with_needed_format,
 )
-from minikafka.broker.controller.image import BrokerImage, Image
-from minikafka.broker.controller.records import AclCreated, FormatUpgraded, GroupConfigsChanged
+from minikafka.broker.metadata.image import BrokerImage, Image
+from minikafka.broker.metadata.records import AclCreated, FormatUpgraded, GroupConfigsChanged
 from minikafka.protocol.acls import Acl
 from minikafka.protocol.errors import ErrorCode
 

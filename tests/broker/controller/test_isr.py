@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from minikafka.broker.controller.isr import ANY_EPOCH, alter_partition
-from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.protocol.control import AlterPartition, IsrMember, PartitionIsr
 
 from .story import Story

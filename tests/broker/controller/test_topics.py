@@ -9,14 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller import topics
 from minikafka.broker.controller.brokers import change_broker_state, register_broker
 from minikafka.broker.controller.command import CommandResult, create_cluster
-from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.producer_ids import PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
 from minikafka.broker.controller.reassignments import alter_reassignments
-from minikafka.broker.controller.records import BrokerState
 from minikafka.broker.controller.topics import (
     MAX_PARTITIONS_PER_TOPIC,
     MAX_TOPIC_NAME_LENGTH,
@@ -29,6 +27,8 @@ from minikafka.broker.controller.topics import (
     refuse_topic_name,
 )
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
+from minikafka.broker.metadata.image import Image
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft.records import encode, unpack
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode

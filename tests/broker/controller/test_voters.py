@@ -3,9 +3,9 @@
 import pytest
 
 from minikafka.broker.controller.features import STORAGE_FORMAT, upgrade_format
-from minikafka.broker.controller.image import LATEST_FORMAT, BrokerImage, Image
-from minikafka.broker.controller.records import FormatUpgraded
 from minikafka.broker.controller.voters import admit_voter, recover_quorum
+from minikafka.broker.metadata.image import LATEST_FORMAT, BrokerImage, Image
+from minikafka.broker.metadata.records import FormatUpgraded
 from minikafka.broker.raft.messages import ReplicaKey, UnknownRecord
 from minikafka.broker.raft.records import VoterRemoved
 from minikafka.broker.raft.voters import voter_pinned

@@ -10,11 +10,11 @@ import pytest
 import uvloop
 
 from minikafka.broker.coordinator.shard import partition_of
+from minikafka.broker.group.classic.group import Join, Joined
 from minikafka.broker.group.coordinator import GroupCoordinator
-from minikafka.broker.group.group import Join, Joined
 from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
-from minikafka.broker.process import WallClock
+from minikafka.broker.runtime.process import WallClock
 from minikafka.protocol.api.delete_groups import DeleteGroupsRequest
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest

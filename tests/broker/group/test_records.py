@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.group.group import restore_member
+from minikafka.broker.group.classic.group import restore_member
 from minikafka.broker.group.offsets import CommittedOffset
 from minikafka.broker.group.records import (
     GroupMetadataKey,

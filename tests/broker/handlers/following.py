@@ -13,9 +13,9 @@ from typing import Any
 
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.controller import ControllerUnavailable
-from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.log_ends import LogEnds
-from minikafka.broker.handlers.forwarding import answer_forwarded
+from minikafka.broker.metadata.image import Image
+from minikafka.broker.requests.forwarding import answer_forwarded
 from minikafka.protocol.control import Forward
 from minikafka.protocol.errors import ErrorCode
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.features import SUPPORTED_FEATURES
-from minikafka.broker.controller.records import BrokerRegistered, BrokerState, PartitionChanged
+from minikafka.broker.metadata.records import BrokerRegistered, BrokerState, PartitionChanged
 from minikafka.broker.raft.records import MetadataRecord
 
 from ..in_process import ServedNode

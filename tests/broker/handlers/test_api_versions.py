@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.broker.handlers.routes import APIS
+from minikafka.broker.requests.routes import APIS
 from minikafka.protocol.api.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from minikafka.protocol.codec import decode, encode
 from minikafka.protocol.errors import ErrorCode

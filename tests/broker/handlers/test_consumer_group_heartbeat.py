@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.controller.image import BrokerImage, BrokerState
-from minikafka.broker.group.consumer_group import ConsumerHeartbeat
+from minikafka.broker.group.consumer.group import ConsumerHeartbeat
 from minikafka.broker.group.kind import Identity
-from minikafka.broker.handlers.permissions import Access
+from minikafka.broker.metadata.image import BrokerImage, BrokerState
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import AppendResult
+from minikafka.broker.requests.permissions import Access
 from minikafka.protocol.api.consumer_group_describe import ConsumerGroupDescribeRequest
 from minikafka.protocol.api.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatRequestTopic,

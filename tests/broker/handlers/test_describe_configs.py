@@ -5,14 +5,14 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.config import (
+from minikafka.broker.config.broker import (
     BrokerConfig,
     BrokerFacts,
     CoarseTimes,
     TopicConfig,
     format_address,
 )
-from minikafka.broker.options import option_rules, option_texts
+from minikafka.broker.config.options import option_rules, option_texts
 from minikafka.protocol.api.describe_configs import (
     ConfigResourceType,
     ConfigSource,

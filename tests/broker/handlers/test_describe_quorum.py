@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.handlers import forwarding
 from minikafka.broker.raft.leader import FetchProgress
 from minikafka.broker.raft.messages import ReplicaKey
+from minikafka.broker.requests import forwarding
 from minikafka.protocol.api.describe_quorum import (
     METADATA_TOPIC,
     DescribeQuorumRequest,

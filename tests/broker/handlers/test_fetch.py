@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.fetch import (
     FetchRequest,

@@ -18,18 +18,18 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from minikafka.broker.config import BrokerConfig, TopicConfig
-from minikafka.broker.controller.image import Image, PartitionImage
-from minikafka.broker.controller.records import TopicCreated, TopicDeleted
+from minikafka.broker.config.broker import BrokerConfig, TopicConfig
 from minikafka.broker.handlers import fetch
-from minikafka.broker.handlers.exchange import Session
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.log import Log, LogOptions
+from minikafka.broker.metadata.image import Image, PartitionImage
+from minikafka.broker.metadata.records import TopicCreated, TopicDeleted
 from minikafka.broker.replica.epochs import LeaderEpochs
 from minikafka.broker.replica.fetch_sessions import FetchSessions
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import Producers
+from minikafka.broker.requests.exchange import Session
 from minikafka.protocol.api.fetch import (
     FetchRequest,
     FetchRequestPartition,

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.records import TopicConfigsChanged
+from minikafka.broker.metadata.records import TopicConfigsChanged
 from minikafka.protocol.api.create_partitions import (
     CreatePartitionsRequest,
     CreatePartitionsTopic,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.broker.controller.records import PartitionCreated
+from minikafka.broker.metadata.records import PartitionCreated
 from minikafka.broker.replica import leading
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,

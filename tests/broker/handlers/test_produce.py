@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.controller.configs import REQUEST_OVERHEAD_BYTES
+from minikafka.broker.metadata.live_config import REQUEST_OVERHEAD_BYTES
 from minikafka.protocol.api.produce import (
     ProduceRequest,
     ProduceRequestPartition,

@@ -5,7 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
-from minikafka.broker.handlers.produce_shortcut import MAX_LENGTHS, MAX_REMEMBERED, Shortcuts
+from minikafka.broker.handlers.shared.produce_shortcut import MAX_LENGTHS, MAX_REMEMBERED, Shortcuts
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode

@@ -6,9 +6,9 @@ import pytest
 
 from minikafka import Acl
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.records import PartitionChanged
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
-from minikafka.broker.group import share_groups
+from minikafka.broker.group.share import service as share_groups
+from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey, ShareState, StateBatch
 from minikafka.protocol.api.create_partitions import (

@@ -1,8 +1,8 @@
 """Topic lookup, and the bits of authorized operations (KIP-430)."""
 
-from minikafka.broker.controller.image import Image, TopicImage
-from minikafka.broker.handlers.permissions import FULL_ACCESS
 from minikafka.broker.handlers.shared.topics import find_topic
+from minikafka.broker.metadata.image import Image, TopicImage
+from minikafka.broker.requests.permissions import FULL_ACCESS
 from minikafka.protocol.acls import ResourceType
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from minikafka import Acl, AclFilter, AdminClient
-from minikafka.broker.config import STANDARD_AUTHORIZER, format_address
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER, format_address
 from minikafka.broker.controller import acls
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.cli import main

@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from minikafka import Acl, AclFilter
-from minikafka.broker.config import STANDARD_AUTHORIZER
-from minikafka.broker.handlers.exchange import Exchange
-from minikafka.broker.node import Node
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER
+from minikafka.broker.node.node import Node
+from minikafka.broker.requests.exchange import Exchange
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.create_acls import CreateAclsRequest, CreateAclsRequestCreation
 from minikafka.protocol.api.delete_acls import DeleteAclsRequest, DeleteAclsRequestFilter

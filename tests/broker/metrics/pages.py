@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from minikafka.broker.node import Node
+from minikafka.broker.node.node import Node
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.offset_commit import (
     OffsetCommitRequest,

@@ -4,7 +4,7 @@ import pytest
 import pytest_asyncio
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
-from minikafka.broker.config import format_address
+from minikafka.broker.config.broker import format_address
 from minikafka.broker.metrics import consumer_lag, other_leaders
 from minikafka.broker.replica import deleting
 from minikafka.protocol.records import iterate, read_header

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from minikafka.broker.config import BrokerConfig, format_address
+from minikafka.broker.config.broker import BrokerConfig, format_address
+from minikafka.broker.config.options import ConfigError
 from minikafka.broker.metrics.endpoints import Endpoints
 from minikafka.broker.network.server import Server
-from minikafka.broker.node import Node, NodeError
-from minikafka.broker.options import ConfigError
+from minikafka.broker.node.node import Node, NodeError
 from minikafka.testing.ports import ReservedPorts
 
 from ...agreement import Cluster

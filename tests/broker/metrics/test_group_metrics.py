@@ -3,7 +3,7 @@
 import asyncio
 
 from minikafka import AdminClient, ConfigResource, Consumer, NewTopic, Producer, ShareConsumer
-from minikafka.broker.config import format_address
+from minikafka.broker.config.broker import format_address
 from minikafka.broker.metrics import other_leaders
 from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
 

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.metrics import families, node_metrics
 from minikafka.broker.metrics.node_metrics import EventLoopLoad
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from minikafka.broker.controller.image import BrokerImage, Image, PartitionImage, TopicImage
+from minikafka.broker.metadata.image import BrokerImage, Image, PartitionImage, TopicImage
 from minikafka.broker.metrics import other_leaders
 from minikafka.broker.metrics.other_leaders import OtherLeaders
 from minikafka.broker.replica import deleting

@@ -4,7 +4,7 @@ import asyncio
 from typing import Any
 
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.records import ProducerIdsReserved
+from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.protocol.control import ANSWERS, NODE_ANSWERS, DescribeSegments, Segments
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode, payload_size
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.options import ConfigError
 from minikafka.broker.network.control_access import FAILURE_DELAY_S
-from minikafka.broker.node import Node
-from minikafka.broker.options import ConfigError
+from minikafka.broker.node.node import Node
 from minikafka.broker.raft.cluster_secret import (
     CLIENT_ROLE,
     NONCE_BYTES,

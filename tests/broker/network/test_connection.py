@@ -12,14 +12,14 @@ import pytest
 import pytest_asyncio
 
 from minikafka.broker.controller import controller
-from minikafka.broker.handlers.exchange import Route
-from minikafka.broker.handlers.routes import APIS, find_route
 from minikafka.broker.network.connection import (
     Connection,
 )
 from minikafka.broker.network.flow import MAX_EXCHANGES, MAX_UNSENT_BYTES
 from minikafka.broker.network.server import FRAME_TIMEOUT_S, SHORT_FRAME_TIMEOUT_S, SWEEP_INTERVAL_S
 from minikafka.broker.network.timeouts import HELD_TIMEOUT_S
+from minikafka.broker.requests.exchange import Route
+from minikafka.broker.requests.routes import APIS, find_route
 from minikafka.protocol.api import api_name
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.create_topics import (

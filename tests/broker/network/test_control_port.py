@@ -8,7 +8,8 @@ from typing import Any
 import msgpack
 import pytest
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.options import ConfigError
 from minikafka.broker.network import control_port
 from minikafka.broker.network.control_port import (
     ANSWER_TIMEOUT_S,
@@ -17,8 +18,7 @@ from minikafka.broker.network.control_port import (
     ControlContext,
     PeerAccess,
 )
-from minikafka.broker.node import Node, NodeError
-from minikafka.broker.options import ConfigError
+from minikafka.broker.node.node import Node, NodeError
 from minikafka.protocol.control import (
     DescribeSegments,
     Events,

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from minikafka import Acl, AclFilter, AdminClient, Cluster, KafkaError, NewTopic
-from minikafka.broker.config import NODE_USER, STANDARD_AUTHORIZER
+from minikafka.broker.config.broker import NODE_USER, STANDARD_AUTHORIZER
 from minikafka.broker.network import control_port, control_security
 from minikafka.broker.raft.cluster_secret import CLIENT_ROLE, ClusterSecret, Handshake
 from minikafka.broker.raft.link import RESPONSES, Link, WrongPeer

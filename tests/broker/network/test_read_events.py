@@ -3,8 +3,8 @@
 import msgpack
 import pytest
 
-from minikafka.broker.controller.image import Image
-from minikafka.broker.controller.records import decode
+from minikafka.broker.metadata.image import Image
+from minikafka.broker.metadata.records import decode
 from minikafka.protocol.control import MAX_ELEMENTS, MAX_EVENT_BYTES, Events, ReadEvents, Refused
 
 from ..in_process import ServedNode

@@ -8,9 +8,9 @@ from unittest.mock import call, patch
 
 import pytest
 
-from minikafka.broker import process
 from minikafka.broker.network import server as server_module
 from minikafka.broker.network.server import SWEEP_INTERVAL_S, TRIM_EVERY_SWEEPS
+from minikafka.broker.runtime import process
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.fetch import FetchRequest
 from minikafka.protocol.api.produce import ProduceRequest

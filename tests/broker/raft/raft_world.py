@@ -8,8 +8,8 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Any
 
-from minikafka.broker.controller.image import Image
 from minikafka.broker.controller.voters import admit_voter
+from minikafka.broker.metadata.image import Image
 from minikafka.broker.raft.messages import (
     Append,
     Commit,

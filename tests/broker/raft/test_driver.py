@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.image import Image
-from minikafka.broker.controller.records import ProducerIdsReserved
 from minikafka.broker.log.checkpoints import CorruptCheckpoint
 from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.metadata.image import Image
+from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.broker.raft import metadata_log
 from minikafka.broker.raft.link import ControllerUnavailable
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY

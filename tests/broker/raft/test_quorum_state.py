@@ -7,7 +7,6 @@ import pytest
 from minikafka.broker.log.checkpoints import CorruptCheckpoint
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.process import WallClock
 from minikafka.broker.raft.messages import Batch, ReplicaKey, Vote
 from minikafka.broker.raft.metadata_log import MetadataLog
 from minikafka.broker.raft.quorum_state import (
@@ -21,6 +20,7 @@ from minikafka.broker.raft.quorum_state import (
     encode_vote,
 )
 from minikafka.broker.raft.records import ControllerElected
+from minikafka.broker.runtime.process import WallClock
 
 ME = ReplicaKey(1, "disk")
 

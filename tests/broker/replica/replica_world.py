@@ -17,16 +17,18 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
-from minikafka.broker.config import BrokerConfig, TopicConfig
+from minikafka.broker.config.broker import BrokerConfig, TopicConfig
 from minikafka.broker.controller.alterations import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.brokers import change_broker_state, register_broker
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.elections import elect_leaders
-from minikafka.broker.controller.image import Image, PartitionImage
 from minikafka.broker.controller.isr import alter_partition
 from minikafka.broker.controller.log_ends import LogEnds
 from minikafka.broker.controller.partitions import Election
-from minikafka.broker.controller.records import (
+from minikafka.broker.handlers.shared import follower_fetch
+from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
+from minikafka.broker.metadata.image import Image, PartitionImage
+from minikafka.broker.metadata.records import (
     BrokerRegistered,
     BrokerState,
     PartitionChanged,
@@ -34,9 +36,6 @@ from minikafka.broker.controller.records import (
     TopicConfigsChanged,
     TopicCreated,
 )
-from minikafka.broker.handlers import follower_fetch
-from minikafka.broker.handlers.exchange import Session
-from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.raft.records import MetadataRecord
 from minikafka.broker.replica import appending, leading
 from minikafka.broker.replica.fetcher import RequestedPartition, apply_response
@@ -44,6 +43,7 @@ from minikafka.broker.replica.in_sync import IsrProposal
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import AppendResult, Partition
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
+from minikafka.broker.requests.exchange import Session
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.api.fetch import (
     FetchRequest,

@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.broker.config import TopicConfig
-from minikafka.broker.controller.records import BrokerState
-from minikafka.broker.process import ExpirationClock
+from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.compactor import Compactor
+from minikafka.broker.runtime.process import ExpirationClock
 from minikafka.protocol.api.fetch import SnapshotId
 from minikafka.protocol.markers import Marker
 

@@ -11,11 +11,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.config import BrokerConfig, TopicConfig, format_address
-from minikafka.broker.controller.image import BrokerImage, PartitionImage
-from minikafka.broker.handlers.follower_fetch import FollowerFetch
+from minikafka.broker.config.broker import BrokerConfig, TopicConfig, format_address
+from minikafka.broker.handlers.shared.follower_fetch import FollowerFetch
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
+from minikafka.broker.metadata.image import BrokerImage, PartitionImage
 from minikafka.broker.replica import appending, aside, fetcher
 from minikafka.broker.replica.fetcher import BURST_S, ReplicaFetcher, Throttle
 from minikafka.broker.replica.manager import ReplicaManager

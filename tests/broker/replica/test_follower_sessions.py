@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica.deleting import delete_records
 from minikafka.protocol.api.fetch import FetchResponse, ForgottenTopic
 from minikafka.protocol.errors import ErrorCode

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.controller.image import BrokerImage, PartitionImage
-from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.metadata.image import BrokerImage, PartitionImage
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica.in_sync import InSync, IsrProposal
 from minikafka.protocol.errors import ErrorCode
 

@@ -8,8 +8,8 @@ from unittest.mock import patch
 import pytest
 import uvloop
 
-from minikafka.broker.controller.image import PartitionImage
 from minikafka.broker.log.files import StorageError, StorageFailed
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import manager as manager_module
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import AppendResult, Partition

@@ -3,7 +3,7 @@
 import asyncio
 from pathlib import Path
 
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.movements import MAX_PER_S, WATCH_S, WatchedPartitions
 from minikafka.broker.replica.partition import Partition

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.records import BrokerState, PartitionChanged
 from minikafka.broker.log.files import StorageError
+from minikafka.broker.metadata.records import BrokerState, PartitionChanged
 from minikafka.broker.replica import appending, deleting, leading
 from minikafka.protocol.api.fetch import EpochEndOffset
 from minikafka.protocol.errors import ErrorCode

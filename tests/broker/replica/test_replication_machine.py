@@ -14,7 +14,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from hypothesis.strategies import booleans, data, integers, sampled_from
 
-from minikafka.broker.controller.records import BrokerState
+from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica import leading
 from minikafka.broker.replica.in_sync import IsrProposal
 from minikafka.broker.replica.partition import Partition

@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config import TopicConfig
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.config.broker import TopicConfig
 from minikafka.broker.log import checkpoints
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.deletion import MAX_NAME_BYTES
 from minikafka.broker.log.files import CorruptLog, DiskFull, File, Files, StorageError
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
-from minikafka.broker.process import WallClock
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import KEPT_SNAPSHOTS, PartitionIdentity, PartitionStore
+from minikafka.broker.runtime.process import WallClock
 from minikafka.protocol.errors import ErrorCode
 
 from ..in_process import SetClock, as_after_kill, batch_of

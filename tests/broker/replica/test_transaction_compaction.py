@@ -5,12 +5,12 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.config import TopicConfig
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.config.broker import TopicConfig
 from minikafka.broker.log.cleaner import Round
 from minikafka.broker.log.compaction import NewestOffsets, Survival
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.scan import Gaps
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity
 from minikafka.client.consume.subscription import AbortedTransactions

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config import TopicConfig
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.config.broker import TopicConfig
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.files import File
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import deleting, following
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity

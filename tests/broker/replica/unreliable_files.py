@@ -5,11 +5,11 @@ import os
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from minikafka.broker.config import TopicConfig
-from minikafka.broker.controller.image import PartitionImage
+from minikafka.broker.config.broker import TopicConfig
 from minikafka.broker.log.files import DiskFull, File, Files, StorageError, StorageFailed
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.scan import Gaps
+from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica.epochs import LeaderEpochs
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import Producers

@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from minikafka.broker.config import SECURITY_PROTOCOLS, BrokerConfig
-from minikafka.broker.node import Node
+from minikafka.broker.config.broker import SECURITY_PROTOCOLS, BrokerConfig
+from minikafka.broker.node.node import Node
 from minikafka.protocol import sasl, scram
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.api.sasl_authenticate import SaslAuthenticateRequest

@@ -7,9 +7,9 @@ import pytest
 import pytest_asyncio
 
 from minikafka import AdminClient
-from minikafka.broker.handlers.routes import APIS
+from minikafka.broker.config.options import ConfigError
 from minikafka.broker.network import secure_connection
-from minikafka.broker.options import ConfigError
+from minikafka.broker.requests.routes import APIS
 from minikafka.broker.security import users
 from minikafka.protocol import sasl, scram
 from minikafka.protocol.api import ApiKey

@@ -5,9 +5,9 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.config import STANDARD_AUTHORIZER, BrokerConfig
-from minikafka.broker.options import ConfigError
-from minikafka.broker.security.acl_table import AclTable
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER, BrokerConfig
+from minikafka.broker.config.options import ConfigError
+from minikafka.broker.metadata.acl_table import AclTable
 from minikafka.broker.security.authorizer import Authorizer, configured_authorizer
 from minikafka.protocol.acls import Acl, AclOperation, AclPermission, PatternType, ResourceType
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.options import ConfigError
-from minikafka.broker.process import WallClock
+from minikafka.broker.config.options import ConfigError
+from minikafka.broker.runtime.process import WallClock
 from minikafka.broker.security.client_settings import client_settings
 from minikafka.broker.security.directory import SecurityDirectory
 from minikafka.cli.client_config import read_client_config

@@ -10,10 +10,10 @@ import pytest
 import trustme
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer
-from minikafka.broker.addresses import check_cluster_options, check_exposure
-from minikafka.broker.config import NODE_USER, BrokerConfig
-from minikafka.broker.node import Node
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config.addresses import check_cluster_options, check_exposure
+from minikafka.broker.config.broker import NODE_USER, BrokerConfig
+from minikafka.broker.config.options import ConfigError
+from minikafka.broker.node.node import Node
 from minikafka.broker.security import keystore
 from minikafka.cli.client_config import ClientConfig
 from minikafka.cli.command import Bootstrap

@@ -7,9 +7,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
-from minikafka.broker.addresses import check_exposure, check_listeners, secure_listeners
-from minikafka.broker.config import BrokerConfig
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config.addresses import check_exposure, check_listeners, secure_listeners
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.options import ConfigError
 from minikafka.broker.security.listeners import listener_security
 from minikafka.cli.node_options import build_config
 from minikafka.protocol.api.describe_configs import (

@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
-from minikafka.broker.options import ConfigError
+from minikafka.broker.config.options import ConfigError
 from minikafka.broker.security.principal_rules import PrincipalRules
 from minikafka.broker.security.x509 import read_certificate
 

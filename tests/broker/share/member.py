@@ -3,7 +3,7 @@
 import asyncio
 from typing import Any
 
-from minikafka.broker.node import Node
+from minikafka.broker.node.node import Node
 from minikafka.broker.share.leader import ShareLeader
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey, ShareSummary

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from minikafka.broker.coordinator.registry import SHARE_STATE_TOPIC
-from minikafka.broker.node import Node
+from minikafka.broker.node.node import Node
 from minikafka.broker.share import persister
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey, ShareState, ShareSummary, StateBatch

@@ -3,7 +3,7 @@
 import asyncio
 
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.records import PartitionChanged
+from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey
 from minikafka.protocol.api.create_topics import (

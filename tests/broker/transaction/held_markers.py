@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 
-from minikafka.broker.node import Node
+from minikafka.broker.node.node import Node
 from minikafka.broker.transaction.transaction import TransactionMetadata
 
 

@@ -4,9 +4,9 @@ import asyncio
 from pathlib import Path
 
 from minikafka import AdminClient, Consumer, Producer, TopicPartition
-from minikafka.broker.config import format_address
+from minikafka.broker.config.broker import format_address
 from minikafka.broker.coordinator.shard import partition_of
-from minikafka.broker.node import Node
+from minikafka.broker.node.node import Node
 from minikafka.client.administration.transactions import TransactionDescription
 
 from ... import agreement

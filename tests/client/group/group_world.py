@@ -5,7 +5,15 @@ any I/O, so the test decides when each message arrives and how time passes. The 
 of TOPIC.
 """
 
-from minikafka.broker.group.group import Group, GroupLimits, Join, Joined, Save, Sync, Synced
+from minikafka.broker.group.classic.group import (
+    Group,
+    GroupLimits,
+    Join,
+    Joined,
+    Save,
+    Sync,
+    Synced,
+)
 from minikafka.broker.group.kind import Identity
 from minikafka.client.group.classic_member import ClassicMember
 from minikafka.client.group.member import (

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config import BrokerConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.replica.housekeeping import Housekeeping
 from minikafka.testing.node import node as tested
 

@@ -1,0 +1,549 @@
+"""The addresses of a node: where it listens, and which addresses it advertises.
+
+clients      --listen, or several listeners with names (`listeners`)
+control      --controller-listen, or the listener that `controller.listener.names` names; else the
+             host of the first client address and its port + 10000; any free port if that is above
+             65535 or another listener, or if the client port is any free one as well
+advertised   --advertise or `advertised.listeners`, else the address that the client already uses;
+             the control port is advertised with the same host, unless it has an address of its own
+
+A client gets the addresses of its own listener, for every broker of the cluster. The brokers
+replicate through one of the listeners (`inter.broker.listener.name`).
+
+In a cluster (--voters or --join) all clients of a listener get the same address, so that none gets
+one that only another client can reach: the advertised address, else that of the listener.
+
+A start with unusable options is refused before anything is bound: without an advertised address
+when listening on all interfaces, with a voter at another address than in the list of voters, or
+with a control port open to other machines but without a cluster secret. Kafka's option
+`controller.listener.names` together with --insecure-listen allows the last one. A node that
+authenticates clients or has ACLs accepts only proven nodes, so it needs a way to prove itself.
+"""
+
+import logging
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from .broker import (
+    SECURITY_PROTOCOLS,
+    Address,
+    BrokerConfig,
+    format_address,
+    parse_address,
+    split_list,
+)
+from .options import ConfigError, shown
+
+if TYPE_CHECKING:
+    from ipaddress import IPv4Address, IPv6Address
+
+    from ..metadata.image import BrokerImage
+
+CONTROL_PORT_DISTANCE = 10_000
+LAST_PORT = 65_535
+PLAINTEXT: Final = "PLAINTEXT"
+"""The default security protocol. The listener that --listen opens has the name of its protocol."""
+_LOOPBACK = ("127.0.0.1", "localhost", "::1")
+_EVERY_INTERFACE = ("0.0.0.0", "::")
+_LISTENER = re.compile(r"([\w.-]+)://(\[[^\]]+\]|[^:\[\]]*):(\d{1,5})", re.ASCII)
+_REPLACED_OPTIONS = {
+    "listen": "listeners",
+    "advertise": "advertised.listeners",
+    "controller.listen": "controller.listener.names",
+}
+"""Options for a node with one listener -> the options that replace them for several."""
+
+log = logging.getLogger("minikafka.node")
+
+
+class Listener(NamedTuple):
+    """An address on which clients connect, with the listener's name in Kafka's options."""
+
+    name: str
+    host: str
+    port: int
+
+
+class _Gap(NamedTuple):
+    """What a listener lacks, and what others can therefore do."""
+
+    missing: str
+    danger: str
+
+
+_UNPROTECTED = _Gap("encryption or authentication", "read and write without a password")
+_UNAUTHENTICATED = _Gap("authentication", "read and write without a password or a certificate")
+_UNENCRYPTED = _Gap("encryption", "read and change the traffic, unless you use SASL_SSL")
+_OPEN_PASSWORDS = _Gap("encryption", "read the passwords of PLAIN, unless you use SASL_SSL")
+
+
+def client_listeners(config: BrokerConfig) -> list[Listener]:
+    """Return the listeners for clients; raises ConfigError."""
+    if not config.listeners:
+        name = config.security_inter_broker_protocol or PLAINTEXT
+        return [Listener(name, *parse_address(config.listen, "listen"))]
+    controllers = _controller_names(config)
+    listeners = [each for each in _bound_listeners(config) if each.name not in controllers]
+    if not listeners:
+        raise ConfigError(
+            "option 'listeners' has only controller listeners: add a listener for clients"
+        )
+    return listeners
+
+
+def client_address(config: BrokerConfig) -> Address:
+    """Return the address of the first listener for clients; raises ConfigError."""
+    _, host, port = client_listeners(config)[0]
+    return host, port
+
+
+def inter_broker_listener(config: BrokerConfig) -> str:
+    """Return the name of the listener through which brokers replicate; raises ConfigError."""
+    names = [each.name for each in client_listeners(config)]
+    name = config.inter_broker_listener_name.upper()
+    if name and name not in names:
+        raise ConfigError(
+            f"option 'inter.broker.listener.name' must be one of {', '.join(names)}, not {name}"
+        )
+    names, protocol = [name] if name else names, config.security_inter_broker_protocol
+    fitting = [each for each in names if protocol in ("", security_protocol(config, each))]
+    if not fitting:
+        raise ConfigError(
+            f"option 'security.inter.broker.protocol' is {protocol}, but that is not the protocol "
+            f"of listener {' or '.join(names)}"
+        )
+    usual = protocol or PLAINTEXT
+    return usual if usual in fitting else fitting[0]
+
+
+def control_listener(config: BrokerConfig) -> str:
+    """Return the name of the listener whose security the control port has; raises ConfigError."""
+    names = _controller_names(config)
+    bound = [name for name, _, _ in _bound_listeners(config) if name in names]
+    return (bound or names or [inter_broker_listener(config)])[0]
+
+
+def security_protocol(config: BrokerConfig, listener: str) -> str:
+    """Return the protocol of a listener, one of SECURITY_PROTOCOLS; raises ConfigError."""
+    default = listener if listener in SECURITY_PROTOCOLS else PLAINTEXT
+    protocol = _protocols(config).get(listener, default)
+    if protocol not in SECURITY_PROTOCOLS:
+        raise ConfigError(
+            f"listener {listener} has the protocol {shown(protocol)}: use one of "
+            + ", ".join(SECURITY_PROTOCOLS)
+        )
+    return protocol
+
+
+def secure_listeners(config: BrokerConfig) -> list[str]:
+    """Return the names of the listeners for clients that have TLS or SASL."""
+    names = (each.name for each in client_listeners(config))
+    return [name for name in names if security_protocol(config, name) != PLAINTEXT]
+
+
+def is_authenticating(config: BrokerConfig, listener: str) -> bool:
+    """Return whether every client of a listener has to prove who it is."""
+    protocol = security_protocol(config, listener)
+    if protocol == "SSL":
+        return listener_config(config, listener).ssl_client_auth == "required"
+    return protocol != PLAINTEXT
+
+
+def has_security(config: BrokerConfig) -> bool:
+    """Return whether the node has TLS, SASL or ACLs anywhere."""
+    is_plain = security_protocol(config, control_listener(config)) == PLAINTEXT
+    return bool(config.authorizer_class_name or secure_listeners(config) or not is_plain)
+
+
+def is_guarded(config: BrokerConfig) -> bool:
+    """Return whether the node authenticates or has ACLs, which a false node could get around."""
+    names = [control_listener(config), *secure_listeners(config)]
+    return bool(config.authorizer_class_name) or any(is_authenticating(config, n) for n in names)
+
+
+def control_entrance(config: BrokerConfig, *, has_tls: bool) -> list[str]:
+    """Return the listeners whose clients can use the control port with TLS, or without it.
+
+    The first one has the certificate, and the first one with SASL the mechanisms. The port takes
+    TLS if any listener has it. Without TLS, it must not have TLS itself, or be told to accept both.
+    """
+    own = control_listener(config)
+    names = [own, *(each.name for each in client_listeners(config))]
+    found = [name for name in names if security_protocol(config, name).endswith("SSL") == has_tls]
+    if own in found:
+        return found
+    if has_tls:  # This entrance must not be the easier one.
+        return [n for n in found if is_authenticating(config, n) >= is_authenticating(config, own)]
+    return (found or [PLAINTEXT]) if config.controller_accept_plaintext else []
+
+
+def admits_anonymous(config: BrokerConfig, entrance: list[str]) -> bool:
+    """Return whether a `control_entrance` serves anonymous clients: only if a listener does too."""
+    is_open = any(not is_authenticating(config, each.name) for each in client_listeners(config))
+    return is_open and not is_authenticating(config, entrance[0])
+
+
+def control_weaknesses(config: BrokerConfig) -> list[str]:
+    """Return a sentence for each way in which the control port is only partly secured."""
+    found: list[str] = []
+    if config.cluster_secret_optional:
+        found.append(
+            "the control port accepts nodes without the cluster secret: remove "
+            "cluster.secret.optional when all nodes have the secret"
+        )
+    if control_entrance(config, has_tls=True) and control_entrance(config, has_tls=False):
+        if security_protocol(config, control_listener(config)).endswith("SSL"):
+            found.append(
+                "the control port also accepts connections without TLS: remove "
+                "controller.accept.plaintext when all nodes use TLS"
+            )
+        elif config.is_clustered:
+            found.append(
+                "the nodes exchange their metadata, which has the users' credentials, without TLS: "
+                f"listener {control_listener(config)} gives the control port its protocol"
+            )
+    return found
+
+
+def listener_config(config: BrokerConfig, listener: str) -> BrokerConfig:
+    """Return the options that apply to a listener.
+
+    As in Kafka, the general `ssl.client.auth` does not apply to SASL_SSL (KIP-684).
+    """
+    if security_protocol(config, listener) == "SASL_SSL":
+        config = replace(config, ssl_client_auth="none")
+    return config.of_listener(listener)
+
+
+def control_address(config: BrokerConfig) -> Address:
+    """Return the address of the control port; raises ConfigError."""
+    if config.controller_listen:
+        return parse_address(config.controller_listen, "controller.listen")
+    controllers = _controller_names(config)
+    for name, host, port in _bound_listeners(config):
+        if name in controllers:
+            return host, port
+    host, port = client_address(config)
+    port += CONTROL_PORT_DISTANCE if port else 0
+    is_free = port <= LAST_PORT and port not in (each.port for each in client_listeners(config))
+    return host, port if is_free else 0
+
+
+def advertised_addresses(
+    config: BrokerConfig, bound_ports: Mapping[str, int] = MappingProxyType({})
+) -> dict[str, Address]:
+    """Return the advertised address of each client listener, by the listener's name.
+
+    Clients of a listener that is missing here get the address that they already use. In a cluster
+    no listener is missing: its advertised address is by default its own host and port.
+    An empty host stands for that of the listener; on all interfaces, the default applies.
+    `bound_ports` has the actual ports of listeners whose port is 0. Raises ConfigError.
+    """
+    listeners = client_listeners(config)
+    if config.advertise:
+        return {listeners[0].name: parse_address(config.advertise, "advertise")}
+    hosts = {name: host for name, host, _ in listeners if host not in _EVERY_INTERFACE}
+    given = _read_listeners(config.advertised_listeners, "advertised.listeners")
+    advertised = {
+        name: (host or hosts[name], port) for name, host, port in given if host or name in hosts
+    }
+    names = [each.name for each in listeners]
+    for name, _, _ in given:
+        if name not in names and name not in _controller_names(config):
+            raise ConfigError(
+                f"option 'advertised.listeners' has {name}, but 'listeners' has only "
+                + ", ".join(names)
+            )
+    if config.is_clustered:
+        for name, host, port in listeners:
+            advertised.setdefault(name, (host, port or bound_ports.get(name, 0)))
+    return {name: advertised[name] for name in names if name in advertised}
+
+
+def peer_listener(config: BrokerConfig) -> str:
+    """Return the listener of other brokers that has the security of this node's connections.
+
+    While a cluster is being secured, that is not the one through which they replicate themselves.
+    Without security the name is empty, and the other broker's choice counts.
+    """
+    return inter_broker_listener(config) if secure_listeners(config) else ""
+
+
+def peer_address(
+    broker_id: int,
+    brokers: "Mapping[int, BrokerImage]",
+    routes: Mapping[int, Address],
+    listener: str = "",
+) -> Address | None:
+    """Return the address at which this node reaches another broker; None if it is unknown.
+
+    `routes` has addresses that replace those of some brokers. `listener` is a `peer_listener`.
+    """
+    if broker_id in routes:
+        return routes[broker_id]
+    broker = brokers.get(broker_id)
+    return broker.address_for(listener) if broker is not None and broker.host else None
+
+
+def advertised_control_host(config: BrokerConfig) -> str:
+    """Return the advertised host of the control port; "" if it is that of the client address."""
+    if not config.controller_listen and not config.controller_listener_names:
+        return ""
+    host, _ = control_address(config)
+    return "" if host in _EVERY_INTERFACE else host
+
+
+def check_cluster_options(config: BrokerConfig) -> None:
+    """Raise ConfigError if the cluster options cannot work; a standalone node always passes."""
+    if not config.is_clustered:
+        return
+    voters = config.voter_addresses
+    if voters and config.join:
+        raise ConfigError(
+            "--voters and --join cannot be used together: use --voters on the controllers "
+            "and --join on all other nodes"
+        )
+    if config.join:
+        _ = config.join_addresses  # Raises ConfigError for invalid addresses.
+    else:
+        _check_own_voter(config, voters)
+    for name, (host, _) in advertised_addresses(config).items():
+        if host in _EVERY_INTERFACE:
+            option = f"advertised.listeners={name}://" if config.listeners else "--advertise "
+            raise ConfigError(
+                f"other nodes cannot connect to {host}: add {option}HOST:PORT with an "
+                "address that clients and the other nodes can reach"
+            )
+    control_host, _ = control_address(config)
+    if is_guarded(config):
+        _check_proof_of_nodes(config)
+    if _keeps_false_nodes_out(config) or is_loopback(control_host):
+        return
+    # Kafka's options name a controller listener and its protocol, and --insecure-listen allows it.
+    if not (config.insecure_listen and config.controller_listener_names):
+        raise ConfigError(
+            f"listening on {control_host} lets any machine join this cluster as a node: add "
+            "--cluster-secret-file FILE with the same secret on every node"
+        )
+
+
+def _keeps_false_nodes_out(config: BrokerConfig) -> bool:
+    has_secret = bool(config.cluster_secret_file) and not config.cluster_secret_optional
+    return has_secret or is_guarded(config)
+
+
+def _check_proof_of_nodes(config: BrokerConfig) -> None:
+    """Raise ConfigError if the nodes of a guarded cluster could never accept each other."""
+    if config.cluster_secret_optional:
+        raise ConfigError(
+            "cluster.secret.optional would let anyone get around authentication and ACLs: first "
+            "give all nodes the secret, then add security"
+        )
+    if config.cluster_secret_file or not config.needs_other_nodes:
+        return
+    name = control_listener(config)
+    protocol = security_protocol(config, name)
+    has_certificates = protocol == "SSL" and listener_config(config, name).ssl_client_auth != "none"
+    has_principals = has_certificates or protocol.startswith("SASL")
+    if not has_principals or not (config.super_users or config.join):
+        raise ConfigError(
+            "with authentication or ACLs, the nodes must prove to each other that they are nodes: "
+            "add --cluster-secret-file FILE with the same secret on every node"
+            + (", or put their principals into super.users" if has_principals else "")
+        )
+
+
+def _bound_listeners(config: BrokerConfig) -> list[Listener]:
+    """Return the listeners in the option `listeners`, including those for controllers."""
+    listeners = _read_listeners(config.listeners, "listeners")
+    return [each._replace(host=each.host or _EVERY_INTERFACE[0]) for each in listeners]
+
+
+def _read_listeners(text: str, option_name: str) -> list[Listener]:
+    """Parse a list of NAME://HOST:PORT,…; as in Kafka, the host may be empty."""
+    listeners: dict[str, Listener] = {}
+    for part in split_list(text):
+        found = _LISTENER.fullmatch(part)
+        if found is None or int(found[3]) > LAST_PORT:
+            raise ConfigError(
+                f"option {option_name!r} must be a list of NAME://HOST:PORT with ports up to "
+                f"{LAST_PORT}, not {shown(part)}"
+            )
+        name = found[1].upper()
+        if name in listeners:
+            raise ConfigError(f"option {option_name!r} has two listeners with the name {name}")
+        listeners[name] = Listener(name, found[2].strip("[]"), int(found[3]))
+    return list(listeners.values())
+
+
+def _controller_names(config: BrokerConfig) -> list[str]:
+    return [name.upper() for name in split_list(config.controller_listener_names)]
+
+
+def _protocols(config: BrokerConfig) -> dict[str, str]:
+    """Return the protocol of each listener in `listener.security.protocol.map`."""
+    protocols: dict[str, str] = {}
+    for part in split_list(config.listener_security_protocol_map):
+        name, colon, protocol = part.partition(":")
+        if not colon:
+            raise ConfigError(
+                "option 'listener.security.protocol.map' must be a list of NAME:PROTOCOL, not "
+                + shown(part)
+            )
+        protocols[name.strip().upper()] = protocol.strip().upper()
+    return protocols
+
+
+def _check_own_voter(config: BrokerConfig, voters: dict[int, Address]) -> None:
+    own = control_address(config)
+    if config.node_id not in voters:
+        ids = ", ".join(map(str, sorted(voters)))
+        raise ConfigError(
+            f"node {config.node_id} is not in --voters (nodes {ids}): correct --node-id or "
+            "--voters, or use --join instead to start the node as a broker only"
+        )
+    host, port = voters[config.node_id]
+    # A name may stand for any address.
+    may_differ = own[0] in _EVERY_INTERFACE or _is_name(own[0]) or _is_name(host)
+    if port != own[1] or (host != own[0] and not may_differ):
+        raise ConfigError(
+            f"--voters has node {config.node_id} at {format_address(host, port)}, but it "
+            f"listens for other nodes on {format_address(*own)}: correct --voters or "
+            "--controller-listen"
+        )
+
+
+def check_listeners(config: BrokerConfig) -> None:
+    """Raise ConfigError if the options of the listeners are invalid or contradict each other."""
+    given = config.texts_set()
+    if config.listeners:
+        for name, replacement in _REPLACED_OPTIONS.items():
+            if name in given:
+                raise ConfigError(
+                    f"'{name}' cannot be used with 'listeners': use '{replacement}' instead"
+                )
+    elif config.advertised_listeners:
+        raise ConfigError(
+            "'advertised.listeners' is set, but 'listeners' is not: set both, with the same "
+            "listener names"
+        )
+    names = [each.name for each in (*client_listeners(config), *_bound_listeners(config))]
+    names += _controller_names(config)
+    for name in names:
+        security_protocol(config, name)
+    for each in config.listener_options:
+        if not any(each.is_for(name, each.mechanism) for name in names):
+            log.warning("option %s has no effect: there is no such listener", each.full_name)
+    _warn_of_unused_security(config, {security_protocol(config, name) for name in names})
+    inter_broker_listener(config)
+    advertised_addresses(config)
+
+
+def _warn_of_unused_security(config: BrokerConfig, protocols: set[str]) -> None:
+    """A listener without a protocol is PLAINTEXT, so one missing or mistyped name opens it."""
+    for option, is_set, part in (
+        ("ssl.keystore.location", config.ssl_keystore_location, "SSL"),
+        ("ssl.keystore.key", config.ssl_keystore_key.text, "SSL"),
+        ("sasl.first.user.file", config.sasl_first_user_file, "SASL"),
+        ("sasl.jaas.config", config.sasl_jaas_config.text, "SASL"),
+    ):
+        if is_set and not any(part in each for each in protocols):
+            log.warning(
+                "INSECURE: option %s has no effect, because no listener uses %s: "
+                "check listeners and listener.security.protocol.map",
+                option,
+                part,
+            )
+
+
+def check_exposure(config: BrokerConfig) -> None:
+    """Raise ConfigError for an address that other machines can reach, without --insecure-listen."""
+    control_host, listeners = control_address(config)[0], client_listeners(config)
+    hosts = {control_host, *(each.host for each in listeners)}
+    gaps = [(each.host, _gap(config, each.name)) for each in listeners]
+    for host, gap in dict.fromkeys([*gaps, (control_host, _control_gap(config))]):
+        if gap is None or is_loopback(host):
+            continue
+        if not config.insecure_listen:
+            raise ConfigError(
+                f"listening on {host} lets other machines {gap.danger}; "
+                "add --insecure-listen to allow it"
+            )
+        log.warning("INSECURE: listening on %s without %s", host, gap.missing)
+    if config.metrics:
+        _check_metrics_exposure(config)
+    for weakness in control_weaknesses(config):
+        log.warning("INSECURE: %s", weakness)
+    is_local = all(map(is_loopback, hosts))
+    if config.is_clustered and not is_local and not _keeps_false_nodes_out(config):
+        log.warning(
+            "INSECURE: any machine can join as a node: set cluster.secret.file, with the same "
+            "secret on every node"
+        )
+
+
+def _gap(config: BrokerConfig, listener: str) -> _Gap | None:
+    """Return what a listener lacks; None if it has TLS and authentication."""
+    protocol = security_protocol(config, listener)
+    if protocol.endswith("SSL"):
+        return None if is_authenticating(config, listener) else _UNAUTHENTICATED
+    if protocol == PLAINTEXT:
+        return _UNPROTECTED
+    mechanisms = split_list(listener_config(config, listener).sasl_enabled_mechanisms)
+    return _OPEN_PASSWORDS if "PLAIN" in mechanisms else _UNENCRYPTED
+
+
+def _control_gap(config: BrokerConfig) -> _Gap | None:
+    """Return what the weaker entrance of the control port lacks."""
+    if plain := control_entrance(config, has_tls=False):
+        return _UNPROTECTED if admits_anonymous(config, plain) else _UNENCRYPTED
+    is_open = admits_anonymous(config, control_entrance(config, has_tls=True))
+    return _UNAUTHENTICATED if is_open else None
+
+
+def _check_metrics_exposure(config: BrokerConfig) -> None:
+    host, _ = parse_address(config.metrics, "metrics")
+    if is_loopback(host):
+        return
+    if not config.insecure_listen:
+        raise ConfigError(
+            f"metrics on {host} let other machines read the names of topics and groups without a "
+            "password; add --insecure-listen to allow it"
+        )
+    log.warning("INSECURE: metrics on %s without encryption or authentication", host)
+
+
+def local_address(address: Address) -> Address:
+    """Return the address at which programs on this machine reach a listener."""
+    host, port = address
+    return {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host), port
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether only programs on this machine can connect to the host, a name or an IP."""
+    return host in _LOOPBACK or (not _is_name(host) and _parse_ip(host).is_loopback)
+
+
+def without_port(authority: str) -> str:
+    """Return the host of HOST[:PORT], as in the Host header of HTTP."""
+    if authority.startswith("["):  # IPv6
+        return authority[1:].partition("]")[0]
+    return authority.partition(":")[0]
+
+
+def _is_name(host: str) -> bool:
+    """Whether the host is a name instead of an IP address; a name may stand for any address."""
+    try:
+        _parse_ip(host)
+    except ValueError:
+        return True
+    return False
+
+
+def _parse_ip(host: str) -> "IPv4Address | IPv6Address":
+    from ipaddress import ip_address  # Imported on use: most nodes listen on a loopback address.
+
+    return ip_address(host)

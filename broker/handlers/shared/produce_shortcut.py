@@ -1,0 +1,252 @@
+"""An optimisation: handle repeated produce requests without decoding them.
+
+Successive requests of a producer to one partition differ only in the correlation id and the batch:
+
+    | key version | correlation id | client id ... partition index | length | batch | tags |
+    |--- equal ---|--- differs ----|----------- equal -------------|-- differ ------|- 0 -|
+
+The first request takes the ordinary path (`produce.py::handle`). `Shortcuts.remember` then stores
+its equal bytes together with the partition and the decoded request. `Shortcuts.find` recognizes the
+next request by these bytes, and puts its batch into the stored request, which passes the hooks like
+any other (`dispatcher.py`). Only the batch is left to append. The response differs from the first
+one in the correlation id and three offsets, so it is made from a template that the ordinary encoder
+has written.
+
+Checks, append, acknowledgements and responses with errors are those of the ordinary path; a test
+compares the responses of both, byte by byte. Only this module handles bytes of the protocol without
+the codec. For requests with one record it saves more than half of the broker's CPU time.
+"""
+
+from dataclasses import replace
+from struct import Struct
+from struct import error as struct_error
+from typing import Any
+
+from ....protocol.api.produce import (
+    ProduceRequest,
+    ProduceResponse,
+    ProduceResponsePartition,
+    ProduceResponseTopic,
+)
+from ....protocol.batch import TRANSACTIONAL_BIT
+from ....protocol.codec import encode
+from ....protocol.errors import ErrorCode
+from ....protocol.primitives import (
+    ProtocolError,
+    decode_compact_length,
+    decode_length,
+    encode_varint,
+)
+from ...coordinator.registry import INTERNAL_TOPICS
+from ...replica.partition import AppendResult, Partition
+from ...requests.context import Context
+from ...requests.exchange import Exchange, Route
+from ..produce import ALL_REPLICAS, ATTRIBUTES_LOW_BYTE, LEADER_ONLY, ProduceWait
+from .topics import find_topic
+
+MAX_REMEMBERED = 64
+"""Maximum number of shortcuts for one connection."""
+MAX_LENGTHS = 4
+"""Maximum number of different lengths of the start that repeated requests have in common. It
+depends mostly on the length of the topic's name."""
+FIRST_VERSION = 7
+_VERSION_END = 4
+_CORRELATION_ID_END = 8
+_TAGS = bytes(3)  # The partition, the topic and the request have no tagged fields.
+_FRAME_START = Struct(">ii")  # frame size, correlation id
+_OFFSETS = Struct(">qqq")  # base offset, log append time, log start offset
+_MARKS = (0x0102030405060708, 0x1112131415161718, 0x2122232425262728)
+"""Values that are encoded in place of the three offsets, to find their positions in the
+response."""
+
+
+class Shortcuts:
+    """The shortcuts of one connection: produce requests that need no decoding."""
+
+    __slots__ = ("_by_start", "_lengths")
+
+    def __init__(self) -> None:
+        self._by_start: dict[bytes, Shortcut] = {}
+        self._lengths: list[int] = []
+
+    def find(self, frame: memoryview) -> "Shortcut | None":
+        """Return the shortcut for a request, with its batch in `data`; None if there is none."""
+        for end in self._lengths:
+            shortcut = self._by_start.get(_start(frame, end))
+            if shortcut is not None and not shortcut.partition.is_removed:
+                shortcut.data.records = batch = _batch(frame, end, shortcut.is_flexible)
+                return None if batch is None else shortcut
+        return None
+
+    def remember(
+        self, frame: memoryview, request: ProduceRequest, route: Route, context: Context
+    ) -> None:
+        """Create a shortcut from a decoded request, if it has only one batch."""
+        partition = _only_partition(request, context)
+        if route.version < FIRST_VERSION or partition is None:
+            return
+        end = _length_position(frame, request, route.has_flexible_request)
+        if end not in self._lengths:
+            if len(self._lengths) == MAX_LENGTHS:
+                return
+            self._lengths.append(end)
+        if len(self._by_start) == MAX_REMEMBERED:
+            self._by_start.clear()
+        self._by_start[_start(frame, end)] = Shortcut(partition, request, route, context)
+
+
+class Shortcut:
+    """The partition and response template for produce requests that differ only in the batch."""
+
+    __slots__ = (
+        "_after",
+        "_before",
+        "_context",
+        "_size",
+        "acks",
+        "data",
+        "is_flexible",
+        "partition",
+        "request",
+        "route",
+    )
+
+    def __init__(
+        self, partition: Partition, request: ProduceRequest, route: Route, context: Context
+    ) -> None:
+        topic = request.topic_data[0]
+        self._context = context
+        self.partition = partition
+        self.route = route
+        self.acks = request.acks
+        self.is_flexible = route.has_flexible_request
+        self.data = replace(topic.partition_data[0], records=None)
+        """The partition's part of `request`; it has records only while they are handled."""
+        self.request = replace(request, topic_data=[replace(topic, partition_data=[self.data])])
+        encoded = b"".join(map(bytes, encode(self._marked_response(), route.version)))
+        before, _, self._after = encoded.partition(_OFFSETS.pack(*_MARKS))
+        self._before = (b"\0" if route.has_flexible_response else b"") + before
+        self._size = 4 + len(self._before) + _OFFSETS.size + len(self._after)
+
+    def handle(self, exchange: Exchange, request: ProduceRequest, context: Context) -> None:
+        """Check and stage the batch, as `produce.py::handle` does."""
+        replicas = context.replicas
+        batch: Any = self.data.records
+        result = replicas.append(self.partition, batch, context.clock.now_ms(), self.acks)
+        replicas.finish_after_write(ShortcutWait(exchange, self, result), request.timeout_ms)
+
+    def answer(self, exchange: Exchange, result: AppendResult) -> None:
+        """Send the response to a successful request, made from the template."""
+        offsets = _OFFSETS.pack(
+            result.base_offset,
+            result.log_append_time_ms,
+            self.partition.log.log_start_offset,
+        )
+        start = _FRAME_START.pack(self._size, exchange.correlation_id)
+        exchange.answer_frame(start + self._before + offsets + self._after)
+
+    def answer_failure(self, exchange: Exchange, result: AppendResult) -> None:
+        """Send the response to a failed request, made by the ordinary encoder."""
+        wait = ProduceWait(exchange, self.acks, self._context)
+        topic = self.request.topic_data[0]
+        wait.add_topic(topic.name, topic.topic_id).append((self.data.index, self.partition, result))
+        wait.finish()
+
+    def _marked_response(self) -> ProduceResponse:
+        base_offset, log_append_time_ms, log_start_offset = _MARKS
+        partition = ProduceResponsePartition(
+            index=self.data.index,
+            error_code=0,
+            base_offset=base_offset,
+            log_append_time_ms=log_append_time_ms,
+            log_start_offset=log_start_offset,
+        )
+        asked = self.request.topic_data[0]
+        topic = ProduceResponseTopic(
+            name=asked.name, topic_id=asked.topic_id, partition_responses=[partition]
+        )
+        return ProduceResponse(responses=[topic])
+
+
+class ShortcutWait:
+    """Waits for the write and the acknowledgements of a request with a shortcut."""
+
+    __slots__ = ("_exchange", "_result", "_shortcut")
+
+    def __init__(self, exchange: Exchange, shortcut: Shortcut, result: AppendResult) -> None:
+        self._exchange = exchange
+        self._shortcut = shortcut
+        self._result = result
+
+    def partitions(self) -> list[Partition]:
+        """Return the partition whose changes may end the wait, as a list."""
+        return [self._shortcut.partition]
+
+    def is_ready(self) -> bool:
+        """Whether the batch is acknowledged or has failed."""
+        shortcut = self._shortcut
+        if shortcut.acks == LEADER_ONLY:
+            return True
+        return shortcut.partition.acks_outcome(self._result) is not None
+
+    def finish(self) -> None:
+        """Send the response; a batch that is not acknowledged by now has timed out."""
+        shortcut, result = self._shortcut, self._result
+        outcome: ErrorCode | None = result.error_code
+        if shortcut.acks == ALL_REPLICAS:
+            outcome = shortcut.partition.acks_outcome(result)
+        if outcome is ErrorCode.NONE:
+            shortcut.answer(self._exchange, result)
+        else:
+            shortcut.answer_failure(self._exchange, result)
+
+    def fail(self, error: Exception) -> None:
+        """Close the connection because the response could not be created."""
+        self._exchange.fail(error)
+
+
+def _start(frame: memoryview, end: int) -> bytes:
+    """Return the bytes up to `end` without the correlation id: equal in similar requests."""
+    return bytes(frame[:_VERSION_END]) + frame[_CORRELATION_ID_END:end]
+
+
+def _length_position(frame: memoryview, request: ProduceRequest, is_flexible: bool) -> int:
+    """Return the position in the frame at which the length of the only batch is encoded."""
+    batch_bytes = len(request.topic_data[0].partition_data[0].records or b"")
+    if not is_flexible:
+        return len(frame) - batch_bytes - 4
+    return len(frame) - len(_TAGS) - batch_bytes - len(encode_varint(batch_bytes + 1))
+
+
+def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | None:
+    """Return the batch whose length is encoded at `position`; None unless the frame ends there.
+
+    A transactional batch gets None too: the ordinary path refuses it without a transactional id.
+    """
+    end = len(frame)
+    try:
+        if not is_flexible:
+            length, position = decode_length(frame, position)
+        else:
+            length, position = decode_compact_length(frame, position)
+            end -= len(_TAGS)
+            if bytes(frame[end:]) != _TAGS:
+                return None
+        if length != end - position or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT:
+            return None
+    except (ProtocolError, struct_error, IndexError):
+        return None  # The ordinary path reports the error.
+    return frame[position:end]
+
+
+def _only_partition(request: ProduceRequest, context: Context) -> Partition | None:
+    """Return the request's partition; None if it has several batches or expects no response."""
+    if request.acks not in (LEADER_ONLY, ALL_REPLICAS) or request.transactional_id is not None:
+        return None
+    if len(request.topic_data) != 1 or len(request.topic_data[0].partition_data) != 1:
+        return None
+    topic = request.topic_data[0]
+    found = find_topic(context.controller.image, topic.name, topic.topic_id)
+    if isinstance(found, ErrorCode) or found.name in INTERNAL_TOPICS:
+        return None
+    return context.replicas.find(found.name, topic.partition_data[0].index)

@@ -1,0 +1,156 @@
+"""Produce requests that begin a transaction in a partition (KIP-890).
+
+A partition accepts batches of a transaction only after the coordinator has confirmed that it
+belongs to the transaction (`transaction/participation.py`). Otherwise a late batch could begin a
+transaction that never ends, or become part of the next one.
+
+    producer                 this broker, which leads the partition               coordinator
+
+    Produce, first batch ─>  lets the later requests of the connection wait  ──>  adds or verifies
+                             admits the producer, and appends the batch      <──  the partition
+                             handles the waiting requests
+    Produce, next batch ──>  appends the batch
+
+The later requests must wait because their sequence numbers follow those of the first batch. All
+requests of a producer to one broker use the same connection.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple, TypeAlias
+
+from ....protocol.api.produce import ProduceRequest, ProduceRequestPartition, ProduceRequestTopic
+from ....protocol.batch import HEADER_BYTES, read_header
+from ....protocol.errors import ErrorCode
+from ...replica.partition import AppendResult, Partition
+from ...replica.producers import Producer
+from ...requests.context import Context
+from ...requests.exchange import Exchange
+from ...transaction.markers import Results
+from ...transaction.participation import Participation
+from ...transaction.transaction import ProducerEpoch, TopicPartition
+from .topics import find_replica, find_topic
+from .transactions import NO_VERSION, for_client
+
+FIRST_VERSION_WITH_ABORTABLE = 11
+FIRST_VERSION_THAT_ADDS = 12
+"""The first version whose clients leave it to the broker to add partitions."""
+_TEMPORARY = (
+    ErrorCode.CONCURRENT_TRANSACTIONS,
+    ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+    ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.NOT_COORDINATOR,
+    ErrorCode.OPERATION_NOT_ATTEMPTED,
+)
+"""Errors after which a later attempt may succeed. Not all producers know them in a response to
+Produce, but all try again after NOT_ENOUGH_REPLICAS."""
+
+Refusal: TypeAlias = tuple[ProduceRequestTopic, int, AppendResult]
+"""A partition that the coordinator has refused: its topic and index, and the error."""
+Resume: TypeAlias = Callable[[Iterable[Refusal]], None]
+
+
+class FirstBatch(NamedTuple):
+    """A batch that begins a transaction in a partition."""
+
+    topic: ProduceRequestTopic
+    data: ProduceRequestPartition
+    partition: Partition
+    producer: ProducerEpoch
+    sequence: int
+    known: Producer | None
+    """The state of the producer in the partition, before the question to the coordinator."""
+
+
+def begin(exchange: Exchange, request: ProduceRequest, context: Context, resume: Resume) -> bool:
+    """Ask the coordinator if the request begins a transaction in a partition, else return False.
+
+    `resume` is called with the refused partitions when `request` contains only the others.
+    """
+    first = {each.partition.log_name: each for each in _find_first_batches(request, context)}
+    if first:
+        BeginningRequest(exchange, request, context, resume, first).ask_coordinator()
+    return bool(first)
+
+
+def _find_first_batches(request: ProduceRequest, context: Context) -> Iterator[FirstBatch]:
+    for topic in request.topic_data:
+        found = find_topic(context.controller.image, topic.name, topic.topic_id)
+        for data in topic.partition_data:
+            partition = find_replica(found, data.index, context.replicas)
+            if not isinstance(partition, Partition) or not partition.is_leader:
+                continue
+            if data.records is None or len(data.records) < HEADER_BYTES:
+                continue
+            header, producers = read_header(data.records), partition.producers
+            if header.is_transactional and not producers.is_admitted(header):
+                producer = ProducerEpoch(header.producer_id, header.producer_epoch)
+                known = producers.find(header.producer_id)
+                yield FirstBatch(topic, data, partition, producer, header.base_sequence, known)
+
+
+class BeginningRequest:
+    """A produce request that waits for the coordinator; `first` are the partitions to ask about."""
+
+    def __init__(
+        self,
+        exchange: Exchange,
+        request: ProduceRequest,
+        context: Context,
+        resume: Resume,
+        first: dict[TopicPartition, FirstBatch],
+    ) -> None:
+        self._exchange = exchange
+        self._request = request
+        self._context = context
+        self._resume = resume
+        self._first = first
+        self._is_adding = exchange.version >= FIRST_VERSION_THAT_ADDS
+        self._is_waiting = True
+
+    def ask_coordinator(self) -> None:
+        """Ask about all partitions at once, and let the later requests wait for the answer."""
+        producer, *others = {each.producer for each in self._first.values()}
+        if others:
+            self._continue(dict.fromkeys(self._first, ErrorCode.INVALID_PRODUCER_ID_MAPPING))
+            return
+        transactional_id = self._request.transactional_id or ""
+        Participation(self._context.coordinators).ensure(
+            transactional_id, producer, self._first.keys(), self._is_adding, self._continue
+        )
+        if self._is_waiting:
+            self._exchange.block()
+            for topic in self._request.topic_data:
+                for data in topic.partition_data:
+                    # The connection uses its buffer again after this event.
+                    data.records = data.records and memoryview(bytearray(data.records))
+
+    def _continue(self, results: Results) -> None:
+        """Continue the request without the partitions that the coordinator has refused."""
+        self._is_waiting = False
+        refused: list[Refusal] = []
+        for name, (topic, data, partition, producer, sequence, known) in self._first.items():
+            if known is None:  # With an epoch for each transaction, each begins with sequence 0.
+                partition.producers.begin_at(0 if self._is_adding else sequence, producer)
+            if not results[name]:
+                partition.producers.admit(producer, known, has_own_epoch=self._is_adding)
+                continue
+            error = _refusal_code(results[name], self._exchange)
+            cause = ErrorCode(results[name]).message  # `error` may stand for other causes too.
+            message = f"the transaction coordinator refused {partition}: {cause}"
+            refused.append((topic, data.index, AppendResult(error, message)))
+            topic.partition_data = [each for each in topic.partition_data if each is not data]
+        self._resume(refused)
+        self._context.replicas.settle_soon()
+        self._exchange.unblock()
+
+
+def _refusal_code(error: int, exchange: Exchange) -> ErrorCode:
+    """Return the error code in the response for an error of the coordinator."""
+    code = ErrorCode(error)
+    if code is ErrorCode.CONCURRENT_TRANSACTIONS and exchange.version >= FIRST_VERSION_THAT_ADDS:
+        return code
+    if code in _TEMPORARY:
+        return ErrorCode.NOT_ENOUGH_REPLICAS
+    return for_client(
+        code, exchange, fenced_from=NO_VERSION, abortable_from=FIRST_VERSION_WITH_ABORTABLE
+    )

@@ -1,0 +1,15 @@
+"""One node: its parts, its data directory, and its place in a cluster.
+
+node             creates all parts, and starts and stops them
+node_process     runs a node as a process: signals and exit status
+ports            binds the node's addresses
+data_dir         its lock, identity and markers
+checkpointer     writes the checkpoints of all logs
+kafka_directory  refuses a data directory of Apache Kafka
+replica_host     applies metadata changes to the partitions and coordinators
+cluster_member   connects the node to its cluster: registration and heartbeats
+cluster_clock    compares the node's clock with those of the others
+leaderless       reports log ends, so that the longest log can be elected
+faulty_replicas  gives up replicas that are damaged or have no room
+quorum_recovery  continues a cluster that has lost most of its voters
+"""

@@ -1,0 +1,124 @@
+"""Saves how far the logs of a node are flushed and committed: regularly, and at a shutdown.
+
+The next start reads a log only from its checkpoint on, and refuses a log that ends before it. Each
+regular checkpoint also tries again to open the partitions for which the disk was too full, fills
+the reserve of disk space, and forgets idle producers.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+
+from ..controller.controller import Controller
+from ..log.files import DiskFull, StorageError, StorageFailed
+from ..log.offset_checkpoints import LogName, OffsetCheckpoints
+from ..log.recovery import Confirmed
+from ..metadata.live_config import LiveConfig
+from ..raft.metadata_log import METADATA_LOG
+from ..replica.manager import ReplicaManager
+from ..replica.store import PartitionStore
+from ..runtime.process import ExpirationClock
+from .replica_host import ReplicaHost
+
+log = logging.getLogger("minikafka.node")
+
+
+class Checkpointer:
+    """Writes the checkpoints of the metadata log and of all partitions.
+
+    `fail` is called if the disk fails during a regular checkpoint.
+    """
+
+    def __init__(
+        self,
+        live: LiveConfig,
+        checkpoints: OffsetCheckpoints,
+        controller: Controller,
+        replicas: ReplicaManager,
+        store: PartitionStore,
+        replica_host: ReplicaHost,
+        expiration_clock: ExpirationClock,
+        fail: Callable[[StorageFailed], None],
+    ) -> None:
+        self._live = live
+        self._checkpoints = checkpoints
+        self._controller = controller
+        self._replicas = replicas
+        self._store = store
+        self._replica_host = replica_host
+        self._expiration_clock = expiration_clock
+        self._fail = fail
+        self._opening: list[LogName] = []
+        """The `others` of the latest `save_now`, which a regular checkpoint must not drop."""
+        self._is_due = asyncio.Event()
+        self._task: asyncio.Task[None] | None = None
+
+    def start(self) -> None:
+        """Start to write checkpoints at regular intervals."""
+        self._task = asyncio.get_running_loop().create_task(self._checkpoint_regularly())
+
+    async def stop(self) -> None:
+        """Stop the regular checkpoints."""
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    def checkpoint_soon(self) -> None:
+        """Write the next regular checkpoint without waiting for its time."""
+        self._is_due.set()
+
+    async def checkpoint(self) -> None:
+        """Write one regular checkpoint."""
+        try:
+            self._replica_host.retry_unavailable()
+            await self._store.save_epochs(self._replicas.partitions.values())
+            await self.save()
+            if (reserve := self._replicas.files.reserve) is not None:
+                with suppress(DiskFull):
+                    reserve.fill()
+        except StorageFailed as error:
+            self._fail(error)
+        except StorageError as error:
+            log.error(
+                "cannot write the recovery checkpoints: %s; the next start will read more of the "
+                "log",
+                error,
+            )
+        before_ms = self._expiration_clock.before_ms(self._live.config.producer_id_expiration_ms)
+        for partition in self._replicas.partitions.values():
+            partition.producers.expire(before_ms)
+
+    async def save(self) -> None:
+        """Save the offsets of all open logs; raises StorageError."""
+        await self._checkpoints.save(self._rows(), [*self._replicas.unserved, *self._opening])
+
+    def save_now(self, others: Mapping[LogName, Confirmed] | None = None) -> None:
+        """Like `save`, but block the event loop; `others` are logs that are about to be opened."""
+        self._opening = list(others or ())
+        self._checkpoints.save_now({**self._rows(), **(others or {})}, self._replicas.unserved)
+
+    async def close_logs(self) -> None:
+        """Seal, flush and close all partitions, and save their ends; raises StorageError."""
+        partitions = self._replicas.partitions.values()
+        for partition in partitions:
+            self._store.seal(partition)
+        await self._replicas.flush(*partitions)
+        await self._store.save_epochs(partitions)
+        for partition in partitions:
+            partition.log.release_files()
+        self.save_now()
+
+    async def _checkpoint_regularly(self) -> None:
+        interval_s = self._live.config.log_flush_offset_checkpoint_interval_ms / 1000
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(interval_s):
+                    await self._is_due.wait()
+            self._is_due.clear()
+            await self.checkpoint()
+
+    def _rows(self) -> dict[LogName, Confirmed]:
+        partitions = self._replicas.partitions.items()
+        rows = {name: partition.confirmed for name, partition in partitions}
+        return {METADATA_LOG: self._controller.confirmed, **rows}

@@ -1,0 +1,117 @@
+"""A broker's part in replacing its replicas that are damaged or have no room.
+
+    a replica is damaged       it stops fetching, and verifies whatever it still serves
+    or cannot be written
+    ReportFaults               the controller takes it out of the ISR, if another replica can lead
+                               (see `controller/faults.py`); until then the report is repeated
+    the metadata arrives       a damaged replica is set aside, and an empty one fetches the records
+
+The broker counts as full from a failed write until a larger trial write succeeds.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable
+from contextlib import suppress
+
+from ...protocol.control import Done, FaultyReplica, ReportFaults
+from ...protocol.control_frame import MAX_ELEMENTS
+from ..controller.controller import Controller
+from ..log.files import StorageFailed
+from ..log.offset_checkpoints import LogName
+from ..metadata.image import PartitionImage
+from ..raft.link import ControllerUnavailable
+from ..raft.messages import NO_NODE
+from ..replica.manager import ReplicaManager
+from .replica_host import ReplicaHost
+
+PAUSE_S = 0.05
+"""Minimum time between two reports: one full disk fails many partitions at once."""
+REPEAT_S = 1.0
+TIMEOUT_MS = 5000
+
+log = logging.getLogger("minikafka.hosting")
+
+
+class FaultyReplicas:
+    """Reports the faults of this broker's replicas; `broker_epoch` returns its registration."""
+
+    def __init__(
+        self,
+        node_id: int,
+        broker_epoch: Callable[[], int],
+        controller: Controller,
+        replicas: ReplicaManager,
+        host: ReplicaHost,
+    ) -> None:
+        self._node_id = node_id
+        self._broker_epoch = broker_epoch
+        self._controller = controller
+        self._replicas = replicas
+        self._host = host
+        self._counts_as_full = False
+        """Whether the controller may still think that this broker has no room."""
+
+    async def run(self) -> None:
+        """Report until the task is cancelled."""
+        faults = self._replicas.faults
+        while True:
+            faults.has_news.clear()
+            try:
+                is_pending = await self._report()
+            except StorageFailed as error:
+                self._replicas.on_failure(error)
+                return
+            with suppress(TimeoutError):
+                async with asyncio.timeout(REPEAT_S if is_pending else None):
+                    await faults.has_news.wait()
+            await asyncio.sleep(PAUSE_S)
+
+    async def _report(self) -> bool:
+        """Report the present faults, and act on the decision; return whether any remain."""
+        faults = self._replicas.faults
+        if faults.is_full and self._host.has_room():
+            faults.is_full = False
+            log.info("the disk has room again")
+        damaged = self._replicas.damaged()
+        faulty = dict.fromkeys(self._unwritable(), False) | dict.fromkeys(damaged, True)
+        reported = {name: each for name in faulty if (each := self._describe(name, faulty[name]))}
+        if reported or faults.is_full or self._counts_as_full:
+            names = list(reported)[:MAX_ELEMENTS]
+            if await self._send(tuple(reported[name] for name in names)):
+                self._host.replace_damaged([name for name in names if faulty[name]])
+        return bool(faulty) or self._counts_as_full
+
+    def _unwritable(self) -> list[LogName]:
+        """Return the replicas that could not be opened, or written in their present role."""
+        replicas = self._replicas
+        partitions = replicas.partitions.items() if replicas.faults.is_full else ()
+        failed = [name for name, each in partitions if each.full_in_epoch == each.leader_epoch]
+        return [*replicas.unserved, *failed]
+
+    def _describe(self, name: LogName, is_damaged: bool) -> FaultyReplica | None:
+        """Return the entry for a report; None if the controller could do nothing."""
+        topic = self._controller.image.topics.get(name[0])
+        partition = topic.partitions.get(name[1]) if topic else None
+        if topic is None or partition is None or not self._may_hand_over(partition):
+            return None
+        is_needed = is_damaged or self._node_id in partition.isr
+        return FaultyReplica(topic.topic_id, name[1], is_damaged) if is_needed else None
+
+    def _may_hand_over(self, partition: PartitionImage) -> bool:
+        others = {*partition.isr, *partition.elr} - {self._node_id}
+        return partition.leader != NO_NODE and bool(others)
+
+    async def _send(self, replicas: tuple[FaultyReplica, ...]) -> bool:
+        """Send a report; return whether the decision is in this node's metadata."""
+        is_full = self._replicas.faults.is_full
+        self._counts_as_full |= is_full
+        request = ReportFaults(self._node_id, self._broker_epoch(), is_full, replicas)
+        with suppress(ControllerUnavailable, TimeoutError):
+            answer = await self._controller.send_request(request, TIMEOUT_MS)
+            if isinstance(answer, Done):
+                self._counts_as_full = is_full
+                async with asyncio.timeout(TIMEOUT_MS / 1000):
+                    await self._controller.wait_until_applied(answer.offset)
+                return True
+        return False

@@ -1,0 +1,136 @@
+"""A broker's part in finding leaders for the partitions that have none.
+
+It reports the ends of its logs to the controller, which elects the longest one if no replica is in
+sync or eligible (see `controller.log_ends`). If that takes long, it logs what the partitions wait
+for, and the command that ends the wait.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from ...protocol.control import LogEnd, ReportLogEnds
+from ...protocol.control_frame import MAX_ELEMENTS
+from ...protocol.errors import ErrorCode
+from ..controller.controller import Controller
+from ..controller.log_ends import DAMAGED_END, can_report
+from ..controller.partitions import all_partitions
+from ..metadata.image import Image, PartitionImage, TopicImage
+from ..metadata.records import BrokerChanged, PartitionChanged, PartitionCreated
+from ..raft.link import ControllerUnavailable
+from ..raft.messages import NO_NODE
+from ..raft.records import ControllerElected, MetadataRecord
+from ..replica.manager import ReplicaManager
+from ..replica.partition import Partition
+
+PAUSE_S = 0.1
+"""Minimum time between two reports: changes of the cluster come in bursts."""
+REPEAT_S = 2.0
+"""Time after which a report is sent again, in case it was lost."""
+TIMEOUT_MS = 5000
+FIRST_WARNING_S = 3.0
+WARNING_INTERVAL_S = 60.0
+MAX_NAMES_LOGGED = 5
+log = logging.getLogger("minikafka.cluster")
+
+
+class LeaderlessPartitions:
+    """Reports and logs the partitions without a leader that have a replica on this broker.
+
+    `broker_epoch` returns the epoch of its registration.
+    """
+
+    def __init__(
+        self,
+        node_id: int,
+        broker_epoch: Callable[[], int],
+        controller: Controller,
+        replicas: ReplicaManager,
+    ) -> None:
+        self._node_id = node_id
+        self._broker_epoch = broker_epoch
+        self._controller = controller
+        self._replicas = replicas
+        self._has_changed = asyncio.Event()
+        controller.listeners.append(self._on_record)
+
+    async def run(self) -> None:
+        """Report and log until the task is cancelled."""
+        loop = asyncio.get_running_loop()
+        warning_s: float | None = None
+        while True:
+            self._has_changed.clear()
+            waiting = self._find_waiting()
+            if not waiting:
+                warning_s = None
+            elif warning_s is None:
+                warning_s = loop.time() + FIRST_WARNING_S
+            elif warning_s <= loop.time():
+                warning_s = loop.time() + WARNING_INTERVAL_S
+                _log_wait(self._controller.image, waiting)
+            await self._report([end for each in waiting if (end := self._log_end(*each))])
+            with suppress(TimeoutError):
+                async with asyncio.timeout(REPEAT_S if waiting else None):
+                    await self._has_changed.wait()
+            await asyncio.sleep(PAUSE_S)
+
+    def _on_record(self, record: MetadataRecord, offset: int) -> None:
+        del offset
+        is_about_node = isinstance(record, BrokerChanged | ControllerElected)
+        has_no_leader = (
+            isinstance(record, PartitionCreated | PartitionChanged) and record.leader == NO_NODE
+        )
+        if is_about_node or has_no_leader:
+            self._has_changed.set()
+
+    def _find_waiting(self) -> list[tuple[TopicImage, PartitionImage]]:
+        """Return the partitions without a leader; none while this broker could not lead them."""
+        image = self._controller.image
+        if not image.can_lead(self._node_id):
+            return []
+        return [
+            (topic, partition)
+            for topic, partition in all_partitions(image)
+            if partition.leader == NO_NODE and self._node_id in partition.replicas
+        ]
+
+    def _log_end(self, topic: TopicImage, image: PartitionImage) -> LogEnd | None:
+        """Return the end of this broker's replica; None if it will be known later."""
+        found = self._replicas.look_up(topic.name, image.index)
+        key = topic.topic_id, image.index, image.leader_epoch
+        if not isinstance(found, Partition):
+            is_damaged = found.error_code is ErrorCode.CORRUPT_MESSAGE
+            return LogEnd(*key, DAMAGED_END.epoch, DAMAGED_END.offset) if is_damaged else None
+        if found.leader_epoch != image.leader_epoch:
+            return None
+        # Not the latest epoch: its records may be lost. In an empty log, only the start is known.
+        end_offset = found.log.log_end_offset
+        last_offset = max(end_offset - 1, found.log.log_start_offset)
+        return LogEnd(*key, found.epochs.epoch_at(last_offset) if end_offset else -1, end_offset)
+
+    async def _report(self, ends: list[LogEnd]) -> None:
+        with suppress(ControllerUnavailable):
+            for first in range(0, len(ends), MAX_ELEMENTS):
+                some = tuple(ends[first : first + MAX_ELEMENTS])
+                request = ReportLogEnds(self._node_id, self._broker_epoch(), some)
+                await self._controller.send_request(request, TIMEOUT_MS)
+
+
+def _log_wait(image: Image, waiting: Sequence[tuple[TopicImage, PartitionImage]]) -> None:
+    """Log what these partitions wait for, and how to end the wait."""
+    names = [f"{topic.name}-{partition.index}" for topic, partition in waiting]
+    needed = {each for _, partition in waiting for each in partition.elr or partition.replicas}
+    awaited = [
+        f"broker {each} to {'be upgraded' if image.can_lead(each) else 'start'}"
+        for each in sorted(needed)
+        if not can_report(image, each)
+    ]
+    log.warning(
+        "partitions without a leader: %d (%s); waiting for %s. To continue with the longest "
+        "available log, which may lack acknowledged records, run `minikafka topic elect --all "
+        "--unclean`",
+        len(names),
+        ", ".join(names[:MAX_NAMES_LOGGED]) + (", ..." if len(names) > MAX_NAMES_LOGGED else ""),
+        " and ".join(awaited) or "the other replicas to report their logs",
+    )

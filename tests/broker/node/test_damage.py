@@ -1,0 +1,144 @@
+"""A damaged or full replica gives way to another one; the last complete replica stays."""
+
+from random import Random
+
+from minikafka.client.consumer import Consumer
+
+from ...sim.disk import SimulatedDisk
+from ...sim.files import SimulatedFiles
+from ...sim.three_nodes import ThreeNodes
+
+FIRST_LOG = f"/srv/minikafka/orders-0/{0:020d}.log"
+VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 6 * 8
+
+
+def set_aside(nodes: ThreeNodes, node_id: int) -> list[str]:
+    return nodes.machines[node_id].node._store.damaged_directories()
+
+
+async def read_keys(nodes: ThreeNodes, count: int, first: int = 0) -> list[int]:
+    async with Consumer(bootstrap_servers=nodes.servers, random=Random(1)) as consumer:
+        consumer.assign([("orders", 0)])
+        consumer.seek(("orders", 0), first)
+        return [int((await consumer.getone()).key) for _ in range(count)]
+
+
+def test_a_new_disk_never_copies_a_hole() -> None:
+    """The background pass is over, so only the leader's read for the follower can find it."""
+
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3], segment_bytes="14")
+        await nodes.stop(3)
+        nodes.machines[1].disk.flip_bit(FIRST_LOG, BASE_OFFSET_BIT)
+        nodes.machines[3].disk = SimulatedDisk()
+        await nodes.start(3)
+        await nodes.until(lambda: set_aside(nodes, 1) and len(nodes.replica(2).isr) == 3)
+        assert nodes.replica(2).is_leader
+        assert await read_keys(nodes, 10) == list(range(10))
+
+    ThreeNodes().run(test)
+
+
+def test_the_background_pass_repairs_a_follower() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        intact = nodes.machines[2].disk.tree()[FIRST_LOG]
+        nodes.machines[2].disk.flip_bit(FIRST_LOG, VALUE_BIT)
+        await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
+        assert nodes.machines[2].disk.tree()[FIRST_LOG] == intact
+        (warning,) = nodes.machines[2].node._control_context().report_storage().warnings
+        assert set_aside(nodes, 2)[0] in warning
+
+    ThreeNodes(log_verify_interval_ms=2000).run(test)
+
+
+def test_a_batch_that_the_followers_reject_makes_the_leader_resign() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        leader, disk = nodes.replica(1), nodes.machines[1].disk
+        write = disk.writev
+
+        def write_and_damage(descriptor: int, chunks: list[memoryview]) -> int:
+            if descriptor == leader.log.segments[-1].file.fileno():
+                chunks = [bytes(chunks[0][:-1]) + b"?"]
+            return write(descriptor, chunks)
+
+        disk.writev = write_and_damage
+        sent = await nodes.producer.send("orders", b"value", key=b"10")
+        await nodes.until(lambda: leader.damage is not None)
+        disk.writev = write
+        assert (await sent).offset == 10
+        assert await read_keys(nodes, 11) == list(range(11))
+
+    ThreeNodes().run(test)
+
+
+def test_the_last_complete_replica_stays_until_another_has_its_records() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2], min_insync_replicas="1")
+        await nodes.stop(2)
+        await (await nodes.producer.send("orders", b"value", key=b"10"))
+        nodes.machines[1].disk.flip_bit(FIRST_LOG, VALUE_BIT)
+        await nodes.until(lambda: nodes.replica(1).damage is not None)
+        await nodes.checks()
+        assert not set_aside(nodes, 1)
+        assert await read_keys(nodes, 1, first=10) == [10]
+        await nodes.start(2)
+        await nodes.until(lambda: set_aside(nodes, 1) and len(nodes.replica(2).isr) == 2)
+        assert await read_keys(nodes, 11) == list(range(11))
+
+    ThreeNodes(log_verify_interval_ms=2000).run(test)
+
+
+def test_a_full_leader_hands_over_and_gets_no_leadership_until_it_has_room() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        nodes.machines[1].fill_disk(is_full=True, min_bytes=5000)
+        began_s = nodes.loop.now_s
+        await (await nodes.producer.send("orders", bytes(6000)))
+        assert nodes.loop.now_s - began_s < 5  # No replica.lag.time.max.ms has to pass.
+        await nodes.checks()
+        assert nodes.replica(2).is_leader
+        nodes.machines[1].fill_disk(is_full=False)
+        await nodes.until(lambda: nodes.replica(1).is_leader)
+        assert nodes.replica(1).log.log_end_offset == 11
+
+    ThreeNodes(leader_imbalance_check_interval_seconds=1).run(test)
+
+
+def test_leadership_does_not_circle_if_all_disks_are_full() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        for machine in nodes.machines.values():
+            machine.fill_disk(is_full=True, min_bytes=5000)
+        sent = await nodes.producer.send("orders", bytes(6000))
+        await nodes.checks(10)
+        epoch = nodes.replica(1).leader_epoch
+        await nodes.checks(10)
+        assert nodes.replica(1).leader_epoch == epoch
+        assert await read_keys(nodes, 10) == list(range(10))
+        nodes.machines[2].fill_disk(is_full=False)
+        nodes.machines[3].fill_disk(is_full=False)
+        assert (await sent).offset == 10
+
+    ThreeNodes(leader_imbalance_check_interval_seconds=1).run(test)
+
+
+def test_an_older_version_of_a_compacted_segment_is_replaced() -> None:
+    """Its offsets and checksums are valid, but it has keys that were deleted."""
+
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3], cleanup_policy="compact", min_cleanable_dirty_ratio="0")
+        await nodes.checks()
+        disk = nodes.machines[2].disk
+        older = disk.tree()[FIRST_LOG]
+        for key in (1, *range(10, 20)):
+            await (await nodes.producer.send("orders", None, key=b"%d" % key))
+        await nodes.until(lambda: disk.tree()[FIRST_LOG] != older)
+        await nodes.checks()
+        await nodes.stop(2)
+        SimulatedFiles(nodes.machines[2].disk).write_atomically(FIRST_LOG, older)
+        await nodes.start(2)
+        await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
+
+    ThreeNodes().run(test)

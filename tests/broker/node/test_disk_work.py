@@ -1,0 +1,124 @@
+"""The number of disk operations of a node, counted at the system calls."""
+
+import os
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+
+from minikafka.broker.log.files import Files, SystemCalls
+from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
+from minikafka.protocol.primitives import Buffer
+
+from ...waiting import until
+from ..in_process import SetClock, as_after_kill, batch_of, serving
+
+LOG = "00000000000000000000.log"
+
+
+class CountingCalls(SystemCalls):
+    """Records writes, flushes and renames, with paths relative to the data directory.
+
+    `blocking` contains the flushes and removals that blocked the event loop.
+    """
+
+    __slots__ = ("_paths", "blocking", "changed", "data_dir")
+
+    def __init__(self, data_dir: Path) -> None:
+        self.data_dir = f"{data_dir}/"
+        self.changed: list[tuple[str, str]] = []
+        self.blocking: list[tuple[str, str]] = []
+        self._paths: dict[int, str] = {}
+
+    def _note(self, call: str, path: str) -> None:
+        noted = call, path.removeprefix(self.data_dir)
+        self.changed.append(noted)
+        if call in ("flush", "remove") and threading.current_thread() is threading.main_thread():
+            self.blocking.append(noted)
+
+    def in_partitions(self) -> list[tuple[str, str]]:
+        """Return the operations on files and directories of topics."""
+        return [(call, path) for call, path in self.changed if path.startswith("orders-")]
+
+    def blocking_in_partitions(self) -> list[tuple[str, str]]:
+        """Return those operations that blocked the event loop."""
+        return [(call, path) for call, path in self.blocking if path.startswith("orders-")]
+
+    def open(self, path: str, flags: int, mode: int = 0o777) -> int:  # type: ignore[override]
+        descriptor = os.open(path, flags, mode)
+        self._paths[descriptor] = path
+        return descriptor
+
+    def close(self, descriptor: int) -> None:  # type: ignore[override]
+        del self._paths[descriptor]
+        os.close(descriptor)
+
+    def writev(self, descriptor: int, chunks: Sequence[Buffer]) -> int:  # type: ignore[override]
+        self._note("write", self._paths[descriptor])
+        return os.writev(descriptor, chunks)
+
+    def fsync(self, descriptor: int) -> None:  # type: ignore[override]
+        self._note("flush", self._paths[descriptor])
+
+    fdatasync = fsync  # type: ignore[assignment]
+
+    def replace(self, source: str, target: str) -> None:  # type: ignore[override]
+        self._note("rename", source)
+        os.replace(source, target)
+
+    def unlink(self, path: str) -> None:  # type: ignore[override]
+        self._note("remove", path)
+        os.unlink(path)
+
+
+async def test_an_unchanged_partition_is_not_written_at_start_and_stop(tmp_path):
+    calls = CountingCalls(tmp_path)
+    async with serving(tmp_path, files=Files(calls)) as node:
+        await node.create("orders", 3)
+        await node.produce("orders", batch_of(b"a", producer=(9, 0, 0)), index=1)
+        await node.produce("orders", batch_of(b"b"), index=2)
+        await node.node._housekeeping.delete_old_segments()
+    for _ in range(2):
+        calls.changed.clear()
+        async with serving(tmp_path, files=Files(calls)) as node:
+            ends = [node.partition("orders", each).log.log_end_offset for each in range(3)]
+            assert ends == [0, 1, 1]
+    assert calls.in_partitions() == []
+
+
+async def test_a_killed_node_starts_without_flushing_unchanged_partitions(tmp_path):
+    killed = tmp_path / "killed"
+    async with serving(tmp_path / "data") as node:
+        await node.create("orders", 2)
+        await node.produce("orders", batch_of(b"a"), index=1)
+        await node.node._checkpointer.checkpoint()
+        as_after_kill(tmp_path / "data").rename(killed)
+    calls = CountingCalls(killed)
+    async with serving(killed, files=Files(calls)) as node:
+        assert node.partition("orders", 1).high_watermark == 1
+        assert calls.in_partitions() == []
+
+
+async def test_creating_and_deleting_topics_does_not_block_the_event_loop(tmp_path):
+    calls = CountingCalls(tmp_path)
+    async with serving(tmp_path, files=Files(calls)) as node:
+        await node.create("orders", 60)
+        await node.produce("orders", batch_of(b"a"))
+        await node.call(DeleteTopicsRequest(topic_names=["orders"]), 5)
+        assert not (tmp_path / "orders-0").exists()
+        await until(lambda: not list(tmp_path.glob("orders-*")))
+    assert ("flush", "orders-59") in calls.changed
+    assert ("remove", f"orders-59.0-delete/{LOG}") in calls.changed
+    assert calls.blocking_in_partitions() == []
+
+
+async def test_removing_an_expired_segment_does_not_block_the_event_loop(tmp_path):
+    calls, clock = CountingCalls(tmp_path), SetClock()
+    async with serving(tmp_path, files=Files(calls), clock=clock) as node:
+        await node.create("orders", retention_ms="1000")
+        await node.produce("orders", batch_of(b"a", timestamps=(clock.now,)))
+        clock.advance(5000)
+        await node.node._housekeeping.delete_old_segments()
+        assert not (tmp_path / "orders-0" / LOG).exists()
+        removed = ("remove", f"orders-0/{LOG}.deleted")
+        await until(lambda: removed in calls.changed)
+        assert removed not in calls.blocking

@@ -1,0 +1,110 @@
+"""The wall clock, the descriptor limit and the memory of a process."""
+
+import ctypes
+import resource
+import subprocess
+import sys
+import time
+from unittest.mock import Mock, patch
+
+from minikafka.broker.runtime import process
+from minikafka.broker.runtime.process import ExpirationClock, WallClock
+
+from ..in_process import SetClock
+
+DAY_MS = 24 * 3_600_000
+
+SCRIPT = """
+import resource
+from minikafka.broker import process
+resource.setrlimit(resource.RLIMIT_NOFILE, (100, 400))
+assert process.first_refused_descriptor() == 75
+process.raise_descriptor_limit()
+assert resource.getrlimit(resource.RLIMIT_NOFILE) == (400, 400)
+assert process.first_refused_descriptor() == 300
+"""
+
+
+def test_the_soft_limit_is_raised_and_a_quarter_is_reserved_for_files():
+    subprocess.run([sys.executable, "-c", SCRIPT], check=True)
+
+
+def test_the_soft_limit_is_raised_on_macos():
+    soft = 256
+
+    def setrlimit(_: int, limits: tuple[int, int]) -> None:
+        nonlocal soft
+        if limits[0] == resource.RLIM_INFINITY:
+            raise ValueError("current limit exceeds maximum limit")
+        soft = limits[0]
+
+    limits = (soft, resource.RLIM_INFINITY)
+    with (
+        patch.object(resource, "getrlimit", return_value=limits),
+        patch.object(resource, "setrlimit", setrlimit),
+    ):
+        process.raise_descriptor_limit()
+    assert soft == 10_240
+
+
+def test_the_wall_clock_counts_milliseconds_since_1970():
+    before = time.time()
+    now_ms = WallClock().now_ms()
+    assert int(before * 1000) <= now_ms <= time.time() * 1000
+
+
+def test_memory_can_be_released():
+    process.release_memory()
+    process.release_memory(collect_garbage=True)
+
+
+def test_systems_without_malloc_trim_are_supported():
+    with patch.object(ctypes, "CDLL", return_value=Mock(spec=[])):
+        process.release_memory()
+
+
+def test_a_jump_of_the_clock_matters_only_for_data_from_before_it():
+    clock = SetClock()
+    expiration = ExpirationClock(clock)
+    start_ms = clock.now
+    clock.now += 30 * DAY_MS
+    assert expiration.before_ms(7 * DAY_MS) == start_ms - 7 * DAY_MS
+    clock.advance(6 * DAY_MS)
+    assert expiration.before_ms(7 * DAY_MS) == start_ms - DAY_MS
+    clock.advance(DAY_MS)
+    assert expiration.before_ms(7 * DAY_MS) == clock.now - 7 * DAY_MS
+
+
+def test_data_expires_on_a_laptop_that_sleeps_half_of_the_time():
+    clock = SetClock()
+    expiration = ExpirationClock(clock)
+    for _ in range(60):
+        clock.advance(DAY_MS // 2)
+        clock.now += DAY_MS // 2
+        before_ms = expiration.before_ms(7 * DAY_MS)
+    assert clock.now - before_ms == 14 * DAY_MS
+
+
+def test_a_jump_ahead_and_back_delays_nothing():
+    clock = SetClock()
+    expiration = ExpirationClock(clock)
+    for _ in range(3):
+        for jump_ms in (365 * DAY_MS, -365 * DAY_MS):
+            clock.now += jump_ms
+            expiration.watch()
+            clock.advance(3000)
+    assert expiration.before_ms(7 * DAY_MS) == clock.now - 7 * DAY_MS
+
+
+def test_data_from_a_time_with_the_clock_behind_gets_its_full_time():
+    clock = SetClock()
+    expiration = ExpirationClock(clock)
+    clock.now -= 8 * DAY_MS
+    stamped_ms = clock.now
+    expiration.watch()
+    clock.now += 8 * DAY_MS
+    expiration.watch()
+    clock.advance(7 * DAY_MS - 1)
+    assert expiration.before_ms(7 * DAY_MS) <= stamped_ms
+    clock.advance(1)
+    assert expiration.before_ms(7 * DAY_MS) == clock.now - 7 * DAY_MS
