@@ -12,7 +12,6 @@ if TYPE_CHECKING:
     from .client.cluster import Cluster
     from .client.consume.session import RebalanceListener
     from .client.consumer import Consumer
-    from .client.dead_letters import DeadLetter, DeadLetterTopic
     from .client.errors import (
         AuthenticationFailed,
         CannotConnect,
@@ -36,6 +35,7 @@ if TYPE_CHECKING:
     from .client.producer import Producer
     from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata, ShareRecord
     from .client.share_consumer import ShareConsumer
+    from .client.work.dead_letters.letters import DeadLetter, DeadLetterTopic
     from .client.work.handler import Pause, Reject, Retry, current_attempt
     from .client.work.runners import Inline, Pool, Processes, Tasks, ThreadPerRecord, Threads
     from .client.worker import Worker
@@ -114,8 +114,8 @@ _MODULES = {
     "ConfigResource": "client.administration.configs",
     "Consumer": "client.consumer",
     "ConsumerRecord": "client.record",
-    "DeadLetter": "client.dead_letters",
-    "DeadLetterTopic": "client.dead_letters",
+    "DeadLetter": "client.work.dead_letters.letters",
+    "DeadLetterTopic": "client.work.dead_letters.letters",
     "Delivery": "client.produce.delivery",
     "ElectionType": "protocol.api.elect_leaders",
     "ErrorCode": "protocol.errors",

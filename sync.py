@@ -1,5 +1,12 @@
-"""The blocking clients, for programs without asyncio; see client/sync.py."""
+"""The blocking clients, for programs without asyncio; see client/blocking/sync.py."""
 
-from .client.sync import AdminClient, Cluster, Consumer, DeadLetterTopic, Producer, ShareConsumer
+from .client.blocking.sync import (
+    AdminClient,
+    Cluster,
+    Consumer,
+    DeadLetterTopic,
+    Producer,
+    ShareConsumer,
+)
 
 __all__ = ["AdminClient", "Cluster", "Consumer", "DeadLetterTopic", "Producer", "ShareConsumer"]

@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 
 import click
 
-from ..client.delay_steps import PREFIX, delay_topic_of
-from ..client.work.share_group import DEFAULT_PREFIX, default_dead_letter_topic
+from ..client.delay.steps import PREFIX, delay_topic_of
+from ..client.work.shares.group import DEFAULT_PREFIX, default_dead_letter_topic
 from ..protocol.acls import (
     CLUSTER_NAME,
     RESOURCE_OPERATIONS,

@@ -82,9 +82,9 @@ def config_of(context: click.Context, name: str = "--client-config") -> ClientCo
 def read_client_config(path: str, is_from_variable: bool = False) -> ClientConfig:
     """Read a file, and the certificates that it names; raises ValueError."""
     # Imported on use: `minikafka serve` has the option too.
-    from ..client.config import parse_servers
-    from ..client.security import connector_of
-    from ..client.security_options import security_options_of
+    from ..client.options.config import parse_servers
+    from ..client.options.security import connector_of
+    from ..client.options.security_options import security_options_of
 
     properties = _read_properties(path)
     if properties and not any(re.fullmatch(_NAME, name) for name in properties):
@@ -133,7 +133,7 @@ def _locate(location: str, config_path: str) -> str:
 
 
 def _addresses(servers: str) -> set[tuple[str, int]]:
-    from ..client.config import parse_servers
+    from ..client.options.config import parse_servers
 
     found = ((host.lower(), port) for host, port in parse_servers(servers))
     return {(_LOOPBACK[0] if host in _LOOPBACK else host, port) for host, port in found}

@@ -24,10 +24,10 @@ import click
 from click.core import ParameterSource
 
 from ..client.admin import AdminClient
-from ..client.background_loop import AsyncioClient, new_loop
-from ..client.config import parse_servers
+from ..client.blocking.background_loop import AsyncioClient, new_loop
 from ..client.errors import CannotConnect, KafkaError, KafkaTimeout, WrongSecurityProtocol
 from ..client.network.network import Network, NetworkSettings
+from ..client.options.config import parse_servers
 from ..client.producer import Acks
 from ..protocol.errors import ErrorCode
 from ..testing.broker import BrokerFailed

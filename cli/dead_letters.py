@@ -12,7 +12,7 @@ from typing import Any, Final, TypeVar, cast
 
 import click
 
-from ..client.dead_letters import DeadLetter, DeadLetterTopic
+from ..client.work.dead_letters.letters import DeadLetter, DeadLetterTopic
 from . import command, completion
 from .command import Bootstrap, Command
 from .failure import Failure

@@ -27,8 +27,8 @@ from ..broker.node.kafka_directory import refuse_kafka_directory
 from ..broker.raft.peers import ForeignDirectory
 from ..broker.runtime.process import raise_descriptor_limit
 from ..client.cluster import Cluster
-from ..client.config import parse_servers
 from ..client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
+from ..client.options.config import parse_servers
 from ..protocol.api import api_name, request_class
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.api.produce import ProduceRequest

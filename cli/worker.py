@@ -33,7 +33,7 @@ from ..client.record import ConsumerRecord
 from ..client.share_consumer import ShareConsumer
 from ..client.work.handler import Handler, describe, is_async
 from ..client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
-from ..client.work.share_group import default_dead_letter_topic
+from ..client.work.shares.group import default_dead_letter_topic
 from ..client.worker import Worker
 from ..protocol.topic_partition import TopicPartition
 from . import command, completion

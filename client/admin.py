@@ -43,7 +43,6 @@ from .administration.share_offsets import ShareOffset
 from .administration.topics import NewPartitions, NewTopic, PartitionReassignment
 from .administration.transactions import TransactionDescription, TransactionListing
 from .client import Client
-from .config import suggest_keywords
 from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
 from .group.coordinator import Coordinator
 from .group.offsets import OffsetAndMetadata, fetch_committed, fetch_committed_of_groups
@@ -53,7 +52,8 @@ from .network.network import ANY_NODE, CONTROLLER, Network
 from .network.outcome import Outcome, raise_first, topic_outcome
 from .network.reactions import ADMIN
 from .network.requests import OffsetAndTimestamp, list_offsets
-from .security_options import SecurityOptions
+from .options.config import suggest_keywords
+from .options.security_options import SecurityOptions
 
 __all__ = [
     "Acl",

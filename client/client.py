@@ -7,11 +7,11 @@ from types import TracebackType
 from typing import Generic, Self, TypeVar
 
 from ..transport.connector import Connector
-from .config import options_of, parse_servers
-from .lifetime import Lifetime
+from .lifecycle.lifetime import Lifetime
 from .network.network import Network, NetworkSettings
-from .security import connector_of
-from .security_options import SecurityOptions
+from .options.config import options_of, parse_servers
+from .options.security import connector_of
+from .options.security_options import SecurityOptions
 
 Parts = TypeVar("Parts")
 

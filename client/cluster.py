@@ -43,7 +43,6 @@ from ..protocol.primitives import ProtocolError
 from ..protocol.topic_partition import TopicPartition
 from .administration.groups import GroupDescription, describe_group, list_groups
 from .client import Client
-from .config import suggest_keywords
 from .errors import CannotConnect, UnsupportedByCluster
 from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
 from .network import requests
@@ -52,7 +51,8 @@ from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo
 from .network.network import ANY_NODE, CONTROLLER, Network
 from .network.outcome import raise_first
 from .network.requests import EARLIEST, LATEST, list_offsets
-from .security_options import SecurityOptions
+from .options.config import suggest_keywords
+from .options.security_options import SecurityOptions
 
 __all__ = [
     "Broker",

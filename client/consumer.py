@@ -34,7 +34,6 @@ from ..protocol.assignors import ASSIGNORS, Assignor
 from ..protocol.offset_reset import duration_ms
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
-from .config import options_of, suggest_keywords, value_of
 from .consume.fetcher import FetcherSettings
 from .consume.positions import READ_COMMITTED, READ_UNCOMMITTED, PositionSettings
 from .consume.session import (
@@ -52,8 +51,9 @@ from .group.coordinator import Coordinator
 from .group.member import MemberSettings
 from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed
 from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
+from .options.config import options_of, suggest_keywords, value_of
+from .options.security_options import SecurityOptions
 from .record import ConsumerRecord
-from .security_options import SecurityOptions
 
 log = logging.getLogger(__name__)
 

@@ -37,17 +37,18 @@ from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.records import HEADER_BYTES, RecordHeader
 from ..transport.connection import MAX_QUOTA_DELAY_MS
-from . import delay_steps
-from .administration.delay_topic import DelayTopics
 from .client import Client
-from .config import suggest_keywords
+from .delay import steps as delay_steps
+from .delay.topic import DelayTopics
 from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
 from .group.offsets import GroupMetadata, Offsets, committable
-from .lifetime import END_S
+from .lifecycle.lifetime import END_S
+from .lifecycle.process_end import sigterm
 from .network.metadata import TopicInfo
 from .network.network import Network
 from .network.tasks import require_loop
-from .process_end import sigterm
+from .options.config import suggest_keywords
+from .options.security_options import SecurityOptions
 from .produce.accumulator import (
     ADDED,
     BATCH_FULL,
@@ -66,7 +67,6 @@ from .produce.partitioner import (
 from .produce.sender import Record, Sender
 from .produce.transactional_sender import TransactionalSender
 from .record import ConsumerRecord, RecordMetadata
-from .security_options import SecurityOptions
 
 log = logging.getLogger(__name__)
 

@@ -34,7 +34,6 @@ from ..protocol.compression import MAX_DECOMPRESSED_BYTES
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
-from .config import options_of, suggest_keywords, value_of
 from .consume.subscription import Deserializer, TopicSelection
 from .errors import ClientNotRunning, KafkaTimeout, UnsupportedByCluster, last_error
 from .group.coordinator import Coordinator
@@ -42,8 +41,9 @@ from .group.driver import MembershipDriver
 from .group.member import MemberSettings
 from .network.network import Network
 from .network.reactions import METADATA
+from .options.config import options_of, suggest_keywords, value_of
+from .options.security_options import SecurityOptions
 from .record import ShareRecord
-from .security_options import SecurityOptions
 from .share.fetcher import FetcherSettings, ShareFetcher
 from .share.member import ShareMember
 from .share.session import ShareSession

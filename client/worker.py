@@ -26,26 +26,26 @@ from types import TracebackType
 from typing import Final, get_args
 
 from ..protocol.topic_partition import TopicPartition as TopicPartition
-from .config import suggest_keywords
 from .consume.session import RebalanceListener as RebalanceListener
 from .consumer import Consumer, IsolationLevel
+from .delay.forwarder import Forwarders
 from .errors import ClientNotRunning
 from .errors import KafkaError as KafkaError
+from .lifecycle.shared_start import SharedStart
+from .options.config import suggest_keywords
 from .producer import Producer
 from .share_consumer import ShareConsumer
-from .shared_start import SharedStart
 from .work.clock import REAL_CLOCK, Clock
 from .work.dispatcher import TURN_MS, Source, Until, WorkSettings
-from .work.forwarder import Forwarders
 from .work.handler import CannotStartHandler as CannotStartHandler
 from .work.handler import Handler
 from .work.handler import HandlerTimeout as HandlerTimeout
-from .work.partitions import PartitionSource
+from .work.partitions.source import PartitionSource
 from .work.pauses import Backoff
 from .work.real_time import monotonic_s
 from .work.results import WorkStatistics as WorkStatistics
 from .work.runners import Concurrency, Inline, require_fitting, slots_of
-from .work.shares import ShareSource
+from .work.shares.source import ShareSource
 
 log = logging.getLogger(__name__)
 

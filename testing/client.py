@@ -10,14 +10,14 @@ from random import Random
 from typing import Any, Final
 
 from ..client.administration.topics import NewTopic, create_topics
-from ..client.background_loop import BackgroundLoop, background_loop
-from ..client.config import parse_servers
+from ..client.blocking.background_loop import BackgroundLoop, background_loop
 from ..client.errors import KafkaTimeout
 from ..client.network.network import Network, NetworkSettings
 from ..client.network.outcome import raise_first
+from ..client.options.config import parse_servers
+from ..client.options.security import connector_of
 from ..client.producer import Producer
 from ..client.record import RecordMetadata
-from ..client.security import connector_of
 from ..protocol.api import api_versions, metadata, produce
 from ..protocol.api.create_topics import BROKER_DEFAULT
 from ..protocol.codec import decoder_of, encoder_of

@@ -12,7 +12,7 @@ from ..protocol.errors import ErrorCode, KafkaError
 from .kafka import Kafka
 
 if TYPE_CHECKING:
-    from ..client.sync import AdminClient
+    from ..client.blocking.sync import AdminClient
 
 DELETION_TIMEOUT_S: Final = 30.0
 DELETION_POLL_S: Final = 0.05
@@ -26,7 +26,7 @@ class ExternalKafka(Kafka):
 
     def __enter__(self) -> Self:
         """Check that the cluster has no topics; raises ValueError."""
-        from ..client.sync import AdminClient
+        from ..client.blocking.sync import AdminClient
 
         with AdminClient(bootstrap_servers=self.bootstrap_servers) as admin:
             topics = admin.list_topics()
@@ -53,7 +53,7 @@ class ExternalKafka(Kafka):
 
         Raises KafkaError, for example if a group has members.
         """
-        from ..client.sync import AdminClient
+        from ..client.blocking.sync import AdminClient
 
         self.disconnect()
         with AdminClient(bootstrap_servers=self.bootstrap_servers) as admin:

@@ -15,7 +15,7 @@ from functools import cached_property
 from time import sleep
 from typing import TYPE_CHECKING, Any, Final
 
-from ..client.security_options import security_options_of
+from ..client.options.security_options import security_options_of
 from ..client.work.real_time import monotonic_s
 from .forked_process import fork_server
 
@@ -124,8 +124,8 @@ class Kafka(ABC):
         self, topic: str, end_s: float, isolation_level: "IsolationLevel"
     ) -> "list[ConsumerRecord]":
         """Return all records of a topic; raises KafkaTimeout if none arrive after `end_s`."""
+        from ..client.blocking.sync import Consumer
         from ..client.errors import KafkaTimeout
-        from ..client.sync import Consumer
 
         found: list[ConsumerRecord] = []
         timeout_ms = int(min(max(end_s - monotonic_s(), MIN_REQUEST_S), READ_TIMEOUT_S) * 1000)

@@ -64,11 +64,11 @@ TESTED_ELSEWHERE = {
     "broker/replica/following": "tests/broker/replica/test_replication.py",
     "broker/replica/leading": "tests/broker/replica/test_replication.py",
     "broker/replica/verifier": "tests/broker/node/test_damage.py",
-    "client/background_loop": "tests/client/test_sync.py",
+    "client/background_loop": "tests/client/blocking/test_sync.py",
     "client/errors": "tests/client/test_public_face.py",
     "client/process_end": "tests/client/test_hosts.py",
     "client/record": "tests/client/test_public_face.py",
-    "client/security_options": "tests/client/test_security.py",
+    "client/security_options": "tests/client/options/test_security.py",
     "client/threads": "tests/client/test_hosts.py",
     "history/evidence": "tests/history/test_operation.py",
     "history/finding": "tests/history/test_timeline.py",
@@ -82,7 +82,7 @@ TESTED_ELSEWHERE = {
     "protocol/topic_partition": "tests/protocol/test_assignors.py",
     "transport/control_connection": "tests/client/network/test_control_plane.py",
     "transport/errors": "tests/transport/test_connector.py",
-    "transport/pem": "tests/client/test_security.py",
+    "transport/pem": "tests/client/options/test_security.py",
 }
 """Modules of mirrored packages that are tested together with others, and where."""
 

@@ -5,8 +5,8 @@ import json
 import socket
 import sys
 
-from ..client.security import connector_of
-from ..client.security_options import security_options_of
+from ..client.options.security import connector_of
+from ..client.options.security_options import security_options_of
 from .server import Settings, serve
 
 

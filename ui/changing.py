@@ -11,9 +11,9 @@ from typing import Any, Final, NamedTuple, cast
 
 from ..client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
 from ..client.administration.groups import SHARE
-from ..client.dead_letters import DeadLetterTopic
 from ..client.network.requests import EARLIEST, LATEST
 from ..client.producer import Acks, Producer
+from ..client.work.dead_letters.letters import DeadLetterTopic
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition

@@ -34,8 +34,8 @@ from typing import Final
 
 from ...broker.config.broker import split_list
 from ...broker.log.checkpoints import encode_uuid
-from ...client.config import parse_servers
 from ...client.consumer import ISOLATION
+from ...client.options.config import parse_servers
 from ..client_config import VARIABLE, read_client_config
 from ..command import Bootstrap
 from ..failure import DONE, FAILED, WRONG_USAGE

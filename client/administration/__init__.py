@@ -2,7 +2,6 @@
 
 topics         create, extend and delete topics; elections, reassignments, deleted records
 configs        options of topics, brokers and groups
-delay_topic    the topic in which delayed jobs wait, for producers and workers
 groups         groups of all types, and the committed offsets of consumers
 share_offsets  the start offsets of share groups
 transactions   transactions, and those that hang

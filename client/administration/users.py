@@ -25,10 +25,10 @@ from ...protocol.api.describe_user_scram_credentials import (
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.scram import MAX_ITERATIONS, MIN_ITERATIONS, salt_password
 from ...transport.connection import Connection
+from ..lifecycle.threads import in_thread
 from ..network import requests
 from ..network.network import Network
 from ..network.outcome import Outcome, raise_first
-from ..threads import in_thread
 
 SALT_BYTES: Final = 32
 

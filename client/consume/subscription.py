@@ -37,7 +37,7 @@ from ...protocol.markers import read_marker
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import iterate_columns
 from ...protocol.topic_partition import TopicPartition
-from ..delay_steps import PREFIX as DELAY_PREFIX
+from ..delay.steps import PREFIX as DELAY_PREFIX
 from ..network.metadata import TopicInfo
 from ..record import CREATE_TIME, LOG_APPEND_TIME, ConsumerRecord, OffsetAndMetadata
 

@@ -25,7 +25,7 @@ from ...protocol.errors import ErrorCode, KafkaError
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import CannotConnect, KafkaTimeout, NetworkException, UnsupportedByCluster
-from ..config import parse_servers
+from ..options.config import parse_servers
 from . import requests
 from .network import Network
 from .outcome import Outcome, raise_first

@@ -21,7 +21,7 @@ from ..network.network import Signal
 from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
-from .dead_letter_topic import AnyConsumer, DeadLetterSetup
+from .dead_letters.topic import AnyConsumer, DeadLetterSetup
 from .handler import (
     CannotStartHandler,
     Handler,

@@ -49,9 +49,9 @@ from ..consumer import Consumer
 from ..group.offsets import OffsetAndMetadata
 from ..producer import Producer
 from ..record import ConsumerRecord, ProducerRecord
-from .dead_letter_topic import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
-from .finished import encode
-from .ledger import WorkLedger
+from .dead_letters.topic import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
+from .partitions.finished import encode
+from .partitions.ledger import WorkLedger
 from .queue import Work
 
 log = logging.getLogger(__name__)

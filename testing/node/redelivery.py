@@ -42,7 +42,7 @@ from ...broker.handlers.shared.topics import find_topic
 from ...broker.metadata.image import TopicImage
 from ...broker.requests.context import Context
 from ...broker.requests.error_response import Failure, error_response
-from ...client.delay_steps import PREFIX as DELAY_PREFIX
+from ...client.delay.steps import PREFIX as DELAY_PREFIX
 from ...protocol.api.fetch import FetchRequest
 from ...protocol.api.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from ...protocol.api.offset_fetch import OffsetFetchRequest

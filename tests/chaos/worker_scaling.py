@@ -15,7 +15,7 @@ from random import Random
 from typing import Any
 
 from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, Tasks, Worker
-from minikafka.client.work.finished import decode
+from minikafka.client.work.partitions.finished import decode
 
 from ..waiting import DEADLINE_S
 

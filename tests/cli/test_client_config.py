@@ -12,7 +12,7 @@ import pytest
 from minikafka.cli.client_config import VARIABLE, read_client_config
 from minikafka.cli.container import kafka_commands
 from minikafka.cli.main import COMMANDS, cli
-from minikafka.client.background_loop import background_loop
+from minikafka.client.blocking.background_loop import background_loop
 from minikafka.testing.broker import Broker
 from minikafka.ui.listener import Listener
 from minikafka.ui.process import UiProcess

@@ -5,10 +5,10 @@ import json
 import pytest
 
 from minikafka.cli import dead_letters
-from minikafka.client.resend_log import BLOCK_OFFSETS
+from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
 from minikafka.sync import Producer
 
-from ..client.test_dead_letters import NOW_MS, Shop, new_shop
+from ..client.work.dead_letters.test_letters import NOW_MS, Shop, new_shop
 
 ERROR = "ValueError: \x1b[2J\x9b\nsecond line"
 

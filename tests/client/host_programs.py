@@ -21,7 +21,7 @@ from typing import Any
 
 import minikafka
 from minikafka import ClientNotRunning, RebalanceListener, sync
-from minikafka.client import process_end
+from minikafka.client.lifecycle import process_end
 
 COUNT = 10
 FAILS_AT = 3

@@ -35,7 +35,7 @@ from minikafka import (
 from minikafka.client.admin import Acl, AclFilter, ConfigChange, ConfigResource, ElectionType
 from minikafka.client.cluster import Broker as BrokerView
 from minikafka.client.cluster import Partition
-from minikafka.client.delay_steps import delay_topic_of
+from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.network import tasks
 from minikafka.testing.broker import Broker
 

@@ -14,9 +14,9 @@ from minikafka import (
     RebalanceListener,
     TopicPartition,
 )
-from minikafka.client.config import options_of
 from minikafka.client.consumer import reset_time
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout, NoOffset
+from minikafka.client.options.config import options_of
 from minikafka.protocol.errors import ErrorCode, InvalidRecord
 from minikafka.testing.broker import Broker
 

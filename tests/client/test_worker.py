@@ -558,7 +558,7 @@ async def test_a_run_after_a_cancelled_one_skips_no_record(shared_broker, topic)
 
 
 async def test_stop_ends_a_worker_that_waits_for_records(shared_broker, monkeypatch):
-    monkeypatch.setattr("minikafka.client.work.partitions.TURN_MS", 1_000_000_000)
+    monkeypatch.setattr("minikafka.client.work.partitions.source.TURN_MS", 1_000_000_000)
     await create(shared_broker, "idle")
     async with Worker(consumer_of(shared_broker, "idle"), lambda _: None) as worker:
         running = asyncio.create_task(worker.run())

@@ -26,7 +26,7 @@ from minikafka import (
     Worker,
     current_attempt,
 )
-from minikafka.client.work.ledger import WorkLedger
+from minikafka.client.work.partitions.ledger import WorkLedger
 from minikafka.client.work.pauses import PROBE_S, Backoff, Pauses
 
 # The name under which another process can import it.

@@ -198,7 +198,9 @@ async def test_a_record_whose_output_cannot_be_written_becomes_a_dead_letter(
     kafka, error, monkeypatch
 ):
     monkeypatch.setattr("minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS", 20)
-    monkeypatch.setattr("minikafka.client.work.transactions.MAX_SHARED_REQUEST_BYTES", 1_000_000)
+    monkeypatch.setattr(
+        "minikafka.client.work.partitions.transactions.MAX_SHARED_REQUEST_BYTES", 1_000_000
+    )
     kafka.create_topic("small", configs={"max.message.bytes": "1000"})
     kafka.create_topic("compacted", configs={"cleanup.policy": "compact"})
     handler = copy_but(UNWRITABLE[error](), BAD)
@@ -281,9 +283,9 @@ async def no_tasks_left() -> AsyncIterator[None]:
 async def test_a_worker_stops_in_time_although_the_broker_is_gone(
     kafka, options, ending, monkeypatch, caplog, no_tasks_left
 ):
-    monkeypatch.setattr("minikafka.client.work.partitions.LAST_COMMIT_S", 0.1)
+    monkeypatch.setattr("minikafka.client.work.partitions.source.LAST_COMMIT_S", 0.1)
     monkeypatch.setattr("minikafka.client.work.results.ABORT_S", 0.05)
-    monkeypatch.setattr("minikafka.client.work.transactions.ABORT_S", 0.05)
+    monkeypatch.setattr("minikafka.client.work.partitions.transactions.ABORT_S", 0.05)
     monkeypatch.setattr("minikafka.client.group.driver.LEAVE_TIMEOUT_MS", 50)
 
     def handle(record: ConsumerRecord) -> ProducerRecord:
@@ -302,7 +304,7 @@ async def test_a_worker_stops_in_time_although_the_broker_is_gone(
 async def test_a_worker_stops_in_time_although_a_rebalance_waits_for_its_commit(
     kafka, monkeypatch, no_tasks_left
 ):
-    monkeypatch.setattr("minikafka.client.work.partitions.LAST_COMMIT_S", 0.1)
+    monkeypatch.setattr("minikafka.client.work.partitions.source.LAST_COMMIT_S", 0.1)
     worker = worker_of(kafka, copy, stop_timeout_s=0.05, commit_interval_ms=3_600_000)
     with kafka.faults.error("OffsetCommit", "COORDINATOR_LOAD_IN_PROGRESS") as fault:
         async with asyncio.timeout(END_WITHIN_S), worker:

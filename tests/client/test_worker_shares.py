@@ -34,12 +34,12 @@ from minikafka import (
     sync,
 )
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER
-from minikafka.client.work import share_group
-from minikafka.client.work.share_group import ISOLATION, LIMIT, RENEWAL, RESET, TOPIC
+from minikafka.client.work.shares import group as share_group
+from minikafka.client.work.shares.group import ISOLATION, LIMIT, RENEWAL, RESET, TOPIC
 from minikafka.testing.broker import Broker
 
 from ..waiting import DEADLINE_MS, DEADLINE_S, until
-from .work.test_forwarder import working
+from .delay.test_forwarder import working
 
 
 class Jobs:
@@ -203,7 +203,7 @@ async def test_dead_letters_have_the_original_bytes_also_if_the_deserializer_fai
 async def test_a_dead_letter_waits_for_its_topic_and_points_to_a_record_that_is_too_large(
     jobs, caplog, monkeypatch
 ):
-    monkeypatch.setattr("minikafka.client.work.share_letters.RETRY_S", 0.01)
+    monkeypatch.setattr("minikafka.client.work.dead_letters.share_letters.RETRY_S", 0.01)
     topic, value = ConfigResource.topic(f"dlq.{jobs.name}"), os.urandom(5000)
     await jobs.admin.create_topics([NewTopic(topic.name, 1, 1, {"max.message.bytes": "100"})])
     await jobs.send(value)
@@ -332,7 +332,7 @@ async def test_locks_are_renewed_while_a_job_runs_and_in_its_backoff(
         await may_end.wait()
 
     monkeypatch.setattr(ShareConsumer, "acknowledge", watched)
-    monkeypatch.setattr("minikafka.client.work.shares.RENEW_AFTER", 0)
+    monkeypatch.setattr("minikafka.client.work.shares.source.RENEW_AFTER", 0)
     async with working(own_jobs.worker(handle, concurrency=Tasks(2))) as worker:
         await until(lambda: worker.statistics.retried)
         for _ in range(2):  # Together, this is longer than a lock.

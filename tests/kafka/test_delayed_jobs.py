@@ -4,7 +4,7 @@ import asyncio
 import uuid
 
 from minikafka import Consumer, ConsumerRecord, NewTopic, Producer, Worker
-from minikafka.client.delay_steps import STEP_COUNT, delay_topic_of
+from minikafka.client.delay.steps import STEP_COUNT, delay_topic_of
 
 from ..agreement import create_topics
 from ..waiting import DEADLINE_S

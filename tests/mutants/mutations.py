@@ -1193,23 +1193,23 @@ MUTATIONS = (
     ),
     _mutation(
         "worker: a stop accepts the records that it has not finished",
-        "client/work/shares.py",
+        "client/work/shares/source.py",
         'acknowledge(work.delivery, "release")',
         'acknowledge(work.delivery, "accept")',
         f"{WORKER_SHARES}::test_a_stop_finishes_running_jobs_and_releases_the_others_at_once",
     ),
     _mutation(
         "worker: it starts without the broker's dead letters",
-        "client/work/share_group.py",
+        "client/work/shares/group.py",
         "setup.require_dead_letters()",
         "pass",
         f"{WORKER_SHARES}::test_it_does_not_start_if_the_brokers_write_no_dead_letters",
     ),
     _mutation(
         "worker: a job that kills its worker takes the later ones along",
-        "client/work/share_queue.py",
+        "client/work/shares/queue.py",
         "suspects if is_backwards else reversed(suspects)",
         "reversed(suspects)",
-        "tests/client/work/test_share_queue.py",
+        "tests/client/work/shares/test_queue.py",
     ),
 )

@@ -17,7 +17,7 @@ from itertools import count, groupby
 from random import Random
 from typing import Any, NoReturn
 
-from minikafka.client.process_end import sigterm
+from minikafka.client.lifecycle.process_end import sigterm
 
 from .network import Network
 from .process import PROCESS, Process

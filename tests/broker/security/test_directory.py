@@ -12,7 +12,7 @@ from minikafka.broker.runtime.process import WallClock
 from minikafka.broker.security.client_settings import client_settings
 from minikafka.broker.security.directory import SecurityDirectory
 from minikafka.cli.client_config import read_client_config
-from minikafka.client.security_options import security_options_of
+from minikafka.client.options.security_options import security_options_of
 
 
 class Later(WallClock):

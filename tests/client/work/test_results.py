@@ -10,9 +10,9 @@ import pytest
 
 from minikafka import ConsumerRecord, KafkaError, TopicPartition
 from minikafka.client.errors import KafkaTimeout
-from minikafka.client.work.ledger import WorkLedger
+from minikafka.client.work.partitions.ledger import WorkLedger
+from minikafka.client.work.partitions.transactions import WorkTransactions
 from minikafka.client.work.results import BUCKETS, MAX_ERROR_BYTES, Durations, WorkCommits, reasons
-from minikafka.client.work.transactions import WorkTransactions
 from minikafka.protocol.errors import ErrorCode
 
 from ...waiting import until

@@ -1,0 +1,6 @@
+"""Delayed jobs, which wait in topics of their own.
+
+steps      where a delayed job waits, and for how long
+topic      creates these topics
+forwarder  moves the jobs that are due to their topics; part of a worker
+"""

@@ -1,0 +1,129 @@
+"""The rules of delayed jobs: where a job waits, for how long, and where it goes next. PURE.
+
+    send_later ──> step 19 ──> step 17 ──> ... ──> step 0 ──> the job's topic
+                   36 h        9 h                 0.25 s
+
+The jobs of a topic wait in its delay topic. Partition `n` is a step that holds each job for
+SHORTEST_STEP_MS * 2**n. So jobs leave a step in the order in which they came, and only the first
+one of each step has to be watched. A job enters the longest step that ends by its due time. This is
+computed again at each move, so lateness does not add up.
+
+A waiting job has its own key, value and headers, and then one more header, its ticket:
+
+    minikafka-delay: due=1798236000000 leave=1798235998000 partition=3
+
+Times are in ms since 1970, by the clocks of producers and workers. The timestamps of records are
+not used, because brokers may change them. Invariant: a job goes to its topic only if `due` has
+passed. Leaving a step too soon is harmless, since the job then enters another one.
+"""
+
+import hashlib
+import math
+import re
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Final, NamedTuple
+
+from ...protocol.records import RecordHeader
+from ..record import ConsumerRecord, ProducerRecord
+
+PREFIX: Final = "minikafka-delay."
+"""A prefix, because a suffix would match the patterns of other clients, such as `orders.*`."""
+HEADER: Final = "minikafka-delay"
+SHORTEST_STEP_MS: Final = 250
+STEP_COUNT: Final = 20
+PARKED: Final = STEP_COUNT
+"""The partition for records that cannot go to their topic. No worker reads or deletes them."""
+PARTITION_COUNT: Final = STEP_COUNT + 1
+MAX_DELAY_DAYS: Final = 366
+MAX_SKEW_MS: Final = 1000
+"""How long a ticket from a clock that is ahead may hold up the jobs behind it."""
+MAX_TOPIC_LENGTH: Final = 249
+
+_TICKET: Final = re.compile(rb"due=(\d{1,15}) leave=(\d{1,15}) partition=(\d{1,9})")
+
+
+class Job(NamedTuple):
+    """A serialized record for a partition of `topic`, and its due time in ms since 1970."""
+
+    topic: str
+    partition: int
+    key: bytes | None
+    value: bytes | None
+    headers: Sequence[RecordHeader]
+    due_ms: int
+
+
+def delay_topic_of(topic: str) -> str:
+    """Return the name of a topic's delay topic, which is also that of the group that reads it."""
+    name = PREFIX + topic
+    if len(name) < MAX_TOPIC_LENGTH:  # Only shortened names have the full length.
+        return name
+    digest = hashlib.sha256(topic.encode()).hexdigest()[:32]
+    return name[: MAX_TOPIC_LENGTH - len(digest)] + digest
+
+
+def due_time_ms(delay_s: object, at: object, now_s: float) -> int:
+    """Return the due time for the arguments of `send_later`; raises TypeError and ValueError."""
+    if (delay_s is None) == (at is None):
+        raise TypeError("send_later() needs either delay_s or at")
+    if at is not None:
+        if not isinstance(at, datetime):
+            raise TypeError(f"at must be a datetime, not {at!r}")
+        if at.utcoffset() is None:
+            raise ValueError(f"at={at} has no time zone: add one, as in datetime.now(UTC)")
+        delay_s = at.timestamp() - now_s
+    if not isinstance(delay_s, int | float):
+        raise TypeError(f"delay_s must be a number of seconds, not {delay_s!r}")
+    if not delay_s <= MAX_DELAY_DAYS * 24 * 3600:  # also NaN
+        given = f"delay_s={delay_s}" if at is None else f"at={at}"
+        raise ValueError(f"a job must be due within {MAX_DELAY_DAYS} days, but this has {given}")
+    return math.ceil((now_s + delay_s) * 1000) if delay_s > 0 else int(now_s * 1000)
+
+
+def enter_step(job: Job, now_ms: int) -> tuple[int, Sequence[RecordHeader]]:
+    """Return the step for a job that is not due, and the job's headers with a ticket for it."""
+    shortest_steps = max((job.due_ms - now_ms) // SHORTEST_STEP_MS, 1)
+    step = min(shortest_steps.bit_length(), STEP_COUNT) - 1
+    leave_ms = min(now_ms + (SHORTEST_STEP_MS << step), job.due_ms)
+    ticket = b"due=%d leave=%d partition=%d" % (job.due_ms, leave_ms, job.partition)
+    return step, (*job.headers, (HEADER, ticket))
+
+
+def next_record(job: Job, now_ms: int) -> ProducerRecord:
+    """Return the record that moves a job on: to its topic if it is due, or else into a step."""
+    if job.due_ms <= now_ms:
+        return ProducerRecord(job.topic, job.value, job.key, job.headers, job.partition)
+    step, headers = enter_step(job, now_ms)
+    return ProducerRecord(delay_topic_of(job.topic), job.value, job.key, headers, step)
+
+
+def job_of(record: ConsumerRecord, topic: str) -> Job | None:
+    """Return the job in a record of the delay topic of `topic`; None if it has no valid ticket."""
+    ticket = _ticket_of(record)
+    if ticket is None:
+        return None
+    due_ms, _, partition = ticket
+    return Job(topic, partition, record.key, record.value, record.headers[:-1], due_ms)
+
+
+def wait_ms(record: ConsumerRecord, now_ms: int) -> int:
+    """Return how much longer a record stays in its step; 0 if it leaves now.
+
+    A record leaves at once if it has no ticket, or if its ticket would keep it longer than the step
+    lasts: it would hold up all jobs behind it.
+    """
+    ticket = _ticket_of(record)
+    left_ms = 0 if ticket is None else ticket[1] - now_ms
+    return left_ms if 0 < left_ms <= (SHORTEST_STEP_MS << record.partition) + MAX_SKEW_MS else 0
+
+
+def parked(record: ConsumerRecord) -> ProducerRecord:
+    """Return the record that moves a record of the delay topic out of the steps, unchanged."""
+    return ProducerRecord(record.topic, record.value, record.key, record.headers, PARKED)
+
+
+def _ticket_of(record: ConsumerRecord) -> tuple[int, int, int] | None:
+    name, value = record.headers[-1] if record.headers else (None, None)
+    found = _TICKET.fullmatch(value or b"") if name == HEADER else None
+    return None if found is None else (int(found[1]), int(found[2]), int(found[3]))

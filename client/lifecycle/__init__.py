@@ -1,0 +1,7 @@
+"""From the start of a client to the end of its process.
+
+lifetime      from the start of a client to the end of its loop
+shared_start  lets several tasks start a client at the same time
+process_end   how a process ends
+threads       the clients' threads, also with gevent
+"""

@@ -1,0 +1,758 @@
+"""Reads the dead letters of a worker or a share group, and resends each of them once.
+
+    dead letter topic ──> claim a batch ──> write it to the original topics ──> store the result
+                               └──────────────> TOPIC.resend-log <───────────────────┘
+
+If a run crashes, its claim has no result (see resend_log). The next run waits CLAIM_S, in case the
+other one still writes. Then it looks for the claimed letters in the original topics, up to the end
+of their logs: each resent record names its letter in RESENT_HEADER. A transaction would be simpler,
+but consumers with the default isolation level also read aborted records, and would get these
+letters twice.
+
+Without transactions, two repeats remain: of records that retention or compaction has deleted before
+this search, and of a batch whose process was suspended for CLAIM_S just before it wrote.
+
+A broker's dead letter (KIP-1191) lacks the timestamp of its record, and by default its contents.
+Kafka never copies headers. So the record is read from its topic, as long as it is there.
+
+A record may have several letters: from a worker and a broker, or repeated after a crash. Only the
+first selected one is listed or resent, and it counts as resent if any of them is.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Coroutine, Sequence
+from contextlib import AsyncExitStack, aclosing
+from hashlib import blake2b
+from typing import Final, NamedTuple, Unpack
+
+from ....protocol.errors import ErrorCode, KafkaError
+from ....protocol.records import RecordHeader
+from ....protocol.topic_partition import TopicPartition
+from ....transport.connector import Connector
+from ...admin import AdminClient, ConfigResource, NewTopic
+from ...consumer import Consumer, IsolationLevel
+from ...errors import KafkaTimeout
+from ...network.metadata import TopicInfo
+from ...network.requests import EARLIEST, LATEST, log_end_offset
+from ...options.config import parse_servers, suggest_keywords
+from ...options.security import connector_of
+from ...options.security_options import SecurityOptions
+from ...produce.accumulator import record_bytes
+from ...produce.partitioner import murmur2
+from ...producer import Producer
+from ...record import ConsumerRecord
+from ..results import COMPRESSION, MAX_RECORD_BYTES
+from .resend_log import BLOCK_OFFSETS, Batch, Claim, ResendLog
+from .share_letters import BROKER_PREFIX
+
+log = logging.getLogger(__name__)
+
+RESENT_HEADER: Final = "dead-letter.resent"
+LOG_SUFFIX: Final = ".resend-log"
+LOG_CONFIGS: Final = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+WRITE_S: Final = 10.0
+"""The time in which a run writes a batch that it has claimed, or gives up."""
+CLAIM_S: Final = 2 * WRITE_S
+"""After this time without a result, the run of a claim has ended, and so have its requests."""
+MAX_BATCH_BYTES: Final = 1 << 20
+MAX_OTHER_RECORDS: Final = 10_000
+"""A topic that begins with so many records without a dead letter is the wrong one."""
+POLL_MS: Final = 50
+POLL_RECORDS: Final = 20
+"""Few, because a small batch may decompress to large records."""
+_REASONS: Final = ("topic", "partition", "offset", "timestamp", "error", "attempts")
+_MARKS: Final = ("dead-letter.topic", f"{BROKER_PREFIX}topic")
+_UNREADABLE: Final = (
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    ErrorCode.INVALID_TOPIC_EXCEPTION,
+    ErrorCode.CORRUPT_MESSAGE,
+    ErrorCode.MESSAGE_TOO_LARGE,
+)
+MAX_SKEW_MS: Final = 60_000
+"""A record that is this much newer than a letter is not its original: the topic is a new one."""
+
+
+class DeadLetter(NamedTuple):
+    """A record that a worker or a broker has given up on; times are in ms since 1970.
+
+    `partition`, `offset` and `timestamp` are those in the dead letter topic, so the timestamp is
+    the time of the failure. `key`, `value` and `headers` are those of the original record.
+
+    In a broker's letter, `attempts` counts deliveries. If its original record cannot be read any
+    more, `original_timestamp` is -1, and the letter has only what the broker has copied.
+    """
+
+    partition: int
+    offset: int
+    timestamp: int
+    original_topic: str
+    original_partition: int
+    original_offset: int
+    original_timestamp: int
+    error: str
+    attempts: int
+    is_resent: bool
+    key: bytes | None
+    value: bytes | None
+    headers: tuple[RecordHeader, ...]
+
+
+class ResendResult(NamedTuple):
+    """The number of selected letters that a call has resent, and that were resent before."""
+
+    resent: int
+    already_resent: int
+
+
+def parse_letter(record: ConsumerRecord, is_resent: bool = False) -> DeadLetter | None:
+    """Return the dead letter in a record; None without the headers of a worker or a broker."""
+    is_of_broker = _is_of_broker(record)
+    # The last header of each name counts: the original record may have had such headers too.
+    last = {name: index for index, (name, _) in enumerate(record.headers)}
+    names = (
+        [name for name in last if name.startswith(BROKER_PREFIX)]
+        if is_of_broker
+        else [f"dead-letter.{name}" for name in _REASONS]
+    )
+    try:
+        added = [last[name] for name in names]
+        texts = {
+            name.rpartition(".")[2]: (value or b"").decode(errors="replace")
+            for name, value in map(record.headers.__getitem__, added)
+        }
+        if is_of_broker:
+            error, attempts = texts.get("message", ""), texts.get("count", "0")
+            texts |= {"timestamp": "-1", "error": error, "attempts": attempts}
+        return DeadLetter(
+            record.partition,
+            record.offset,
+            record.timestamp,
+            texts["topic"],
+            int(texts["partition"]),
+            int(texts["offset"]),
+            int(texts["timestamp"]),
+            texts["error"],
+            int(texts["attempts"]),
+            is_resent,
+            record.key,
+            record.value,
+            tuple(each for index, each in enumerate(record.headers) if index not in added),
+        )
+    except (KeyError, ValueError):
+        return None
+
+
+def _is_of_broker(record: ConsumerRecord) -> bool:
+    """Return whether a broker has given up the record last: a letter may have failed again."""
+    marks = [name for name, _ in record.headers if name in _MARKS]
+    return bool(marks) and marks[-1].startswith(BROKER_PREFIX)
+
+
+class _Records:
+    """A set of the original records of letters, without their contents."""
+
+    def __init__(self) -> None:
+        self._timestamps: dict[bytes, tuple[int, ...]] = {}
+        """A topic that was created again may repeat a record, at another time. -1 is unknown."""
+
+    def __contains__(self, letter: DeadLetter) -> bool:
+        known, timestamp = self._timestamps.get(_digest(letter), ()), letter.original_timestamp
+        return any(each == timestamp or min(each, timestamp) < 0 for each in known)
+
+    def add(self, letter: DeadLetter) -> None:
+        """Add the record of a letter."""
+        digest = _digest(letter)
+        self._timestamps[digest] = (*self._timestamps.get(digest, ()), letter.original_timestamp)
+
+
+def _digest(letter: DeadLetter) -> bytes:
+    place = letter.original_topic, letter.original_partition, letter.original_offset
+    digest = blake2b(repr((place, letter.key)).encode(), digest_size=16)
+    digest.update(letter.value or b"")
+    return digest.digest()
+
+
+class DeadLetterTopic:
+    """The dead letters in one topic. Each call opens its own connections, and closes them."""
+
+    @suggest_keywords
+    def __init__(
+        self,
+        topic: str,
+        *,
+        bootstrap_servers: str | list[str] = "localhost:9092",
+        client_id: str = "minikafka",
+        request_timeout_ms: int = 30_000,
+        **security: Unpack[SecurityOptions],
+    ) -> None:
+        """`topic` has the letters of a worker or a share group. Raises ValueError or TypeError."""
+        parse_servers(bootstrap_servers)
+        self._topic = topic
+        self._clients = _Clients(
+            bootstrap_servers, client_id, request_timeout_ms, connector_of(security)
+        )
+
+    async def letters(
+        self,
+        *,
+        partition: int | None = None,
+        offset: int | range | None = None,
+        since_ms: int | None = None,
+        until_ms: int | None = None,
+        error: str | None = None,
+    ) -> AsyncGenerator[DeadLetter]:
+        """Yield the present letters that meet all conditions, by partition and offset.
+
+        `offset` needs a `partition` if the topic has several. The time of the failure is at or
+        after `since_ms` and before `until_ms`, in ms since 1970. `error` is a part of the error,
+        in any case. Of several letters for one record, this yields the first.
+
+        Other records are left out, with a warning. Raises ValueError if there are only such
+        records or if a condition is invalid, and KafkaError.
+        """
+        selection = _select(partition, offset, since_ms, until_ms, error)
+        async with self._open() as run:
+            await run.note_unfinished()
+            async with aclosing(run.letters(selection)) as letters:
+                async for letter in letters:
+                    yield letter
+
+    async def resend(
+        self,
+        *,
+        partition: int | None = None,
+        offset: int | range | None = None,
+        since_ms: int | None = None,
+        until_ms: int | None = None,
+        error: str | None = None,
+        dry_run: bool = False,
+        on_letter: Callable[[DeadLetter], object] | None = None,
+    ) -> ResendResult:
+        """Write the selected letters to their original partitions, unless they were resent before.
+
+        Conditions and errors are as in `letters`. The records get a new timestamp and the header
+        "dead-letter.resent", and every group of their topic reads them. `on_letter` is called for
+        each letter that was written; with `dry_run`, for each that would be. After an error or a
+        crash, call this again: it waits for 20 s if a batch was unfinished, and then continues.
+
+        A broker's letter without a copy is left out, with a warning, if its original is gone.
+        """
+        selection = _select(partition, offset, since_ms, until_ms, error)
+        resent = selected = 0
+        async with (
+            self._open() as run,
+            aclosing(_batches(run.letters(selection, needs_contents=True))) as batches,
+        ):
+            if dry_run:
+                await run.note_unfinished()
+            async for letters in batches:
+                written = await (run.rehearse(letters) if dry_run else run.resend(letters))
+                selected += len(letters)
+                resent += len(written)
+                if on_letter is not None:
+                    for letter in written:
+                        on_letter(letter)
+        return ResendResult(resent, selected - resent)
+
+    async def resent_offsets(self) -> Container[tuple[int, int]]:
+        """Return partition and offset of the resent letters, for `in`; raises as `letters` does."""
+        async with self._open() as run:
+            await run.note_unfinished()
+            return run.resent
+
+    @contextlib.asynccontextmanager
+    async def _open(self) -> AsyncGenerator["_Run"]:
+        async with AsyncExitStack() as stack:
+            admin = self._clients.admin()
+            await stack.enter_async_context(admin)
+            (topic,) = await admin.describe_topics([self._topic])
+            run = _Run(topic, self._clients, admin, stack)
+            await run.start()
+            yield run
+
+
+class _Selection(NamedTuple):
+    """The conditions for letters; `error` is in lower case."""
+
+    partition: int | None
+    offsets: range | None
+    since_ms: int | None = None
+    until_ms: int | None = None
+    error: str = ""
+
+    def partitions_of(self, topic: TopicInfo) -> list[TopicPartition]:
+        """Return the partitions to read; raises ValueError."""
+        names = [TopicPartition(topic.name, each.index) for each in topic.partitions]
+        if self.partition is not None:
+            if not 0 <= self.partition < len(names):
+                raise ValueError(f"topic {topic.name!r} has no partition {self.partition}")
+            return [TopicPartition(topic.name, self.partition)]
+        if self.offsets is not None and len(names) > 1:
+            raise ValueError(
+                f"topic {topic.name!r} has {len(names)} partitions: an offset needs a partition"
+            )
+        return sorted(names)
+
+    def matches(self, letter: DeadLetter) -> bool:
+        """Return whether a letter has the time and the error."""
+        return (
+            (self.since_ms is None or letter.timestamp >= self.since_ms)
+            and (self.until_ms is None or letter.timestamp < self.until_ms)
+            and self.error in letter.error.lower()
+        )
+
+
+def _select(
+    partition: int | None,
+    offset: int | range | None,
+    since_ms: int | None,
+    until_ms: int | None,
+    error: str | None,
+) -> _Selection:
+    """Check the conditions of a call; raises ValueError."""
+    offsets = range(offset, offset + 1) if isinstance(offset, int) else offset
+    if offsets is not None and not (
+        type(offsets) is range and offsets.start >= 0 and offsets.step == 1
+    ):
+        raise ValueError(f"offset must be 0 or more, or a range without gaps, not {offset!r}")
+    if error == "":
+        raise ValueError("the error to select is empty: to select all letters, leave it out")
+    return _Selection(partition, offsets, since_ms, until_ms, (error or "").lower())
+
+
+class _Admin(AdminClient):
+    """An admin client that knows both ends of a partition."""
+
+    async def high_watermark(self, name: TopicPartition) -> int:
+        """Return the end of the records that consumers can read."""
+        return (await self.list_offsets({name: LATEST}))[name].offset
+
+    async def readable_offsets(self, name: TopicPartition) -> range:
+        """Return the offsets from the start of the log to the high watermark."""
+        start = (await self.list_offsets({name: EARLIEST}))[name].offset
+        return range(start, await self.high_watermark(name))
+
+    async def log_end_offset(self, name: TopicPartition) -> int:
+        """Return the end of the records that consumers can read once the followers have them."""
+        end = await log_end_offset(self._require_running(), name, self._timeout_ms)
+        return end if end >= 0 else await self.high_watermark(name)
+
+
+class _Clients(NamedTuple):
+    """Creates clients for one cluster."""
+
+    bootstrap_servers: str | list[str]
+    client_id: str
+    request_timeout_ms: int
+    connector: Connector
+
+    def admin(self) -> _Admin:
+        """Return a new admin client."""
+        return _Admin(**self._asdict())
+
+    def consumer(self, isolation_level: IsolationLevel = "read_uncommitted") -> Consumer:
+        """Return a new consumer without partitions."""
+        return Consumer(
+            **self._asdict(),
+            default_api_timeout_ms=self.request_timeout_ms,
+            isolation_level=isolation_level,
+            auto_offset_reset="earliest",
+            allow_auto_create_topics=False,
+            fetch_max_wait_ms=0,  # A request that waits at the end would delay the next one.
+        )
+
+    def producer(self) -> Producer:
+        """Return a new producer that writes no record after one that has failed."""
+        return Producer(
+            **self._asdict(),
+            max_block_ms=self.request_timeout_ms,
+            delivery_timeout_ms=2 * self.request_timeout_ms,
+            linger_ms=1,
+            enable_gapless_guarantee=True,
+            compression_type=COMPRESSION,
+            max_request_bytes=MAX_RECORD_BYTES,
+        )
+
+
+class _Run:
+    """One call of a DeadLetterTopic; `stack` closes its clients."""
+
+    def __init__(
+        self, topic: TopicInfo, clients: _Clients, admin: _Admin, stack: AsyncExitStack
+    ) -> None:
+        self.resent = ResendLog(topic.id)
+        self._topic = topic
+        self._clients = clients
+        self._admin = admin
+        self._stack = stack
+        self._log = TopicPartition(topic.name + LOG_SUFFIX, 0)
+        self._log_reader = clients.consumer()
+        self._original_reader = clients.consumer()
+        self._originals: dict[tuple[TopicPartition, int], ConsumerRecord] = {}
+        """The records that were read last: the next letters are often for those."""
+        self._resent_records = _Records()
+        self._noted = ResendLog(topic.id)
+        """The resent letters that `_resent_records` has taken into account."""
+        self._producer: Producer | None = None
+        self._partition_counts: dict[str, int] = {}
+
+    async def start(self) -> None:
+        """Read the resend log, if there is one."""
+        await self._stack.enter_async_context(self._log_reader)
+        self._stack.push_async_callback(self._original_reader.close)
+        if await self._partition_count(self._log.topic):
+            await self._read_log()
+
+    async def note_unfinished(self) -> None:
+        """Count the written letters of an open claim as resent, without a change to the log."""
+        if (claim := self.resent.open_claim) is not None:
+            self.resent.add(await self._find_written(claim, self._admin.high_watermark))
+
+    async def letters(
+        self, selection: _Selection, *, needs_contents: bool = False
+    ) -> AsyncGenerator[DeadLetter]:
+        """Yield the selected letters, but none that arrive later: resent ones may fail again."""
+        seen, is_noted = _Records(), False
+        async with aclosing(self._selected(selection, needs_contents)) as letters:
+            async for letter in letters:
+                if letter in seen:
+                    continue
+                seen.add(letter)
+                if not (letter.is_resent or is_noted):
+                    await self._note_resent_records()
+                    is_noted = True
+                yield letter._replace(is_resent=self._is_resent(letter))
+
+    async def _note_resent_records(self) -> None:
+        """Read the resent letters, to recognize other letters for the same records."""
+        if not (batches := self.resent.beyond(self._noted)):
+            return
+        async with self._clients.consumer() as consumer:
+            for batch in batches:
+                name, offsets = TopicPartition(self._topic.name, batch.partition), batch.offsets
+                end = min(offsets[-1] + 1, await self._admin.high_watermark(name))
+                async for record in self._read(consumer, name, range(offsets[0], end)):
+                    if (name.partition, record.offset) in self.resent:
+                        letter = parse_letter(record, is_resent=True)
+                        if letter is not None and _is_of_broker(record):
+                            letter = await self._completed(letter, needs_contents=False)
+                        if letter is not None:
+                            self._resent_records.add(letter)
+                self._noted.add(batch)
+
+    def _is_resent(self, letter: DeadLetter) -> bool:
+        return (letter.partition, letter.offset) in self.resent or letter in self._resent_records
+
+    async def _selected(
+        self, selection: _Selection, needs_contents: bool
+    ) -> AsyncGenerator[DeadLetter]:
+        names = selection.partitions_of(self._topic)
+        letter_count = other_count = 0
+        # A worker with `exactly_once` writes its letters in transactions.
+        async with self._clients.consumer("read_committed") as consumer:
+            ends = await consumer.end_offsets(names)
+            for name in names:
+                wanted = range(ends[name]) if selection.offsets is None else selection.offsets
+                offsets = range(wanted.start, min(wanted.stop, ends[name]))
+                async for record in self._read(consumer, name, offsets):
+                    letter = parse_letter(record, (name.partition, record.offset) in self.resent)
+                    if letter is not None:
+                        letter_count += 1
+                        if not selection.matches(letter):
+                            continue
+                        if _is_of_broker(record):
+                            letter = await self._completed(letter, needs_contents)
+                        if letter is not None:
+                            yield letter
+                        continue
+                    other_count += 1
+                    if other_count == MAX_OTHER_RECORDS and not letter_count:
+                        raise self._no_letters(other_count)
+        if other_count and not letter_count:
+            raise self._no_letters(other_count)
+        if other_count:
+            log.warning("%s: records that are no dead letters: %d", self._topic.name, other_count)
+
+    async def _completed(self, letter: DeadLetter, needs_contents: bool) -> DeadLetter | None:
+        """Return a broker's letter with its original record; None if it cannot be resent."""
+        is_copy = (letter.key, letter.value) != (None, None)
+        original = await self._original_of(letter)
+        if original is not None and (
+            (original.key, original.value) == (letter.key, letter.value)
+            if is_copy
+            else original.timestamp <= letter.timestamp + MAX_SKEW_MS
+        ):
+            return letter._replace(
+                original_timestamp=original.timestamp,
+                key=original.key,
+                value=original.value,
+                headers=original.headers,
+            )
+        if not needs_contents or letter.is_resent:
+            return letter
+        result = "may lack its headers" if is_copy else "has no copy of it, and is not resent"
+        log.warning("cannot read the original record of %s, which %s", _place(letter), result)
+        return letter if is_copy else None
+
+    async def _original_of(self, letter: DeadLetter) -> ConsumerRecord | None:
+        """Return the record at the place that a letter names, if it may be read."""
+        name = TopicPartition(letter.original_topic, letter.original_partition)
+        offset = letter.original_offset
+        if (name, offset) not in self._originals:
+            try:
+                if not 0 <= name.partition < await self._partition_count(name.topic):
+                    return None
+                kept = await self._admin.readable_offsets(name)
+                if offset not in kept:
+                    return None
+                offsets = range(offset, min(offset + POLL_RECORDS, kept.stop))
+                records = self._read(await self._original_reader.start(), name, offsets)
+                self._originals = {}
+                async for record in records:  # A later batch may be unreadable.
+                    self._originals[name, record.offset] = record
+            except KafkaError as error:
+                if error.code not in _UNREADABLE:
+                    raise
+        return self._originals.get((name, offset))
+
+    async def rehearse(self, letters: list[DeadLetter]) -> list[DeadLetter]:
+        """Return the letters that `resend` would write; raises its error for a missing topic."""
+        if not all(map(self._is_resent, letters)):
+            await self._note_resent_records()  # Another run may have resent some.
+        letters = [each for each in letters if not self._is_resent(each)]
+        for letter in letters:
+            await self._destination(letter)
+        return letters
+
+    async def resend(self, letters: list[DeadLetter]) -> list[DeadLetter]:
+        """Write the letters of a batch that no run has written, and return them."""
+        while letters := await self.rehearse(letters):
+            producer = self._producer or await self._start_writing()
+            if self.resent.open_claim is not None:
+                await self._end_claim(producer, self.resent.open_claim)
+            elif await _to_the_end(self._claim_and_write(producer, letters)):
+                return [each._replace(is_resent=True) for each in letters]
+        return []
+
+    async def _claim_and_write(self, producer: Producer, letters: list[DeadLetter]) -> bool:
+        """Return False if another run has written to the log first."""
+        destinations = [await self._destination(each) for each in letters]
+        found = await self._admin.list_offsets(dict.fromkeys(destinations, LATEST))
+        ends = [(name.topic, name.partition, each.offset) for name, each in found.items()]
+        batch = Batch(*_block_of(letters[0])).with_only(each.offset for each in letters)
+        deadline_s = asyncio.get_running_loop().time() + WRITE_S
+        offset = await self._append(producer, self.resent.claim(batch, ends))
+        claim = self.resent.open_claim
+        if claim is None or claim.offset != offset:
+            return False
+        try:
+            async with asyncio.timeout_at(deadline_s):
+                await _write(producer, letters, destinations, self._topic)
+        except TimeoutError as error:
+            raise KafkaTimeout(
+                f"dead letters were not written within {WRITE_S:.0f} s: resend them again"
+            ) from error
+        await self._append(producer, self.resent.result(claim, batch))
+        self._noted.add(batch)  # This run selects no other letter for these records.
+        return True
+
+    async def _end_claim(self, producer: Producer, claim: Claim) -> None:
+        """Wait for the result of another run's claim; after CLAIM_S, find and store it."""
+        loop = asyncio.get_running_loop()
+        begin_s, has_warned = loop.time(), False
+        while (waited_s := loop.time() - begin_s) < CLAIM_S:
+            if waited_s >= 1 and not has_warned:
+                has_warned = True
+                log.warning("another resend has not finished: waiting up to %.0f s", CLAIM_S)
+            await asyncio.sleep(POLL_MS / 1000)
+            await self._read_log()
+            if self.resent.open_claim != claim:
+                return
+        written = await self._find_written(claim, self._admin.log_end_offset)
+        await self._append(producer, self.resent.result(claim, written))
+
+    async def _find_written(
+        self, claim: Claim, end_of: Callable[[TopicPartition], Awaitable[int]]
+    ) -> Batch:
+        """Return the letters of a claim that are in their original topics, below `end_of`."""
+        batch = claim.batch
+        missing = {_mark(self._topic, batch.partition, each): each for each in batch.offsets}
+        async with self._clients.consumer() as consumer:
+            for topic, partition, begin in claim.ends:
+                if partition >= await self._partition_count(topic):
+                    continue  # The topic was deleted.
+                name = TopicPartition(topic, partition)
+                async for record in self._read(consumer, name, range(begin, await end_of(name))):
+                    for header in record.headers:
+                        missing.pop(header, None)
+                    if not missing:
+                        return batch
+        return batch.with_only(set(batch.offsets).difference(missing.values()))
+
+    async def _destination(self, letter: DeadLetter) -> TopicPartition:
+        """Return the original partition, whichever partitioner chose it; or that of the key."""
+        count = await self._partition_count(letter.original_topic)
+        if not count:
+            raise KafkaError.of(
+                ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+                f"cannot resend {_place(letter)}: its topic {letter.original_topic!r} does not "
+                "exist",
+            )
+        partition = letter.original_partition
+        if letter.key is not None and not 0 <= partition < count:
+            partition = murmur2(letter.key) & 0x7FFFFFFF
+        return TopicPartition(letter.original_topic, partition % count)
+
+    async def _partition_count(self, topic: str) -> int:
+        """Return 0 for a topic that does not exist."""
+        if topic not in self._partition_counts:
+            try:
+                (found,) = await self._admin.describe_topics([topic])
+            except KafkaError as error:
+                if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                    raise
+                return 0
+            self._partition_counts[topic] = len(found.partitions)
+        return self._partition_counts[topic]
+
+    async def _start_writing(self) -> Producer:
+        """Create the resend log or check it, and start the producer."""
+        if await self._partition_count(self._log.topic):
+            await self._check_log()
+        else:
+            await self._create_log()
+        self._producer = await self._clients.producer().start()
+        self._stack.push_async_callback(_abandon, self._producer)
+        return self._producer
+
+    async def _create_log(self) -> None:
+        replicas = len(self._topic.partitions[0].replicas)
+        try:
+            await self._admin.create_topics([NewTopic(self._log.topic, 1, replicas, LOG_CONFIGS)])
+        except KafkaError as error:
+            if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
+                raise
+
+    async def _check_log(self) -> None:
+        resource = ConfigResource.topic(self._log.topic)
+        configs = (await self._admin.describe_configs([resource]))[resource]
+        for name, value in LOG_CONFIGS.items():
+            if configs[name].value != value:
+                raise ValueError(
+                    f"topic {self._log.topic!r} would forget which letters were resent: change its "
+                    f"config {name} from {configs[name].value} to {value}"
+                )
+
+    async def _append(self, producer: Producer, entry: bytes) -> int:
+        """Write an entry to the resend log, read the log up to it, and return its offset."""
+        written = await producer.send_and_wait(self._log.topic, entry, partition=0)
+        await self._read_log(written.offset + 1)
+        return written.offset
+
+    async def _read_log(self, end: int | None = None) -> None:
+        if end is None:
+            end = (await self._log_reader.end_offsets([self._log]))[self._log]
+        offsets = range(self.resent.next_offset, end)
+        async for record in self._read(self._log_reader, self._log, offsets):
+            self.resent.apply(record)
+
+    async def _read(
+        self, consumer: Consumer, name: TopicPartition, offsets: range
+    ) -> AsyncGenerator[ConsumerRecord]:
+        """Yield the records at these offsets; raises KafkaTimeout if the leader sends none."""
+        loop, timeout_ms = asyncio.get_running_loop(), self._clients.request_timeout_ms
+        consumer.assign([name])
+        consumer.seek(name, offsets.start)
+        position, progress_s = offsets.start, loop.time()
+        while position < offsets.stop:
+            for record in (await consumer.getmany(POLL_MS, POLL_RECORDS)).get(name, ()):
+                if record.offset in offsets:
+                    yield record
+            before, position = position, await consumer.position(name)
+            if position != before:
+                progress_s = loop.time()
+            elif loop.time() - progress_s > timeout_ms / 1000:
+                raise KafkaTimeout(
+                    f"cannot read offset {position} of {name.topic}-{name.partition} within "
+                    f"{timeout_ms} ms"
+                )
+        consumer.assign([])
+
+    def _no_letters(self, count: int) -> ValueError:
+        return ValueError(
+            f"found no dead letters in topic {self._topic.name!r}, only records without the "
+            f"headers dead-letter.* or __dlq.errors.* ({count} read): name the dead_letter_topic "
+            "of a worker or a share group"
+        )
+
+
+async def _batches(letters: AsyncGenerator[DeadLetter]) -> AsyncGenerator[list[DeadLetter]]:
+    """Yield the letters in lists of one block, and of about MAX_BATCH_BYTES at most."""
+    batch: list[DeadLetter] = []
+    size_bytes = 0
+    async with aclosing(letters):
+        async for letter in letters:
+            if batch and (size_bytes > MAX_BATCH_BYTES or _block_of(letter) != _block_of(batch[0])):
+                yield batch
+                batch, size_bytes = [], 0
+            batch.append(letter)
+            size_bytes += record_bytes(letter.key, letter.value, letter.headers)
+    if batch:
+        yield batch
+
+
+async def _write(
+    producer: Producer,
+    letters: Sequence[DeadLetter],
+    destinations: Sequence[TopicPartition],
+    source: TopicInfo,
+) -> None:
+    """Write the original records; raises the first error, with the place of its letter."""
+    await asyncio.sleep(0)  # If the time is over already, the call ends here.
+    deliveries = [
+        await producer.send(topic, each.value, each.key, _headers(source, each), partition)
+        for each, (topic, partition) in zip(letters, destinations, strict=True)
+    ]
+    await producer.flush()
+    errors = [each.exception() for each in deliveries]
+    for letter, error in zip(letters, errors, strict=True):
+        if isinstance(error, KafkaError):
+            raise KafkaError.of(error.code, f"cannot resend {_place(letter)}: {error}") from error
+        if error is not None:
+            raise error
+
+
+def _headers(source: TopicInfo, letter: DeadLetter) -> list[RecordHeader]:
+    """Return the headers of a resent record; its mark replaces that of an earlier letter."""
+    others = (each for each in letter.headers if each[0] != RESENT_HEADER)
+    return [*others, _mark(source, letter.partition, letter.offset)]
+
+
+def _mark(source: TopicInfo, partition: int, offset: int) -> RecordHeader:
+    """Return the header that names a letter, even among those of other dead letter topics."""
+    return RESENT_HEADER, f"{source.id.hex()}:{partition}:{offset}".encode()
+
+
+async def _to_the_end(work: Coroutine[None, None, bool]) -> bool:
+    """Finish `work` before a cancellation, so that Ctrl-C leaves no open claim."""
+    task = asyncio.create_task(work)
+    try:
+        return await asyncio.shield(task)
+    finally:
+        await asyncio.gather(task, return_exceptions=True)
+
+
+async def _abandon(producer: Producer) -> None:
+    """Close at once: a record that is written after its claim has ended would be a duplicate."""
+    with contextlib.suppress(KafkaError):
+        await producer.close(timeout=0)
+
+
+def _block_of(letter: DeadLetter) -> tuple[int, int]:
+    return letter.partition, letter.offset // BLOCK_OFFSETS
+
+
+def _place(letter: DeadLetter) -> str:
+    return f"the dead letter at offset {letter.offset} of partition {letter.partition}"

@@ -1,0 +1,112 @@
+"""Which dead letters were resent: the entries of a resend log, and their meaning. PURE.
+
+The log is a topic with one partition that never expires. Committed offsets would expire, and could
+not leave out letters. Each batch of letters has two entries, in JSON:
+
+    Claim    "I am about to write these letters; their partitions end at these offsets"
+    Result   "of that claim, these letters were written"
+
+A claim names the offset that its writer expects it to get, and counts only if it got this offset.
+So its writer knew all earlier entries, and of two runs at the same time, one wins. While a claim
+has no result, no run writes another one.
+
+Entries name the id of the dead letter topic: a topic that is created again has new letters at the
+same offsets.
+"""
+
+import json
+from collections.abc import Iterable
+from typing import Any, Final, NamedTuple
+
+from ...record import ConsumerRecord
+
+BLOCK_OFFSETS: Final = 1024
+"""The letters of a batch are in one block of this many offsets, with one bit for each."""
+
+
+class Batch(NamedTuple):
+    """Some letters of one block."""
+
+    partition: int
+    block: int
+    bits: int = 0
+
+    def with_only(self, offsets: Iterable[int]) -> "Batch":
+        """Return the batch of these offsets, which are in the same block."""
+        return self._replace(bits=sum(1 << each % BLOCK_OFFSETS for each in set(offsets)))
+
+    @property
+    def offsets(self) -> list[int]:
+        """The offsets of the letters, in ascending order."""
+        first = self.block * BLOCK_OFFSETS
+        return [first + bit for bit in range(self.bits.bit_length()) if self.bits >> bit & 1]
+
+
+class Claim(NamedTuple):
+    """A batch that a run may be writing."""
+
+    offset: int
+    batch: Batch
+    ends: list[tuple[str, int, int]]
+    """Topic, partition and end offset of the destinations, before the batch was written."""
+
+
+class ResendLog:
+    """The resent letters of one dead letter topic: `(partition, offset) in log`."""
+
+    def __init__(self, topic_id: bytes) -> None:
+        self._topic_id = topic_id.hex()
+        self._blocks: dict[tuple[int, int], int] = {}
+        self.next_offset = 0
+        self.open_claim: Claim | None = None
+
+    def __contains__(self, place: Any) -> bool:
+        """Return whether the letter at this partition and offset was resent."""
+        partition, offset = place
+        block, bit = divmod(offset, BLOCK_OFFSETS)
+        return bool(self._blocks.get((partition, block), 0) >> bit & 1)
+
+    def add(self, batch: Batch) -> None:
+        """Note that these letters were resent."""
+        key = batch.partition, batch.block
+        self._blocks[key] = self._blocks.get(key, 0) | batch.bits
+
+    def beyond(self, other: "ResendLog") -> list[Batch]:
+        """Return the letters that the other log lacks."""
+        new = {key: bits & ~other._blocks.get(key, 0) for key, bits in self._blocks.items()}
+        return [Batch(*key, bits) for key, bits in new.items() if bits]
+
+    def claim(self, batch: Batch, ends: list[tuple[str, int, int]]) -> bytes:
+        """Return the entry that claims a batch, if it becomes the next one of the log."""
+        return self._encode(batch, claim=self.next_offset, ends=ends)
+
+    def result(self, claim: Claim, written: Batch) -> bytes:
+        """Return the entry that ends a claim."""
+        return self._encode(written, result_of=claim.offset)
+
+    def apply(self, record: ConsumerRecord) -> None:
+        """Read the next entry; raises ValueError for a record that is none."""
+        try:
+            fields = json.loads(record.value)
+            if fields["topic_id"] == self._topic_id:
+                self._apply(fields, record)
+        except (ValueError, TypeError, KeyError, RecursionError) as error:
+            raise ValueError(
+                f"offset {record.offset} of topic {record.topic!r} is not about resent dead "
+                "letters: no other program may write to this topic"
+            ) from error
+        self.next_offset = record.offset + 1
+
+    def _apply(self, fields: dict[str, Any], record: ConsumerRecord) -> None:
+        batch = Batch(fields["partition"], fields["block"], int(fields["bits"], 16))
+        if "result_of" in fields:
+            self.add(batch)
+            if self.open_claim is not None and self.open_claim.offset == fields["result_of"]:
+                self.open_claim = None
+        elif fields["claim"] == record.offset:
+            ends = [(topic, partition, end) for topic, partition, end in fields["ends"]]
+            self.open_claim = Claim(record.offset, batch, ends)
+
+    def _encode(self, batch: Batch, **more: object) -> bytes:
+        fields = {"topic_id": self._topic_id, **batch._asdict(), "bits": f"{batch.bits:x}"}
+        return json.dumps(fields | more).encode()

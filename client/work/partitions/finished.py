@@ -1,0 +1,180 @@
+"""Which records beyond the committed offset are finished, and how a commit stores that. PURE.
+
+    offset       10   11   12   13   14   15
+                done  run done wait done  (not read yet)
+                       └─ committed: 11     read: 11 to 14     unfinished: 11, 13
+
+A record is finished if a worker has read it and it is not listed as unfinished. So there is nothing
+to note when a handler ends, and offsets without a record take no room.
+
+To skip the wrong record would lose it, and an offset does not identify a record. So these have to
+match as well, or the record and all later ones count as new:
+
+    topic id       differs if the topic was created again
+    leader epoch   differs if the log was truncated and written again (KIP-101)
+    timestamp      is later than all that were read, if a restored backup has the same epoch
+
+The metadata of a commit is `minikafka.finished.1 TOPIC_ID OFFSET CHECKSUM DATA`. DATA is base64 of
+deflated JSON: [newest timestamp, [[epoch, first, last], ...], [steps between unfinished offsets]].
+The checksum also covers group and partition, because other programs may copy metadata.
+"""
+
+import base64
+import json
+import zlib
+from collections.abc import Iterable, Sequence
+from itertools import accumulate, groupby, pairwise
+from operator import attrgetter, index
+from typing import Final, NamedTuple
+
+from ...record import FINISHED_PREFIX, ConsumerRecord, OffsetAndMetadata
+
+NO_TOPIC_ID: Final = bytes(16)
+MAX_DATA_BYTES: Final = 1 << 20
+"""The limit of the JSON text; more than any that fits into a commit."""
+
+_EPOCH: Final = attrgetter("leader_epoch")
+_TIMESTAMP: Final = attrgetter("timestamp")
+
+
+class Span(NamedTuple):
+    """The offsets that were read in one leader epoch; `last` is included."""
+
+    epoch: int
+    first: int
+    last: int
+
+
+class Finished(NamedTuple):
+    """The finished records of a partition from some offset on: most of those in `spans`."""
+
+    topic_id: bytes
+    newest_ms: int
+    spans: tuple[Span, ...]
+    unfinished: tuple[int, ...]
+    """In ascending order; each is in a span."""
+
+    @property
+    def size(self) -> int:
+        """Return the number of finished offsets, including those without a record."""
+        return sum(each.last - each.first + 1 for each in self.spans) - len(self.unfinished)
+
+
+class ReadRecords:
+    """The records of a partition that this worker or an earlier one has read."""
+
+    __slots__ = ("_newest_ms", "_spans", "_to_repeat", "topic_id")
+
+    def __init__(self, finished: Finished | None = None) -> None:
+        """Start with what an earlier worker has committed, or with nothing."""
+        self.topic_id, self._newest_ms, spans, unfinished = finished or (NO_TOPIC_ID, -1, (), ())
+        self._spans: list[Span] = list(spans)
+        self._to_repeat: set[int] = set(unfinished)
+        """The offsets in the spans that are neither finished nor in work."""
+
+    @property
+    def end(self) -> int:
+        """Return the offset from which on no record was read."""
+        return self._spans[-1].last + 1 if self._spans else 0
+
+    def read(self, records: Sequence[ConsumerRecord], topic_id: bytes) -> Sequence[ConsumerRecord]:
+        """Note at least one record, in ascending order; return those that need a handler."""
+        if topic_id not in (self.topic_id, NO_TOPIC_ID):
+            self.topic_id = topic_id
+            self.forget_from(0)
+        if records[0].offset >= self.end:
+            self._extend(records)
+            return records
+        wanted = [each for each in records if not self._is_known(each) or self._take(each.offset)]
+        end = self.end
+        if new := [each for each in wanted if each.offset >= end]:
+            self._extend(new)
+        return wanted
+
+    def repeat(self, offset: int) -> None:
+        """Note that this record leaves the worker unfinished."""
+        if offset < self.end:
+            self._to_repeat.add(offset)
+
+    def forget_from(self, offset: int) -> None:
+        """Let this record and all later ones count as new."""
+        spans = [each for each in self._spans if each.first < offset]
+        self._spans = [each._replace(last=min(each.last, offset - 1)) for each in spans]
+        self._to_repeat = {each for each in self._to_repeat if each < offset}
+
+    def finished(self, offset: int, in_work: Iterable[int]) -> Finished | None:
+        """Return the finished records from `offset` on; None if there are none."""
+        spans = tuple(
+            each._replace(first=max(each.first, offset))
+            for each in self._spans
+            if each.last >= offset
+        )
+        offsets = self._to_repeat.union(in_work)
+        unfinished = sorted(o for _, first, last in spans for o in offsets if first <= o <= last)
+        finished = Finished(self.topic_id, self._newest_ms, spans, tuple(unfinished))
+        return finished if finished.size else None
+
+    def forget_below(self, offset: int) -> None:
+        """Free what concerns only records below a committed offset."""
+        self._spans = [each for each in self._spans if each.last >= offset]
+        self._to_repeat = {each for each in self._to_repeat if each >= offset}
+
+    def _is_known(self, record: ConsumerRecord) -> bool:
+        """Return whether this very record was read before; forget others that were in its place."""
+        if record.offset >= self.end:
+            return False
+        if record.timestamp <= self._newest_ms:
+            for epoch, first, last in self._spans:
+                if epoch == record.leader_epoch and first <= record.offset <= last:
+                    return True
+        self.forget_from(record.offset)
+        return False
+
+    def _take(self, offset: int) -> bool:
+        is_unfinished = offset in self._to_repeat
+        self._to_repeat.discard(offset)
+        return is_unfinished
+
+    def _extend(self, records: Sequence[ConsumerRecord]) -> None:
+        self._newest_ms = max(self._newest_ms, max(map(_TIMESTAMP, records)))
+        spans = self._spans
+        has_one_epoch = records[0].leader_epoch == records[-1].leader_epoch
+        for run in [records] if has_one_epoch else [[*run] for _, run in groupby(records, _EPOCH)]:
+            epoch = run[0].leader_epoch
+            first = spans.pop().first if spans and spans[-1].epoch == epoch else run[0].offset
+            spans.append(Span(epoch, first, run[-1].offset))
+
+
+def encode(finished: Finished | None, offset: int, group_id: str, partition: int) -> str:
+    """Return the metadata for a commit of `offset`; it is empty if the topic has no id."""
+    if finished is None or finished.topic_id == NO_TOPIC_ID:
+        return ""
+    steps = [after - before for before, after in pairwise((offset, *finished.unfinished))]
+    text = json.dumps([finished.newest_ms, finished.spans, steps], separators=(",", ":"))
+    data = base64.b64encode(zlib.compress(text.encode())).decode()
+    return _metadata(finished.topic_id, offset, data, group_id, partition)
+
+
+def decode(commit: OffsetAndMetadata, group_id: str, partition: int) -> Finished | None:
+    """Return what `encode` has stored for this very commit; None for any other metadata."""
+    try:
+        _, topic_hex, _, _, data = commit.metadata.split(" ")
+        topic_id = bytes.fromhex(topic_hex)
+        if commit.metadata != _metadata(topic_id, commit.offset, data, group_id, partition):
+            return None
+        text = zlib.decompressobj().decompress(base64.b64decode(data), MAX_DATA_BYTES)
+        newest_ms, spans, steps = json.loads(text)
+        return Finished(
+            topic_id,
+            index(newest_ms),
+            tuple(Span(*map(index, each)) for each in spans),
+            tuple(accumulate(map(index, steps), initial=commit.offset))[1:],
+        )
+    except (ValueError, TypeError, RecursionError, zlib.error):
+        return None
+
+
+def _metadata(topic_id: bytes, offset: int, data: str, group_id: str, partition: int) -> str:
+    head = f"{FINISHED_PREFIX}1 {topic_id.hex()} {offset}"
+    checksum = zlib.crc32(f"{head} {data} {group_id} {partition}".encode())
+    return f"{head} {checksum:08x} {data}"

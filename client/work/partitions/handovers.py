@@ -1,0 +1,72 @@
+"""Decides when a worker in a cooperative group gives up a partition that has to move. PURE.
+
+    serving    it starts records as usual,   until the handlers that ran at the revocation end
+    closed     it starts no more records,    until the handlers that have started since then end
+    ready      the consumer gives it up, after a commit
+
+Each wait takes at most `stop_timeout_s`. So a long job delays neither the records behind it nor
+other partitions, and is not started again by the next owner. The worker stays in its group and
+takes part in further rebalances, which may let it keep the partition after all.
+
+With the consumer protocol (KIP-848), the next owners get no partition until this member has given
+up all that move. So it serves them all until the last of them can be closed.
+"""
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from ....protocol.topic_partition import TopicPartition
+from .ledger import OffsetWork, WorkLedger
+
+
+@dataclass(slots=True)
+class _Wait:
+    works: set[OffsetWork]
+    deadline_s: float
+
+
+class Handovers:
+    """The partitions that one worker has to hand over."""
+
+    def __init__(self, ledger: WorkLedger, timeout_s: float, *, together: bool = False) -> None:
+        """Start without such partitions; `together` is for the consumer protocol."""
+        self.closed: set[TopicPartition] = set()
+        """The worker must start no records of these."""
+        self.ready: set[TopicPartition] = set()
+        """Those of them that wait for no handler."""
+        self._ledger = ledger
+        self._timeout_s = timeout_s
+        self._together = together
+        self._waits: dict[TopicPartition, _Wait] = {}
+
+    def update(self, leaving: Collection[TopicPartition], now_s: float) -> None:
+        """Set `closed` and `ready`, given the partitions that the group wants back."""
+        self.forget(self._waits.keys() - set(leaving))
+        self.ready.clear()
+        running = {
+            name: {work for work in self._ledger.unfinished([name]) if work.is_running}
+            for name in leaving
+        }
+        waiting: set[TopicPartition] = set()
+        for name in leaving:
+            wait = self._waits.setdefault(name, _Wait(running[name], now_s + self._timeout_s))
+            wait.works &= running[name]
+            if wait.works and now_s < wait.deadline_s:
+                waiting.add(name)
+        if self._together and not waiting <= self.closed:
+            return
+        for name in running.keys() - waiting:
+            if name not in self.closed:
+                self.closed.add(name)
+                works = running[name] - self._waits[name].works
+                self._waits[name] = _Wait(works, now_s + self._timeout_s)
+                if works:
+                    continue
+            self.ready.add(name)
+
+    def forget(self, names: Collection[TopicPartition]) -> None:
+        """Remove partitions that are given up, or stay."""
+        for name in names:
+            self._waits.pop(name, None)
+        self.closed.difference_update(names)
+        self.ready.difference_update(names)

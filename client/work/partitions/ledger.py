@@ -1,0 +1,401 @@
+"""Decides which records a worker processes next, and which offsets it can commit. PURE.
+
+    admit ──> waiting ──> ready ──take──> running ──done──>  removed; the next of its lane is ready
+                            ^                │
+                            └──── due ── backing off  <──retry
+
+A *lane* is a sequence of records that have to be processed in order: those with the same key in one
+partition or, with `by_partition`, all records of a partition. The first record of a lane is ready,
+running or backing off; the others wait for it. A record without a key has no lane, and without
+`is_ordered` none has one.
+
+    offset       10   11   12   13   14   15
+                done  run done wait done  (not admitted yet)
+                       └─ committable: 11, the first unfinished one
+
+Invariants:
+- At most one record of a lane runs, and the records of a lane finish in the order of their offsets.
+- `committable` is never above a record that was admitted and is not done.
+- At most `slots` records run at the same time; at most `max_in_flight` are admitted and unfinished.
+
+When a partition is revoked or lost, its running records keep their slots and lanes until they
+finish. So two records with the same key never run at once, even if the partition returns. But they
+no longer affect the offsets, unless they are admitted again while they still run.
+
+Records beyond `committable` that are done are skipped when they are read again, by this worker
+after `hand_back` or by the next one after a commit (work/finished). A seek back undoes that.
+"""
+
+from collections import deque
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from ....protocol.topic_partition import TopicPartition
+from ...record import ConsumerRecord, ProducerRecord
+from ..queue import Work, WorkQueue
+from .finished import NO_TOPIC_ID, Finished, ReadRecords
+
+MAX_UNCOMMITTED: Final = 10_000
+"""The worker takes no more records of a partition that is this far ahead of its oldest unfinished
+one. A commit may be unable to store that the records in between are done."""
+MAX_OUTPUTS: Final = 100_000
+"""Nor of a partition with this many outputs that wait for a commit, which may be slow or fail."""
+
+
+class PartitionWork:
+    """The unfinished records of one partition."""
+
+    __slots__ = (
+        "committed",
+        "committed_finished",
+        "name",
+        "next_offset",
+        "outputs",
+        "read",
+        "start",
+        "unfinished",
+    )
+
+    def __init__(self, name: TopicPartition, offset: int, finished: Finished | None = None) -> None:
+        """Start without records; the first one will be that at `offset`."""
+        self.name = name
+        self.next_offset = offset
+        """The next record to admit. Every record below is done or in `unfinished`."""
+        self.committed: int | None = None
+        """The last offset that this worker has committed; None before its first commit."""
+        self.committed_finished = finished
+        """The finished records in the last commit, which may be that of an earlier worker."""
+        self.start = offset
+        self.read = ReadRecords(finished)
+        self.unfinished: dict[int, OffsetWork] = {}
+        self.outputs: dict[int, Output] = {}
+        """With `exactly_once`: what to write when each of these offsets is committed."""
+
+    @property
+    def committable(self) -> int:
+        """Return the offset of the first record that is not done, including those handed back."""
+        return min(self.next_offset, min(self.unfinished, default=self.next_offset))
+
+    @property
+    def finished(self) -> Finished | None:
+        """Return the records beyond `committable` that are done; None if there are none."""
+        return self.read.finished(self.committable, self.unfinished)
+
+    @property
+    def uncommitted(self) -> int:
+        """Return how many offsets are done, but not according to the last commit."""
+        now, then = self.finished, self.committed_finished
+        passed = self.committable - (self.start if self.committed is None else self.committed)
+        return max(passed + (now.size if now else 0) - (then.size if then else 0), 0)
+
+
+class OffsetWork(Work):
+    """An admitted record of a partition."""
+
+    __slots__ = ("lane", "partition", "topic_id")
+
+    def __init__(
+        self, record: ConsumerRecord, partition: PartitionWork, lane: Any, now_s: float
+    ) -> None:
+        """`now_s` is the time at which the record was admitted."""
+        super().__init__(record, now_s)
+        self.partition = partition
+        self.topic_id = partition.read.topic_id
+        self.lane = lane
+
+    def is_for(self, record: ConsumerRecord, topic_id: bytes) -> bool:
+        """Return whether the record at this offset is the same, and not one that replaced it."""
+        own = self.record.leader_epoch, self.record.timestamp, self.topic_id
+        return own == (record.leader_epoch, record.timestamp, topic_id)
+
+
+class Output(NamedTuple):
+    """With `exactly_once`: the records to write for a finished record."""
+
+    work: OffsetWork
+    records: list[ProducerRecord]
+    is_dead_letter: bool = False
+
+
+class WorkLedger(WorkQueue[OffsetWork]):
+    """The records in work of a worker that reads partitions."""
+
+    def __init__(
+        self,
+        slots: int,
+        max_in_flight: int,
+        *,
+        by_partition: bool = False,
+        is_ordered: bool = True,
+        skips_finished: bool = True,
+    ) -> None:
+        """Start without records. With `exactly_once`, only a committed offset finishes a record."""
+        super().__init__(slots, max_in_flight)
+        self.share = self.portion = 1
+        """How many records of a partition may be in work, and how many to take at least at once."""
+        self.partitions: dict[TopicPartition, PartitionWork] = {}
+        self._by_partition = by_partition
+        self._is_ordered = is_ordered
+        self._skips_finished = skips_finished
+        self._orphans: dict[tuple[TopicPartition, int], OffsetWork] = {}
+        """The running records of partitions that were revoked or lost, by their offset."""
+        self._first: dict[Any, OffsetWork] = {}
+        """The first record of each lane, which may belong to a partition that was lost."""
+        self._waiting: dict[Any, deque[OffsetWork]] = {}
+        """The other records of each lane that has any."""
+
+    def open(self, name: TopicPartition, offset: int, finished: Finished | None = None) -> None:
+        """Add a partition without records, so that the offset where it starts is committed.
+
+        Without a committed offset, the next worker would apply auto_offset_reset again, and with
+        "latest" skip the records that arrive in between. `finished` is from the commit there.
+        """
+        if name not in self.partitions:
+            kept = finished if self._skips_finished else None
+            self.partitions[name] = PartitionWork(name, offset, kept)
+
+    def advance(self, name: TopicPartition, position: int) -> None:
+        """Let commits include the offsets without records below the consumer's position.
+
+        A transaction marker has such an offset. When retention has deleted it, a worker that starts
+        there would apply auto_offset_reset. All records below the position must have been admitted.
+        """
+        self.open(name, position)
+        partition = self.partitions[name]
+        partition.next_offset = max(partition.next_offset, position)
+
+    def admit(
+        self,
+        name: TopicPartition,
+        records: Sequence[ConsumerRecord],
+        now_s: float,
+        topic_id: bytes = NO_TOPIC_ID,
+    ) -> None:
+        """Add records of one partition, in ascending order; skip those that are done or in work."""
+        if not records:
+            return
+        self.open(name, records[0].offset)
+        partition = self.partitions[name]
+        if records[0].offset < partition.next_offset or not self._skips_finished:
+            partition.read.forget_from(records[0].offset)  # after a seek back or a truncation
+        partition.next_offset = records[0].offset
+        unfinished, orphans = partition.unfinished, self._orphans
+        try:
+            for record in partition.read.read(records, topic_id):
+                offset = record.offset
+                key = record.key if self._is_ordered else None
+                lane = name if self._by_partition else _lane(name, key)
+                if (orphans or offset in unfinished) and self._continues(partition, record, lane):
+                    continue
+                work = unfinished[offset] = OffsetWork(record, partition, lane, now_s)
+                self.in_flight += 1
+                self._enqueue(work)
+        except BaseException:  # from a signal handler: the remaining records are not finished
+            partition.read.forget_from(partition.next_offset)
+            raise
+        partition.next_offset = records[-1].offset + 1
+
+    def done(self, work: OffsetWork) -> None:
+        """Remove a finished record; the next one of its lane becomes ready."""
+        self.running.discard(work)
+        del work.partition.unfinished[work.record.offset]
+        self.in_flight -= 1
+        if self._orphans and self._orphans.get(place := _place(work)) is work:
+            del self._orphans[place]
+        lane = work.lane
+        waiting = self._waiting.get(lane)
+        if waiting is not None:
+            self._first[lane] = waiting.popleft()
+            self._ready.append(self._first[lane])
+            if not waiting:
+                del self._waiting[lane]
+        elif lane is not None:
+            del self._first[lane]
+
+    def committable(self) -> dict[TopicPartition, int]:
+        """Return the offsets to commit, for partitions where they have changed."""
+        return {
+            partition.name: offset
+            for partition in self.partitions.values()
+            if (offset := partition.committable) != partition.committed
+        }
+
+    def changed(self) -> dict[TopicPartition, int]:
+        """Like `committable`, but also for partitions where only the finished records differ."""
+        return self.committable() | {
+            name: partition.committable
+            for name, partition in self.partitions.items()
+            if partition.finished != partition.committed_finished
+        }
+
+    def committed_positions(
+        self, positions: Mapping[TopicPartition, int]
+    ) -> dict[TopicPartition, int]:
+        """Return those of the consumer's positions that this worker has committed."""
+        return {
+            name: position
+            for name, position in positions.items()
+            if (partition := self.partitions.get(name)) is not None
+            and partition.committed == partition.committable == position
+        }
+
+    def committed(
+        self,
+        offsets: dict[TopicPartition, int],
+        finished: Mapping[TopicPartition, Finished | None] | None = None,
+    ) -> None:
+        """Note that these offsets were committed, with these finished records."""
+        for name, offset in offsets.items():
+            partition = self.partitions.get(name)
+            if partition is not None:
+                partition.committed = offset
+                partition.committed_finished = finished.get(name) if finished else None
+                partition.read.forget_below(min(offset, partition.committable))
+                for done in [each for each in partition.outputs if each < offset]:
+                    del partition.outputs[done]
+
+    def keep(self, work: OffsetWork, records: list[ProducerRecord], is_dead_letter: bool) -> Output:
+        """Keep the output of a record for the next commit; it replaces that of an earlier call."""
+        output = work.partition.outputs[work.record.offset] = Output(work, records, is_dead_letter)
+        return output
+
+    def outputs(self, offsets: dict[TopicPartition, int]) -> list[Output]:
+        """Return the outputs to write before these offsets are committed, in order."""
+        return [
+            output
+            for name, end_offset in offsets.items()
+            for offset, output in sorted(self.partitions[name].outputs.items())
+            if offset < end_offset and output.records
+        ]
+
+    def limits(self, assigned: Collection[TopicPartition]) -> dict[TopicPartition, int]:
+        """Return how many records to take of each partition now.
+
+        Each partition has an equal share of `max_in_flight`, so that one with a slow key does not
+        block the others; but a single busy one may occupy all slots. It gets no records before a
+        quarter of its share is free, because a poll for a few records costs as much as for many.
+        """
+        equal_share = self.max_in_flight // max(len(assigned), 1)
+        self.share = max(equal_share, min(self.slots, self.max_in_flight))
+        self.portion = max(self.share // 4, 1)
+        if self.room < self.portion:
+            return dict.fromkeys(assigned, 0)
+        limits = dict.fromkeys(assigned, self.share)
+        for name in limits.keys() & self.partitions.keys():
+            partition = self.partitions[name]
+            free = self.share - len(partition.unfinished)
+            is_far_ahead = partition.next_offset - partition.committable >= MAX_UNCOMMITTED
+            is_full = free < self.portion or len(partition.outputs) >= MAX_OUTPUTS
+            limits[name] = 0 if is_full or is_far_ahead else free
+        return limits
+
+    def makes_room(self, work: OffsetWork) -> bool:
+        """Return whether the end of this record has made room for the next `portion`."""
+        unfinished = len(work.partition.unfinished)
+        return self.room == self.portion or unfinished == self.share - self.portion
+
+    def hand_back(self, names: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
+        """Remove the waiting records of these partitions, which have to be read again.
+
+        Returns the offset at which the consumer has to continue, for each one that had any.
+        """
+        partitions = [self.partitions[name] for name in names if name in self.partitions]
+        back = [
+            work
+            for partition in partitions
+            for work in partition.unfinished.values()
+            if not work.is_running
+        ]
+        for work in back:
+            work.partition.next_offset = min(work.partition.next_offset, work.record.offset)
+            work.partition.read.repeat(work.record.offset)
+        self._remove(back)
+        return {work.partition.name: work.partition.next_offset for work in back}
+
+    def forget(self, names: Collection[TopicPartition]) -> None:
+        """Remove partitions that were revoked or lost."""
+        self.hand_back(names)
+        for name in names:
+            if (partition := self.partitions.pop(name, None)) is not None:
+                self._orphans |= {_place(work): work for work in partition.unfinished.values()}
+
+    def owns(self, work: OffsetWork) -> bool:
+        """Return whether the worker still has the partition of this record."""
+        return self.partitions.get(work.partition.name) is work.partition
+
+    def unfinished(self, names: Iterable[TopicPartition]) -> list[OffsetWork]:
+        """Return the records of these partitions that are not done."""
+        return [
+            work
+            for name in names
+            if name in self.partitions
+            for work in self.partitions[name].unfinished.values()
+        ]
+
+    def uncommitted(self, names: Iterable[TopicPartition]) -> int:
+        """Return how many offsets of these partitions are done, but not according to a commit."""
+        return sum(self.partitions[name].uncommitted for name in names if name in self.partitions)
+
+    def _continues(self, partition: PartitionWork, record: ConsumerRecord, lane: Any) -> bool:
+        """Return whether this record is in work already, perhaps since an earlier assignment."""
+        topic_id, place = partition.read.topic_id, (partition.name, record.offset)
+        if (work := partition.unfinished.get(record.offset)) is not None:
+            if work.is_for(record, topic_id):
+                return True
+            if work.is_running:
+                _move(work, PartitionWork(*place))
+            else:
+                self._remove([work])
+        orphan = self._orphans.get(place)
+        # If earlier records of its lane have to run again, it has to run again after them.
+        if orphan is None or not orphan.is_for(record, topic_id) or lane in self._waiting:
+            return False
+        _move(self._orphans.pop(place), partition)
+        return True
+
+    def _remove(self, works: Collection[OffsetWork]) -> None:
+        """Remove records that are not running."""
+        gone = set(works)
+        for work in gone:
+            del work.partition.unfinished[work.record.offset]
+        self._unqueue(gone)
+        for lane in {work.lane for work in gone} - {None}:
+            if self._first[lane] in gone:
+                del self._first[lane]
+            for work in self._waiting.pop(lane, ()):
+                if work not in gone:
+                    self._enqueue(work)
+
+    def _enqueue(self, work: OffsetWork) -> None:
+        """Queue a record behind the others of its lane, or make it ready if there are none."""
+        lane = work.lane
+        if lane is not None:
+            if lane in self._first:
+                waiting = self._waiting.get(lane)
+                if waiting is None:
+                    waiting = self._waiting[lane] = deque()
+                waiting.append(work)
+                return
+            self._first[lane] = work
+        self._ready.append(work)
+
+
+def _place(work: OffsetWork) -> tuple[TopicPartition, int]:
+    return work.partition.name, work.record.offset
+
+
+def _move(work: OffsetWork, partition: PartitionWork) -> None:
+    """Let the end of a running record count for another assignment of its partition."""
+    partition.unfinished[work.record.offset] = work.partition.unfinished.pop(work.record.offset)
+    work.partition = partition
+
+
+def _lane(name: TopicPartition, key: Any) -> Any:
+    """Return the lane of a record; None without a key. A deserialized key may be unhashable."""
+    if key is None:
+        return None
+    try:
+        hash(key)
+    except Exception:  # noqa: BLE001 - not only TypeError: a memoryview raises ValueError
+        key = repr(key)
+    return name, key

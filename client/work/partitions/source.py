@@ -1,0 +1,302 @@
+"""A worker's source of records in a consumer group: it owns partitions, and commits offsets.
+
+Guarantees: records with the same key are handled in the order of their partition, and the committed
+offset never passes an unfinished record (work/ledger). With `exactly_once`, the records that the
+handler returns are written once (work/transactions).
+
+`turn` polls the consumer often enough for the group to keep this member. With `max_in_flight`
+records in work, the worker takes no more records, and the limits of the consumer then stop its
+fetches.
+
+When a partition is revoked, the worker starts none of its waiting records; the next owner reads
+them. It waits up to `stop_timeout_s` for running handlers, commits the finished records and gives
+up the partition. When a partition is lost, the worker commits nothing, because another member may
+already handle its records. In a cooperative group, the worker puts off a revocation while it waits
+for the handlers, and serves all its partitions meanwhile (work/handovers).
+
+The worker stops in the same way. A commit that is missing loses nothing: the next worker handles
+the records again.
+"""
+
+import asyncio
+import contextlib
+import sys
+from collections.abc import Awaitable, Callable, Collection
+
+from ....protocol.topic_partition import TopicPartition
+from ...consume.session import RebalanceListener
+from ...consumer import Consumer
+from ..dispatcher import LAST_COMMIT_S, TURN_MS, Dispatcher, WorkSettings, add_note, log
+from ..real_time import monotonic_s
+from ..results import WorkCommits
+from ..runners import Inline, ahead_of, slots_of
+from .finished import decode
+from .handovers import Handovers
+from .ledger import OffsetWork, Output, WorkLedger
+from .transactions import WorkTransactions
+
+
+class PartitionSource:
+    """The records of the partitions that a `Consumer` is assigned."""
+
+    def __init__(self, consumer: Consumer, settings: WorkSettings) -> None:
+        """Take over the commits of a consumer that is not started; raises ValueError."""
+        if settings.isolation_level not in (None, consumer.isolation_level):
+            raise ValueError(f'give isolation_level="{settings.isolation_level}" to the Consumer')
+        concurrency, is_ordered = settings.concurrency, settings.order_by_key is not False
+        self._ledger = ledger = WorkLedger(
+            slots_of(concurrency) + ahead_of(concurrency),
+            settings.max_in_flight,
+            by_partition=is_ordered and isinstance(concurrency, Inline),
+            is_ordered=is_ordered,
+            skips_finished=not settings.exactly_once,
+        )
+        keep = ledger.keep if settings.exactly_once else None
+        self.dispatcher: Dispatcher[OffsetWork] = Dispatcher(
+            settings, consumer, ledger, self._ended, keep
+        )
+        self._consumer = consumer
+        self._stop_timeout_s = settings.stop_timeout_s
+        self._commit_interval_s = settings.commit_interval_s
+        together = consumer.group_protocol == "consumer"
+        self._handovers = Handovers(ledger, settings.stop_timeout_s, together=together)
+        self._commits = self._new_commits(settings)
+        self._commit_at_s = 0.0
+        self._hand_over_at_s = 0.0
+        self._commit_deadline_s = 0.0
+        """Until when to wait for the last commit, in the time of the event loop."""
+        self._is_turn_complete = True
+        self._is_rebalancing = False
+        """Whether partitions were given up that the consumer still has."""
+        listener = _Listener(self._release, self._end_rebalance)
+        hold_ms = int(min(2 * settings.stop_timeout_s * 1000, sys.maxsize))  # It waits twice.
+        consumer.hand_over(listener, holds_partitions=True, hold_ms=hold_ms)
+
+    def _new_commits(self, settings: WorkSettings) -> WorkCommits:
+        if not settings.exactly_once:
+            return WorkCommits(self._consumer, self._ledger, self.dispatcher.stop_with)
+        _require_committed(self._consumer)
+        return WorkTransactions(
+            self._consumer,
+            self._ledger,
+            self.dispatcher.stop_with,
+            self._unwritable,
+            settings.producer,
+            settings.random,
+            self.dispatcher.dead_letter_topic,
+        )
+
+    async def start(self) -> None:
+        """Start the consumer, and with `exactly_once` the producer."""
+        await self._commits.start()
+        await self._consumer.start()
+
+    async def close(self) -> None:
+        """Close the commits and the consumer, even if one of them fails."""
+        async with contextlib.AsyncExitStack() as steps:  # They run from the last to the first.
+            steps.push_async_callback(self._close_consumer)
+            steps.push_async_callback(self._commits.close)
+            async with self.dispatcher.waits.until(self._commit_deadline_s):
+                await self._commits.wait()  # A cancelled `run` may have left its last commit.
+
+    async def _close_consumer(self) -> None:
+        # After another start, the worker handles the unfinished records again.
+        names = tuple(self._ledger.partitions)
+        self._hand_back(names)
+        self._ledger.forget(names)
+        self._handovers.update((), monotonic_s())
+        if names:
+            self.dispatcher.news.fire()  # A rebalance may still wait for their handlers.
+        async with self.dispatcher.waits.until():
+            await self._consumer.close()
+
+    async def turn(self) -> None:
+        """Poll the consumer, which also keeps the membership alive, and take a few records."""
+        now_s, ledger = monotonic_s(), self._ledger
+        if now_s >= self._commit_at_s:
+            self._note_positions(ledger.advance)
+            self._commit_if_due(now_s)
+        if now_s >= self._hand_over_at_s:
+            self._hand_over(now_s)
+            self._hand_over_at_s = now_s + TURN_MS / 1000
+        self._limit_consumer()
+        self._is_turn_complete = False
+        batches = await self._consumer.getmany(TURN_MS, ledger.room)
+        now_s = monotonic_s()
+        for name, records in batches.items():
+            self._open(name, records[0].offset)
+            ledger.admit(name, records, now_s, self._consumer.topic_id(name.topic))
+        self._is_turn_complete = True
+        self.dispatcher.dispatch()
+
+    async def end_run(self) -> None:
+        """Wait for all running handlers, then commit the finished records."""
+        if self._is_turn_complete:
+            self._note_positions(self._ledger.advance)
+        names = self._consumer.assignment() | self._ledger.partitions.keys()
+        loop = asyncio.get_running_loop()
+        deadline_s = loop.time() + self._stop_timeout_s
+        try:
+            await self._drain(names)
+        finally:  # also if `run` is cancelled while it waits
+            self._commit_deadline_s = max(deadline_s, loop.time() + LAST_COMMIT_S)
+            has_ended = False
+            async with self.dispatcher.waits.until(self._commit_deadline_s):
+                await self._commits.finish(names)
+                has_ended = True
+            if not has_ended:
+                log.warning("the cluster did not confirm the last commit in time (stop_timeout_s)")
+            self._warn_about_repeats(names)
+
+    def _commit_if_due(self, now_s: float) -> None:
+        if now_s >= self._commit_at_s:
+            self._commits.begin()
+            self._commit_at_s = now_s + self._commit_interval_s
+
+    def _note_positions(self, note: Callable[[TopicPartition, int], None]) -> None:
+        """Pass the consumer's positions to `open` or `advance` of the ledger.
+
+        `advance` may follow only a complete turn. If an exception such as SystemExit ends a turn,
+        the consumer may have passed records that the ledger did not get.
+        """
+        if not self._is_rebalancing:
+            for name, position in self._consumer.positions().items():
+                self._open(name, position)
+                note(name, position)
+
+    def _open(self, name: TopicPartition, offset: int) -> None:
+        """Add a partition to the ledger, with the records that its last owner has finished."""
+        if name in self._ledger.partitions:
+            return
+        group_id, commit = self._consumer.group_id, self._consumer.start_of(name)
+        if group_id is None or commit is None:
+            self._ledger.open(name, offset)
+        else:
+            self._ledger.open(name, commit.offset, decode(commit, group_id, name.partition))
+
+    def _limit_consumer(self) -> None:
+        """Let the consumer return as many records of each partition as the ledger has room for."""
+        limits = self._ledger.limits(self._consumer.assignment())
+        self._consumer.limit(limits | dict.fromkeys(self._handovers.closed & limits.keys(), 0))
+
+    def _ended(self, work: OffsetWork) -> None:
+        if self._ledger.makes_room(work):
+            self._limit_consumer()
+
+    def _hand_over(self, now_s: float) -> None:
+        """Take the next steps for the partitions that a cooperative group wants back."""
+        handovers = self._handovers
+        if self._is_rebalancing:
+            return
+        handovers.update(self._consumer.leaving(), now_s)
+        if handovers.closed:
+            self._take_back(handovers.closed)
+        if handovers.ready:
+            self._consumer.release(handovers.ready)
+
+    def _unwritable(self, output: Output, error: Exception) -> Output | None:
+        """Return the dead letter for an output that cannot be written, or stop the worker.
+
+        The handler is not called again, because later records with its key may be done already.
+        """
+        work = output.work
+        letter = None if output.is_dead_letter else self.dispatcher.letter_of(work, error)
+        if letter is None:
+            what = "dead letter" if output.is_dead_letter else "output"
+            add_note(error, f"the worker stopped at {work}: its {what} cannot be written")
+            self.dispatcher.stop_with(error)
+            return None
+        self.dispatcher.statistics.done -= 1
+        self.dispatcher.count_dead_letter(work, error)
+        return self._ledger.keep(work, [letter], is_dead_letter=True)
+
+    def _take_back(self, names: Collection[TopicPartition]) -> None:
+        """Start no more records of these partitions; continue with the others."""
+        self.dispatcher.empty_runner()
+        self._hand_back(names)
+        self.dispatcher.dispatch()
+
+    def _hand_back(self, names: Collection[TopicPartition]) -> None:
+        """Remove the waiting records of these partitions, and let the consumer read them again."""
+        assigned = self._consumer.assignment()
+        for name, offset in self._ledger.hand_back(names).items():
+            if name in assigned:
+                self._consumer.seek(name, offset)
+        self.dispatcher.count_in_flight()
+
+    async def _drain(self, names: Collection[TopicPartition]) -> None:
+        """Start no more records of these partitions, and wait for their running handlers."""
+        ledger = self._ledger
+        self._note_positions(ledger.open)
+        self._take_back(names)
+        loop = asyncio.get_running_loop()
+        async with self.dispatcher.waits.until(loop.time() + self._stop_timeout_s):
+            while ledger.unfinished(names):
+                await self.dispatcher.news.wait(int(loop.time() * 1000) + TURN_MS)
+                self._hand_back(names)  # without retrying those that have failed
+                self._commit_if_due(monotonic_s())  # The process may be killed during a long wait.
+        if left := ledger.unfinished(names):
+            text = "handlers did not finish %d records within %s s (stop_timeout_s)"
+            log.warning(text, len(left), self._stop_timeout_s)
+
+    async def _release(self, names: Collection[TopicPartition], is_lost: bool) -> None:
+        """Give up partitions that another member gets, or already has if `is_lost`."""
+        if (
+            is_lost or self.dispatcher.idle.is_set()
+        ):  # Between two runs, there is nothing to wait for.
+            self._take_back(names)
+            await self._commits.finish(())
+        else:
+            self._take_back(names)
+            await self._drain(set(names) - self._handovers.ready)  # These have had their time.
+            await self._commits.finish(names)
+        self._warn_about_repeats(names)
+        self._ledger.forget(names)
+        self._handovers.forget(names)
+        self._is_rebalancing = True
+
+    def _warn_about_repeats(self, names: Collection[TopicPartition]) -> None:
+        """Log what the next owner of these partitions handles again: all but committed records."""
+        running = self._ledger.unfinished(names)
+        finished = self._ledger.uncommitted(names) if self._consumer.group_id else 0
+        if running or finished:
+            log.warning(
+                "records that may be handled again: %d still running%s, and up to %d finished but "
+                "not committed",
+                len(running),
+                f" (the first is {running[0]})" if running else "",
+                finished,
+            )
+
+    def _end_rebalance(self) -> None:
+        self._is_rebalancing = False
+        self._limit_consumer()
+
+
+def _require_committed(consumer: Consumer) -> None:
+    """Raise ValueError for a consumer whose records or offsets cannot be part of a transaction."""
+    if consumer.group_id is None:
+        raise ValueError("exactly_once needs a consumer with a group_id, to commit its offsets")
+    if consumer.isolation_level != "read_committed":
+        raise ValueError('exactly_once needs a consumer with isolation_level="read_committed"')
+
+
+class _Listener(RebalanceListener):
+    """Tells the worker about revoked and lost partitions, and the end of each rebalance."""
+
+    def __init__(
+        self,
+        release: Callable[[set[TopicPartition], bool], Awaitable[None]],
+        end: Callable[[], None],
+    ) -> None:
+        self._release = release
+        self._end = end
+
+    async def on_partitions_revoked(self, revoked: set[TopicPartition]) -> None:
+        await self._release(revoked, False)
+
+    async def on_partitions_lost(self, lost: set[TopicPartition]) -> None:
+        await self._release(lost, True)
+
+    async def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
+        self._end()

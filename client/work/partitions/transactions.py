@@ -1,0 +1,249 @@
+"""Exactly-once processing: the handlers' output and the offsets of a worker commit together.
+
+    finished records ──> one transaction: their output, then the offsets ──> committed, or aborted
+
+An offset is committed only when all records below it are done, so the output of a later record
+waits in the ledger until then. If a transaction is aborted, the same output is written again in the
+next one, also by the next `run`, without another call of the handlers.
+
+Some output can never be written: it is too large, has a wrong type, or names no existing topic. An
+error from a broker does not tell which one it is, because it fails a whole batch. So the worker
+splits the outputs in two parts, commits each, and splits again what fails, until it has found the
+output. That one goes to `on_unwritable`.
+
+When the consumer has lost its partitions, brokers refuse its offsets by their generation (KIP-447),
+and the transaction is aborted: the next owner handles these records.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable
+from random import Random
+from typing import Final
+
+from ....protocol.compression import CompressionType, compress
+from ....protocol.errors import ErrorCode, KafkaError
+from ....protocol.topic_partition import TopicPartition
+from ...admin import AdminClient
+from ...administration.configs import ConfigResource
+from ...consumer import Consumer
+from ...errors import KafkaTimeout, ProducerFenced
+from ...produce.delivery import Delivery
+from ...produce.sender import MAX_SHARED_REQUEST_BYTES
+from ...producer import Producer
+from ...record import ProducerRecord
+from ..dead_letters.topic import MAX_RECORD_BYTES, DeadLetterSetup
+from ..results import ABORT_S, COMPRESSION, WorkCommits
+from .ledger import Output, WorkLedger
+
+log = logging.getLogger(__name__)
+
+TRANSACTION_TIMEOUT_MS: Final = 10_000
+"""After a crash, readers of committed records wait this long (the value of Kafka Streams)."""
+_PRODUCER_ENDED: Final = frozenset(
+    {ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_ID_MAPPING, ErrorCode.INVALID_TXN_STATE}
+)
+"""No other worker has the id of the worker's own producer. So the cluster has aborted a slow
+transaction, or has deleted the id after a long time without transactions."""
+_OUTPUT_REFUSED: Final = frozenset(
+    {
+        ErrorCode.INVALID_RECORD,
+        ErrorCode.INVALID_TIMESTAMP,
+        ErrorCode.INVALID_TOPIC_EXCEPTION,
+        ErrorCode.MESSAGE_TOO_LARGE,
+        ErrorCode.POLICY_VIOLATION,
+        ErrorCode.RECORD_LIST_TOO_LARGE,
+        ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+        ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT,
+    }
+)
+"""The errors that are due to a record or its topic, not to the state of cluster or producer."""
+
+
+class _Unwritable(Exception):
+    """An output of the transaction cannot be written."""
+
+    def __init__(self, reason: Exception, split: int) -> None:
+        self.reason = reason
+        self.split = split
+        """How many of the outputs to try on their own next; 0 if the first one is the cause."""
+
+
+class WorkTransactions(WorkCommits):
+    """Commits the offsets of one worker, and the output of its handlers, in transactions."""
+
+    def __init__(
+        self,
+        consumer: Consumer,
+        ledger: WorkLedger,
+        on_refused: Callable[[BaseException], None],
+        on_unwritable: Callable[[Output, Exception], Output | None],
+        producer: Producer | None,
+        random: Random,
+        dead_letter_topic: DeadLetterSetup | None = None,
+    ) -> None:
+        """Write with `producer`, which has a transactional id; with None, create one.
+
+        `on_unwritable` gets an output and its error. It returns the output to write instead, or
+        None to end the commit there.
+        """
+        super().__init__(consumer, ledger, on_refused)
+        self._on_unwritable = on_unwritable
+        self._is_own = producer is None
+        self._random = random
+        self._dead_letter_topic = dead_letter_topic
+        self._producer = producer or self._new_producer()
+        self._in_doubt: dict[TopicPartition, int] | None = None
+        """The offsets of a transaction that may or may not be committed."""
+
+    async def start(self) -> None:
+        """Start the producer, unless it is the user's."""
+        await super().start()
+        if self._is_own:
+            self._in_doubt = None  # The start completes or aborts an earlier transaction.
+            await self._producer.start()
+
+    async def close(self) -> None:
+        """Cancel all commits, and close the producer unless it is the user's."""
+        try:
+            await super().close()
+        finally:
+            if self._is_own:
+                await self._producer.close(ABORT_S)
+
+    def _end_background(self) -> None:
+        """Let it finish: otherwise its output would have to be written again."""
+
+    def _changed(self) -> dict[TopicPartition, int]:
+        """A record beyond the committed offset is not finished: its output is not written yet."""
+        return self._ledger.committable()
+
+    def _new_producer(self) -> Producer:
+        return Producer(
+            bootstrap_servers=self._consumer.known_servers(),
+            connector=self._consumer.connector,
+            transactional_id=f"{self._consumer.group_id}-{self._random.getrandbits(64):016x}",
+            transaction_timeout_ms=TRANSACTION_TIMEOUT_MS,
+            compression_type=COMPRESSION,
+            max_request_bytes=MAX_RECORD_BYTES,
+        )
+
+    async def _commit(self, offsets: dict[TopicPartition, int]) -> None:
+        try:
+            try:
+                await self._try_to_commit(offsets)
+            except KafkaError as error:
+                if error.code not in _PRODUCER_ENDED or not (self._is_own or error.retriable):
+                    raise
+                log.warning("the worker commits again after this error: %s", error)
+                if not error.retriable:  # After a timeout, the producer can usually continue.
+                    await self._producer.close(ABORT_S)
+                    self._producer = self._new_producer()
+                await self._try_to_commit(offsets)
+        except KafkaError as error:
+            self._failed(error)
+
+    async def _try_to_commit(self, offsets: dict[TopicPartition, int]) -> None:
+        if self._is_own:
+            await self._producer.start()  # A new producer may not be running yet.
+        if self._in_doubt is not None:
+            try:
+                await self._end(self._in_doubt)
+            except ProducerFenced:  # It has timed out, unless the abort raises this too.
+                await self._producer.abort_transaction()
+        if offsets:
+            await self._write(offsets)
+
+    async def _write(self, offsets: dict[TopicPartition, int]) -> None:
+        """Commit the offsets with their output: in one transaction, unless an output fails."""
+        parts = [self._ledger.outputs(offsets)]  # The last one is next.
+        while parts:
+            outputs = parts.pop()
+            if self._dead_letter_topic and any(each.is_dead_letter for each in outputs):
+                await self._dead_letter_topic.prepare()
+            try:
+                await self._transact(outputs, _offsets_after(outputs) if parts else offsets)
+            except _Unwritable as failure:
+                if failure.split:
+                    parts += outputs[failure.split :], outputs[: failure.split]
+                elif (letter := self._on_unwritable(outputs[0], failure.reason)) is not None:
+                    parts.append([letter, *outputs[1:]])
+                else:
+                    return
+
+    async def _transact(self, outputs: list[Output], offsets: dict[TopicPartition, int]) -> None:
+        producer = self._producer
+        async with producer.transaction():
+            if outputs:
+                await self._send(outputs)
+            member = self._consumer.group_metadata()
+            await producer.send_offsets_to_transaction(offsets, member)
+            await self._end(offsets)
+
+    async def _send(self, outputs: list[Output]) -> None:
+        """Wait until the outputs are written; raises _Unwritable, or another KafkaError."""
+        deliveries: list[Delivery] = []
+        split = 0
+        try:
+            for output in outputs:
+                for record in output.records:
+                    if self._is_own and _is_huge(record):
+                        await self._require_fitting(record)
+                    deliveries.append(await self._producer.send(*record))
+                split += 1
+            split //= 2
+            await self._producer.flush()
+            for delivery in deliveries:
+                delivery.result()
+        except Exception as error:  # A serializer may raise anything.
+            if isinstance(error, KafkaError) and error.code not in _OUTPUT_REFUSED:
+                raise
+            raise _Unwritable(error, split) from error
+
+    async def _require_fitting(self, record: ProducerRecord) -> None:
+        """Raise MessageTooLarge if the record exceeds the limit of its topic.
+
+        A broker does not refuse a request above its `socket.request.max.bytes`, but closes the
+        connection. This looks like an outage, and the worker would try again without end.
+        """
+        await self._producer.partitions_for(record.topic)  # This may create the topic.
+        topic = ConfigResource.topic(record.topic)
+        try:
+            async with AdminClient(
+                bootstrap_servers=self._consumer.known_servers(), connector=self._consumer.connector
+            ) as admin:
+                limit = (await admin.describe_configs([topic]))[topic]["max.message.bytes"].value
+        except KafkaError:  # It needs a permission that a producer may lack.
+            return
+        data = await asyncio.to_thread(compress, CompressionType[COMPRESSION], record.value)
+        if limit is not None and len(data) > int(limit):
+            raise KafkaError.of(
+                ErrorCode.MESSAGE_TOO_LARGE,
+                f"a value of {len(data)} bytes (compressed) exceeds max.message.bytes={limit} of "
+                f"topic {record.topic}: raise that option, or return smaller records",
+            )
+
+    async def _end(self, offsets: dict[TopicPartition, int]) -> None:
+        self._in_doubt = offsets  # also after a cancellation
+        try:
+            await self._producer.commit_transaction()
+        except KafkaTimeout:
+            raise
+        except KafkaError as error:
+            self._in_doubt = None
+            if error.code is ErrorCode.INVALID_TXN_STATE:  # The cluster has aborted it: too slow.
+                raise ProducerFenced(str(error)) from error
+            raise
+        self._in_doubt = None
+        self._ledger.committed(offsets)
+
+
+def _is_huge(record: ProducerRecord) -> bool:
+    """Return whether the request for this record may be larger than a broker accepts."""
+    return isinstance(record.value, bytes) and len(record.value) > MAX_SHARED_REQUEST_BYTES
+
+
+def _offsets_after(outputs: list[Output]) -> dict[TopicPartition, int]:
+    """Return the offsets that commit these outputs, which are in order, and no later ones."""
+    return {each.work.partition.name: each.work.record.offset + 1 for each in outputs}

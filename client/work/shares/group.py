@@ -1,0 +1,212 @@
+"""Configures a share group for a worker, so that the broker skips and drops no job.
+
+    share.auto.offset.reset     Kafka's default, latest, skips the jobs from before the first fetch
+    share.isolation.level       the broker filters aborted records, not the consumer
+    errors.deadletterqueue.*    without a topic, a record is dropped at the limit of deliveries
+
+The worker sets only those that the group does not have. It writes the dead letter of a record in
+its last delivery itself. The broker must write one if the worker dies in that delivery (KIP-1191),
+so the worker does not start on a cluster that cannot.
+"""
+
+import asyncio
+import contextlib
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from ....protocol.api.describe_configs import ConfigSource, DescribeConfigsResponse
+from ....protocol.errors import ErrorCode, KafkaError
+from ....transport.errors import UnsupportedByCluster
+from ...admin import AdminClient
+from ...administration import configs
+from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
+from ...network import requests
+from ...share_consumer import ShareConsumer
+from ..dead_letters.topic import DeadLetterSetup
+from ..dispatcher import log
+
+RESET: Final = "share.auto.offset.reset"
+ISOLATION: Final = "share.isolation.level"
+LIMIT: Final = "share.delivery.count.limit"
+RENEWAL: Final = "share.renew.acknowledge.enable"
+TOPIC: Final = "errors.deadletterqueue.topic.name"
+COPY: Final = "errors.deadletterqueue.copy.record.enable"
+TOPIC_ENABLED: Final = "errors.deadletterqueue.group.enable"
+PREFIX: Final = "errors.deadletterqueue.topic.name.prefix"
+DEFAULT_PREFIX: Final = "dlq."
+DEFAULT_LIMIT: Final = 5
+DEAD_LETTER_VERSION: Final = 2
+"""The level of share.version with KIP-1191."""
+BROKER_WAIT_S: Final = 5.0
+"""How long to wait for a certain broker. One that is down gets the configs before it leads."""
+
+Configs = Mapping[str, ConfigEntry]
+
+
+def default_dead_letter_topic(group_id: str) -> str:
+    """Return a name that the broker accepts for its own dead letters too."""
+    return DEFAULT_PREFIX + re.sub(r"[^a-zA-Z0-9._-]", "-", group_id)[:200]
+
+
+async def prepare_group(
+    consumer: ShareConsumer, dead_letter_topic: str, isolation_level: str | None
+) -> int:
+    """Set the group's configs, and return the delivery count at which to give up a record.
+
+    Raises KafkaError, also if jobs could be lost for lack of a feature or a permission.
+    """
+    async with _Setup(consumer) as setup:
+        setup.require_dead_letters()
+        found = await setup.describe_if_allowed(setup.group)
+        if _value(found, RENEWAL) == "false":
+            raise setup.conflict(RENEWAL, "false", "true")
+        if isolation_level is not None:
+            await setup.isolate(found, isolation_level)
+        await setup.start_at_earliest(found)
+        await setup.keep_given_up_records(found, dead_letter_topic)
+        await setup.wait_for_brokers(found)
+        return int(_value(found, LIMIT) or DEFAULT_LIMIT)
+
+
+class _Setup(AdminClient):
+    """An admin client for the configs of one share group."""
+
+    def __init__(self, consumer: ShareConsumer) -> None:
+        super().__init__(bootstrap_servers=consumer.known_servers(), connector=consumer.connector)
+        self.group = ConfigResource.group(consumer.group_id)
+        self._consumer = consumer
+        self._expected: set[str] = set()
+        """The configs that the group has, and that a broker must know before the first fetch."""
+
+    def require_dead_letters(self) -> None:
+        """Raise UnsupportedByCluster if the brokers would drop a record at the delivery limit."""
+        if (self._require_running().feature_level("share.version") or 0) < DEAD_LETTER_VERSION:
+            raise UnsupportedByCluster(
+                f"{self.group} could lose jobs, because the brokers write no dead letters: upgrade "
+                f"the feature share.version to {DEAD_LETTER_VERSION}, or use a consumer group"
+            )
+
+    async def describe_if_allowed(self, resource: ConfigResource) -> Configs:
+        """Return the configs of a resource; none without the permission."""
+        try:
+            return (await self.describe_configs([resource]))[resource]
+        except KafkaError as error:
+            if not _is_denied(error):
+                raise
+            return {}
+
+    async def isolate(self, found: Configs, level: str) -> None:
+        """Let the group have this isolation level, unless the user has chosen the other one."""
+        if _value(found, ISOLATION) == level:
+            return
+        if _is_set(found, ISOLATION):
+            raise self.conflict(ISOLATION, _value(found, ISOLATION), level)
+        if not await self._set_if_allowed(ISOLATION, level):
+            raise self._denied(f"cannot read with isolation level {level}", ISOLATION, level)
+
+    async def start_at_earliest(self, found: Configs) -> None:
+        """Let the group start at the oldest record of a partition, unless the user has chosen."""
+        if not _is_set(found, RESET) and not await self._set_if_allowed(RESET, "earliest"):
+            raise self._denied("may skip the first records", RESET, "earliest")
+
+    async def keep_given_up_records(self, found: Configs, worker_topic: str) -> None:
+        """Let the broker write dead letters, to the worker's topic if it accepts that name."""
+        prefix = await self._prefix()
+        name = _value(found, TOPIC) or prefix + worker_topic.removeprefix(prefix)
+        if not name.startswith(prefix):
+            raise self.conflict(TOPIC, name, prefix + name)
+        if not found:
+            raise self._denied("may drop records", TOPIC, name)
+        await DeadLetterSetup(name, self._consumer).prepare()
+        await self._enable(ConfigResource.topic(name))
+        values = {TOPIC: name, COPY: "true"}
+        for key, value in values.items():
+            if not _is_set(found, key) and not await self._set_if_allowed(key, value):
+                raise self._denied("may drop records", key, value)
+        if name != worker_topic:
+            log.info("if no worker can write the dead letter of a record, it goes to %s", name)
+
+    async def wait_for_brokers(self, found: Configs) -> None:
+        """Wait until all brokers have the configs: a leader reads them once, at the first fetch."""
+        self._expected |= {name for name in (RESET, ISOLATION) if _is_set(found, name)}
+        if self._expected:
+            brokers = (await self.describe_cluster()).brokers
+            await asyncio.gather(*(self._wait_for(each.id) for each in brokers))
+
+    def conflict(self, name: str, value: str | None, needed: str) -> KafkaError:
+        """Return the error for a config of the group that the worker cannot work with."""
+        text = f"{self.group} has {name}={value}, but the worker needs {needed}: change the config"
+        return KafkaError.of(ErrorCode.INVALID_CONFIG, text)
+
+    def _denied(self, problem: str, name: str, value: str) -> KafkaError:
+        return KafkaError.of(
+            ErrorCode.GROUP_AUTHORIZATION_FAILED,
+            f"{self.group} {problem}: allow this worker AlterConfigs on the group, or set its "
+            f"config {name}={value} and allow DescribeConfigs",
+        )
+
+    async def _prefix(self) -> str:
+        """Return the start that brokers require in the name of a topic for their dead letters."""
+        broker = ConfigResource.broker((await self.describe_cluster()).brokers[0].id)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(BROKER_WAIT_S):
+                if (prefix := _value(await self.describe_if_allowed(broker), PREFIX)) is not None:
+                    return prefix
+        return DEFAULT_PREFIX
+
+    async def _enable(self, topic: ConfigResource) -> None:
+        try:
+            if _value(await self.describe_if_allowed(topic), TOPIC_ENABLED) == "true":
+                return
+        except KafkaError as error:
+            if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                raise
+        try:
+            await self._set(topic, {TOPIC_ENABLED: "true"})
+        except KafkaError as error:
+            if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                raise
+            text = f"{topic} does not exist, and cannot be created"
+            raise KafkaError.of(ErrorCode.INVALID_CONFIG, text) from error
+
+    async def _set_if_allowed(self, name: str, value: str) -> bool:
+        try:
+            await self._set(self.group, {name: value})
+        except KafkaError as error:
+            if not _is_denied(error):
+                raise
+            return False
+        self._expected.add(name)
+        return True
+
+    async def _set(self, resource: ConfigResource, values: dict[str, str]) -> None:
+        if values:
+            changes = [ConfigChange(*each) for each in values.items()]
+            await self.incremental_alter_configs({resource: changes})
+
+    async def _wait_for(self, node_id: int) -> None:
+        network = self._require_running()
+        request = configs.describe_request([self.group], False, False)
+        with contextlib.suppress(TimeoutError, KafkaError):
+            async with asyncio.timeout(BROKER_WAIT_S):
+                while True:
+                    response = await requests.query(
+                        network, request, DescribeConfigsResponse, self._timeout_ms, node_id
+                    )
+                    found = configs.describe_results(response)[0][self.group]
+                    if all(_is_set(found, name) for name in self._expected):
+                        return
+                    await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
+
+
+def _value(found: Configs, name: str) -> str | None:
+    return found[name].value if name in found else None
+
+
+def _is_set(found: Configs, name: str) -> bool:
+    return name in found and found[name].source == ConfigSource.DYNAMIC_GROUP_CONFIG
+
+
+def _is_denied(error: KafkaError) -> bool:
+    return error.code.name.endswith("_AUTHORIZATION_FAILED")

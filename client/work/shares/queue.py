@@ -1,0 +1,142 @@
+"""Decides how many records of a share group a worker takes, and which it gives up. PURE.
+
+A worker takes only as many records as it has free slots, so the others remain for other workers.
+Records in backoff stay locked, because each release would count as a delivery.
+
+The broker gives up a record after a limited number of deliveries. A job that kills its worker uses
+them up, and so do the jobs that the worker has held beside it. With `last_delivery` 5:
+
+    delivery   the record
+    1, 2       runs as usual
+    3, 4       is a suspect: the worker takes no more records, and runs one at a time
+    5          is spent: it becomes a dead letter without a call
+
+Suspects run from the first to the last in one delivery, and backwards in the other. So those before
+and those after a job that kills the worker all finish.
+"""
+
+from collections.abc import Callable, Iterable
+from typing import Final
+
+from ...record import ShareRecord
+from ..queue import Work, WorkQueue
+
+SUSPECT_DELIVERIES: Final = 2
+MAX_PROBE_RECORDS: Final = 10
+"""In an outage, a worker takes up to so many more records, because its own may always fail."""
+
+
+class ShareWork(Work):
+    """A record that is locked for this worker."""
+
+    __slots__ = ("delivery", "locked_s", "place", "problem")
+
+    def __init__(self, record: ShareRecord, now_s: float) -> None:
+        """`now_s` is the time at which the record was admitted."""
+        super().__init__(record, now_s)
+        self.place = record.topic_id, *record[:4], record.leader_epoch
+        """The same in each delivery of a record, but not for a record that has replaced it."""
+        self.delivery = record
+        """The record from the latest delivery, as bytes; it has to be acknowledged with this."""
+        self.problem: Exception | None = None
+        """Why the record is given up without a call."""
+        self.locked_s = now_s
+        """When the lock has started, or was last renewed."""
+
+
+class ShareQueue(WorkQueue[ShareWork]):
+    """The records in work of a worker in a share group."""
+
+    def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:
+        """`accept` is called for each record that is done; call `confirmed` with its result."""
+        super().__init__(slots, max_in_flight)
+        self.last_delivery = 2
+        """The delivery count at which a record is spent."""
+        self.locked: set[ShareWork] = set()
+        """The records that are not done and that the worker owns."""
+        self._accept = accept
+        self._places: dict[object, ShareWork] = {}
+        """The same, and records that still run without their lock."""
+        self._suspects: set[ShareWork] = set()
+        self._unconfirmed = 0
+
+    def wanted(self, *, is_outage: bool = False) -> int:
+        """Return how many records to take now."""
+        room = self.room - self._unconfirmed
+        if self._suspects or room <= 0:
+            return 0
+        if not is_outage:
+            return max(min(room, self.slots - len(self.running) - len(self._ready)), 0)
+        are_all_tried = not self.running and all(work.began_s for work in self._ready)
+        return int(are_all_tried and len(self._ready) < self.slots + MAX_PROBE_RECORDS)
+
+    def admit(self, works: Iterable[ShareWork]) -> list[ShareWork]:
+        """Add delivered records, and return those to give up: spent, or with a `problem`."""
+        spent: list[ShareWork] = []
+        suspects: list[ShareWork] = []
+        for work in works:
+            left = 0 if work.problem else self.last_delivery - work.delivery.delivery_count
+            if (earlier := self._places.get(work.place)) is not None:
+                if left > 0:  # Its call, or its attempts and backoff, go on under the new lock.
+                    earlier.delivery, earlier.locked_s = work.delivery, work.locked_s
+                    self.locked.add(earlier)
+                    continue
+                self.lose([earlier])
+            self._places[work.place] = work
+            self.locked.add(work)
+            self.in_flight += 1
+            if left <= 0:
+                work.is_running = True
+                spent.append(work)
+            elif left <= SUSPECT_DELIVERIES and work.delivery.delivery_count > 1:
+                suspects.append(work)
+            else:
+                self._ready.append(work)
+        self._suspects.update(spent, suspects)
+        is_backwards = max((each.delivery.delivery_count for each in suspects), default=0) % 2 == 0
+        self._ready.extendleft(suspects if is_backwards else reversed(suspects))
+        return spent
+
+    def take(self) -> ShareWork | None:
+        """Return the next record to process; beside suspects, only if a crash can harm no other."""
+        if self._suspects:
+            waiting = len(self._ready) + len(self._backing_off)
+            if self._unconfirmed or self.in_flight > waiting:
+                return None
+        return super().take()
+
+    def survived(self, work: ShareWork) -> None:
+        """Note that a call or a dead letter has ended, and the worker still lives."""
+        self._suspects.discard(work)
+
+    def done(self, work: ShareWork) -> None:
+        """Remove a record, and accept it unless its lock is lost."""
+        self.running.discard(work)
+        self.in_flight -= 1
+        if work in self.locked:
+            self._unconfirmed += 1
+            self._accept(work)
+        self._forget(work)
+
+    def confirmed(self) -> None:
+        """Note that the acceptance of a record has succeeded or failed."""
+        self._unconfirmed -= 1
+
+    def owns(self, work: ShareWork) -> bool:
+        """Return whether the record is still locked for this worker."""
+        return work in self.locked
+
+    def lose(self, works: Iterable[ShareWork]) -> None:
+        """Give up the locks of these records; those that run keep their slots until they end."""
+        lost = set(works)
+        self.locked -= lost
+        if waiting := {work for work in lost if not work.is_running}:
+            self._unqueue(waiting)
+            for work in waiting:
+                self._forget(work)
+
+    def _forget(self, work: ShareWork) -> None:
+        self.locked.discard(work)
+        self._suspects.discard(work)
+        if self._places.get(work.place) is work:
+            del self._places[work.place]

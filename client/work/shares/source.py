@@ -1,0 +1,176 @@
+"""A worker's source of records in a share group: it locks records, and accepts them one by one.
+
+    fetch ──> locked ──> the handler has returned, or the dead letter is written ──> accept
+                │  ^
+                └──┘ renew, after a third of the lock's time: also in a backoff or a pause
+
+The worker never rejects a record: it writes the dead letter itself (work/share_letters).
+It releases records only when it stops, and none that is spent (work/share_queue). So the broker's
+limit of deliveries is reached only if the worker dies while it writes such a dead letter; for this
+case, see work/share_group.
+
+If a lock is lost, as after a new leader, the record comes again, perhaps to another worker.
+"""
+
+import asyncio
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import chain
+from typing import Final, cast
+
+from ...record import ShareRecord
+from ...share.acquired import UnreadableRecord
+from ...share_consumer import ShareConsumer
+from ..dead_letters.share_letters import ShareLetters
+from ..dispatcher import LAST_COMMIT_S, TURN_MS, Dispatcher, WorkSettings, log
+from ..handler import TooManyDeliveries
+from ..real_time import monotonic_s
+from ..runners import slots_of
+from .group import default_dead_letter_topic, prepare_group
+from .queue import ShareQueue, ShareWork
+
+RENEW_AFTER: Final = 1 / 3
+"""The part of a lock's time after which it is renewed, so that one renewal may fail."""
+
+
+class ShareSource:
+    """The records that a share group locks for a `ShareConsumer`."""
+
+    def __init__(self, consumer: ShareConsumer, settings: WorkSettings) -> None:
+        """Take over a consumer that is not started; raises ValueError."""
+        if settings.exactly_once or settings.order_by_key:
+            option = "exactly_once" if settings.exactly_once else "order_by_key"
+            raise ValueError(
+                f"{option} is not available in a share group, which gives each record to any "
+                "worker: use a Consumer instead of a ShareConsumer"
+            )
+        if settings.producer is not None:
+            raise ValueError(
+                "leave out the option producer: in a share group, the worker writes its dead "
+                "letters itself, with the original bytes"
+            )
+        self._dead_letter_topic = settings.dead_letter_topic or default_dead_letter_topic(
+            consumer.group_id
+        )
+        settings = replace(settings, dead_letter_topic=self._dead_letter_topic)
+        self._consumer = consumer
+        self._settings = settings
+        self._queue = ShareQueue(
+            slots_of(settings.concurrency), settings.max_in_flight, self._accept
+        )
+        self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
+            settings, consumer, self._queue, self._queue.survived, letters=ShareLetters
+        )
+        self._timer: asyncio.TimerHandle | None = None
+        consumer.hand_over()
+
+    async def start(self) -> None:
+        """Configure the group, and start the consumer, which fetches nothing before a turn."""
+        await self._consumer.start()
+        self._queue.last_delivery = await prepare_group(
+            self._consumer, self._dead_letter_topic, self._settings.isolation_level
+        )
+        self._keep_locks()
+
+    async def close(self) -> None:
+        """Close the consumer, which releases the records that are left."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._queue.lose(self._queue.locked)
+        self.dispatcher.count_in_flight()
+        async with self.dispatcher.waits.until(_loop_time_s() + LAST_COMMIT_S):
+            await self._consumer.close()
+
+    async def turn(self) -> None:
+        """Take as many records as can start, or wait until that is possible."""
+        if wanted := self._wanted():
+            self._admit(chain(*(await self._consumer.getmany(TURN_MS, wanted)).values()))
+        else:
+            self._admit(await self._consumer.take_fetched())
+            if not self._wanted() and not self.dispatcher.is_stopping:
+                await self._wait_for_news()
+
+    async def end_run(self) -> None:
+        """Release the waiting records, wait for the others, and then for the confirmations."""
+        waits, timeout_s = self.dispatcher.waits, self._settings.stop_timeout_s
+        deadline_s = _loop_time_s() + timeout_s
+        try:
+            self._release_waiting()
+            async with waits.until(deadline_s):
+                self._admit(await self._consumer.take_fetched())
+                while self._release_waiting():
+                    await self._wait_for_news()
+        finally:  # also if `run` is cancelled while it waits
+            if left := len(self._queue.locked):
+                text = "records that may be handled again: %d did not finish in %s s (%s)"
+                log.warning(text, left, timeout_s, "stop_timeout_s")
+            has_ended = False
+            async with waits.until(max(deadline_s, _loop_time_s() + LAST_COMMIT_S)):
+                await self._consumer.commit()  # It logs failures.
+                has_ended = True
+            if not has_ended:
+                log.warning("records may be handled again: the cluster did not confirm them")
+
+    def _wanted(self) -> int:
+        pauses = self.dispatcher.pauses
+        return 0 if pauses.is_requested else self._queue.wanted(is_outage=pauses.is_paused)
+
+    def _admit(self, records: Iterable[ShareRecord]) -> None:
+        for work in self._queue.admit(map(self._work_of, records)):
+            self.dispatcher.give_up(work, cast(Exception, work.problem))
+        self.dispatcher.dispatch()
+
+    def _work_of(self, record: ShareRecord) -> ShareWork:
+        work, earlier = ShareWork(record, monotonic_s()), record.delivery_count - 1
+        if record.delivery_count >= self._queue.last_delivery:
+            text = f"no worker has finished it in {earlier} deliveries: they crashed or stopped"
+            work.failures, work.problem = earlier - 1, TooManyDeliveries(text)
+        elif isinstance(record, UnreadableRecord):
+            work.problem = record.error
+        else:
+            try:
+                work.record = self._consumer.deserialized(record)
+            except Exception as error:  # noqa: BLE001 - a user's function may raise anything
+                work.problem = error
+        return work
+
+    def _accept(self, work: ShareWork) -> None:
+        self._consumer.acknowledge(work.delivery, "accept").add_done_callback(self._confirmed)
+
+    def _confirmed(self, result: "asyncio.Future[None]") -> None:
+        """Continue in any case: the consumer logs a failure, and the record comes again."""
+        self._queue.confirmed()
+        self.dispatcher.dispatch()
+        self.dispatcher.news.fire()
+
+    def _release_waiting(self) -> bool:
+        """Let other workers have the records that do not run; return whether any are left."""
+        self.dispatcher.empty_runner()
+        waiting = [work for work in self._queue.locked if not work.is_running]
+        self._queue.lose(waiting)
+        self.dispatcher.count_in_flight()
+        for work in waiting:
+            self._consumer.acknowledge(work.delivery, "release")
+        return self._queue.in_flight > 0
+
+    def _keep_locks(self) -> None:
+        """Renew locks, and drop the records whose locks are lost; repeats until `close`."""
+        self._timer = asyncio.get_running_loop().call_later(TURN_MS / 1000, self._keep_locks)
+        consumer, queue = self._consumer, self._queue
+        if lost := [work for work in queue.locked if not consumer.holds(work.delivery)]:
+            text = "records that may be handled again: %d have lost their locks (one is %s)"
+            log.warning(text, len(lost), lost[0])
+            queue.lose(lost)
+        now_s = monotonic_s()
+        due_s = now_s - (consumer.lock_timeout_ms or 0) / 1000 * RENEW_AFTER
+        for work in queue.locked:
+            if work.locked_s <= due_s:
+                work.locked_s = now_s
+                consumer.acknowledge(work.delivery, "renew")
+
+    async def _wait_for_news(self) -> None:
+        await self.dispatcher.news.wait(int(_loop_time_s() * 1000) + TURN_MS)
+
+
+def _loop_time_s() -> float:
+    return asyncio.get_running_loop().time()

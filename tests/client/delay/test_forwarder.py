@@ -1,0 +1,284 @@
+"""Delayed jobs from `send_later` to the handler, with a real broker whose clock tests advance."""
+
+import asyncio
+import contextlib
+import json
+import uuid
+from collections.abc import AsyncGenerator
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from minikafka import (
+    AdminClient,
+    Consumer,
+    ConsumerRecord,
+    Pause,
+    Producer,
+    Reject,
+    Retry,
+    Worker,
+    sync,
+)
+from minikafka.client.administration.configs import ConfigResource
+from minikafka.client.delay.steps import PARKED, PARTITION_COUNT, STEP_COUNT, delay_topic_of
+from minikafka.client.delay.topic import KEEP_ALL
+from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.testing.broker import Broker
+
+from ...waiting import DEADLINE_S, block_until
+
+DAY_S = 24 * 3600
+DELAYS = delay_topic_of("t")
+
+
+def worker_of(broker: Broker, handler: Any, group_id: str = "g", **options: Any) -> Worker:
+    servers = broker.bootstrap_servers
+    consumer = Consumer(bootstrap_servers=servers, group_id=group_id, auto_offset_reset="earliest")
+    consumer.subscribe(pattern=".*t")  # The name of the delay topic matches too.
+    return Worker(consumer, handler, clock=broker.clock, **options)
+
+
+@contextlib.asynccontextmanager
+async def working(worker: Worker) -> AsyncGenerator[Worker]:
+    async with worker:
+        run = asyncio.create_task(worker.run())
+        try:
+            yield worker
+        finally:
+            worker.stop()
+            await run
+
+
+def producer_of(broker: Broker, **options: Any) -> Producer:
+    servers = broker.bootstrap_servers
+    return Producer(bootstrap_servers=servers, wall_clock=broker.clock.time, **options)
+
+
+def values(records: list[ConsumerRecord]) -> list[bytes]:
+    return sorted(record.value for record in records)
+
+
+async def test_jobs_arrive_as_sent_once_for_all_groups_and_not_behind_later_ones(broker):
+    broker.create_topic("t", 4, configs={"retention.ms": "-1"})
+    first: list[ConsumerRecord] = []
+    second: list[ConsumerRecord] = []
+    options = {
+        "value_serializer": lambda value: json.dumps(value).encode(),
+        "partitioner": lambda key, partitions, available: len(key),
+    }
+    async with (
+        working(worker_of(broker, first.append)),
+        working(worker_of(broker, second.append, "other")),
+        producer_of(broker, **options) as producer,
+    ):
+        await producer.send_later("t", 1, b"k", {"a": b"1", "b": None}, delay_s=21 * DAY_S)
+        await producer.send_later("t", 2, b"k", partition=3, delay_s=0.3)
+        # A jump of the clock may end a membership, so the move must be committed before it.
+        await asyncio.to_thread(block_until, lambda: first and len(broker.records(DELAYS)) == 1)
+        await asyncio.to_thread(broker.clock.advance, days=20)
+        await producer.send_later("t", 3, b"kk", delay_s=0.1)
+        await asyncio.to_thread(block_until, lambda: len(first) > 1)
+        assert values(first) == [b"2", b"3"]
+        await asyncio.to_thread(broker.clock.advance, days=1)
+        await asyncio.to_thread(block_until, lambda: len(first) > 2 and len(second) > 2)
+        await asyncio.to_thread(block_until, lambda: not broker.records(DELAYS))
+    assert [(r.partition, r.key, r.value, r.headers) for r in broker.records("t")] == [
+        (1, b"k", b"1", (("a", b"1"), ("b", None))),
+        (2, b"kk", b"3", ()),
+        (3, b"k", b"2", ()),
+    ]
+    assert values(first) == values(second) == [b"1", b"2", b"3"]
+
+
+async def test_a_worker_creates_nothing_without_delayed_jobs_and_a_past_time_means_now(broker):
+    broker.create_topic("t")
+    seen: list[ConsumerRecord] = []
+    async with working(worker_of(broker, seen.append)), producer_of(broker) as producer:
+        await producer.send_later("t", b"now", at=datetime(2001, 1, 1, tzinfo=UTC))
+        with pytest.raises(ValueError, match="366"):
+            await producer.send_later("t", b"never", delay_s=400 * DAY_S)
+        await asyncio.to_thread(block_until, lambda: seen)
+    async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+        assert await admin.list_topics() == ["t"]
+        assert [group.group_id for group in await admin.list_groups()] == ["g"]
+
+
+async def test_weeks_without_a_worker_and_a_killed_broker_neither_lose_nor_repeat_jobs(broker):
+    broker.create_topic("t", configs={"retention.ms": "-1"})
+    with sync.Producer(bootstrap_servers=broker.bootstrap_servers) as producer:
+        producer.send_later("t", b"soon", delay_s=0.2).result()
+        assert producer.send_later("t", b"late", delay_s=30 * DAY_S).result().topic == DELAYS
+    async with working(worker_of(broker, lambda record: None)):
+        await asyncio.to_thread(
+            block_until, lambda: broker.records("t") and len(broker.records(DELAYS)) == 1
+        )
+    broker.kill()
+    broker.start()
+    broker.clock.advance(days=60)
+    async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+        assert await admin.list_groups() == []
+    async with working(worker_of(broker, lambda record: None)):
+        await asyncio.to_thread(block_until, lambda: not broker.records(DELAYS))
+    assert values(broker.records("t")) == [b"late", b"soon"]
+
+
+async def test_only_committed_jobs_arrive_and_records_that_cannot_are_parked(broker):
+    broker.create_topic("t", configs={"cleanup.policy": "compact", "max.message.bytes": "1000"})
+    async with producer_of(broker, transactional_id="x") as producer:
+        await producer.begin_transaction()
+        await (await producer.send_later("t", b"aborted", b"k", delay_s=60))
+        await producer.abort_transaction()
+        async with producer.transaction():
+            await producer.send_later("t", b"no key", delay_s=60)
+            await producer.send_later("t", b"committed", b"k", delay_s=60)
+            with pytest.raises(KafkaError) as too_large:
+                await producer.send_later("t", bytes(1001), b"k", delay_s=60)
+            with pytest.raises(TypeError):
+                await producer.send_later("t", "no bytes", b"k", delay_s=60)
+    assert too_large.value.code is ErrorCode.MESSAGE_TOO_LARGE
+    broker.produce(DELAYS, b"foreign", partition=STEP_COUNT - 1)
+    broker.clock.advance(minutes=1)
+    async with working(worker_of(broker, lambda record: None)):
+        await asyncio.to_thread(
+            block_until, lambda: {record.partition for record in broker.records(DELAYS)} == {PARKED}
+        )
+    assert values(broker.records("t")) == [b"committed"]
+    assert values(broker.records(DELAYS)) == [b"foreign", b"no key"]
+
+
+async def test_a_delay_topic_that_the_broker_has_created_is_repaired(broker):
+    broker.produce(DELAYS, b"created with the defaults")
+    async with producer_of(broker) as producer:
+        await (await producer.send_later("t", b"job", delay_s=DAY_S))
+    async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+        [topic] = await admin.describe_topics([DELAYS])
+        [configs] = (await admin.describe_configs([ConfigResource.topic(DELAYS)])).values()
+    assert len(topic.partitions) == PARTITION_COUNT
+    assert {name: configs[name].value for name in KEEP_ALL} == KEEP_ALL
+
+
+async def test_a_failed_forwarder_stops_the_worker_and_the_next_run_has_the_job(broker):
+    async with producer_of(broker) as producer:
+        await producer.send_later("t", b"job", delay_s=60)
+    broker.clock.advance(minutes=1)
+    seen: list[ConsumerRecord] = []
+    async with asyncio.timeout(DEADLINE_S), worker_of(broker, seen.append) as worker:
+        denial = broker.faults.error("Produce", "TOPIC_AUTHORIZATION_FAILED")
+        with denial, pytest.raises(KafkaError) as failure:
+            await worker.run()
+        assert failure.value.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED
+        await worker.run(until=lambda statistics: statistics.done == 1)
+    assert values(seen) == [b"job"]
+
+
+async def test_an_advance_ends_backoff_and_the_worker_keeps_its_attempts(broker):
+    broker.produce("t", b"job")
+    errors = [Retry(after_s=3600), Pause(), ValueError()]
+
+    def handle(record: ConsumerRecord) -> None:
+        raise errors.pop(0)
+
+    hour_ms = 3_600_000
+    options = {"retry_backoff_ms": hour_ms, "retry_backoff_max_ms": hour_ms, "max_attempts": 2}
+    async with working(worker_of(broker, handle, dead_letter_topic="dead", **options)) as worker:
+        await asyncio.to_thread(block_until, lambda: worker.statistics.retried)
+        await asyncio.to_thread(broker.clock.advance, hours=1)
+        await asyncio.to_thread(block_until, lambda: worker.is_paused)
+        await asyncio.to_thread(broker.clock.advance, hours=1)
+        await asyncio.to_thread(block_until, lambda: worker.statistics.failed)
+    assert dict(broker.records("dead")[0].headers)["dead-letter.attempts"] == b"2"
+
+
+async def test_jobs_in_the_place_of_records_that_the_broker_has_lost_are_not_deleted(broker):
+    broker.create_topic("t", configs={"retention.ms": "-1"})
+    seen: list[ConsumerRecord] = []
+
+    async def send(value: bytes, delay_s: float) -> None:
+        async with producer_of(broker) as producer:
+            await producer.send_later("t", value, delay_s=delay_s)
+
+    await send(b"lost", 2 * DAY_S)
+    await asyncio.to_thread(broker.clock.advance, days=1)
+    await send(b"lost", 2 * DAY_S)
+    async with working(worker_of(broker, seen.append)):
+        await send(b"soon", 0.6)
+        await asyncio.to_thread(
+            block_until, lambda: seen
+        )  # The worker has also read the longest step.
+        broker.kill()
+        [segment] = broker.data_dir.glob(f"**/{DELAYS}-{STEP_COUNT - 1}/*.log")
+        segment.write_bytes(b"")
+        (broker.data_dir / "last-run").unlink()  # The node cannot rule out a power failure.
+        await asyncio.to_thread(broker.start)
+        await send(b"new", 2 * DAY_S)
+        await asyncio.to_thread(broker.clock.advance, days=1)
+        await send(b"later", 0.6)
+        await asyncio.to_thread(block_until, lambda: b"later" in values(seen))
+    async with working(worker_of(broker, seen.append)):
+        await asyncio.to_thread(broker.clock.advance, days=2)
+        await asyncio.to_thread(block_until, lambda: not broker.records(DELAYS))
+    assert b"new" in values(broker.records("t"))
+
+
+async def test_jobs_and_dead_letters_arrive_after_the_bootstrap_server_has_gone(broker):
+    broker.create_topic("t")
+    host, port = broker.bootstrap_servers.split(":")
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            while data := await reader.read(1 << 16):
+                writer.write(data)
+
+    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        from_broker, to_broker = await asyncio.open_connection(host, int(port))
+        await asyncio.gather(copy(reader, to_broker), copy(from_broker, writer))
+
+    def reject(record: ConsumerRecord) -> None:
+        raise Reject
+
+    async with await asyncio.start_server(relay, "127.0.0.1", 0) as bootstrap:
+        address = f"127.0.0.1:{bootstrap.sockets[0].getsockname()[1]}"
+        consumer = Consumer("t", bootstrap_servers=address, auto_offset_reset="earliest")
+        worker = Worker(consumer, reject, dead_letter_topic="dead")
+        async with working(worker), producer_of(broker) as producer:
+            bootstrap.close()
+            await producer.send_later("t", b"job", delay_s=0.1)
+            await asyncio.to_thread(block_until, lambda: worker.statistics.failed)
+    assert values(broker.records("dead")) == [b"job"]
+
+
+@pytest.mark.parametrize(
+    ("value", "headers"), [(bytes(990), {}), (b"", {"a": bytes(990)})], ids=["batch", "headers"]
+)
+async def test_the_size_of_a_job_includes_its_headers_and_its_batch(shared_broker, value, headers):
+    topic = str(uuid.uuid4())
+    shared_broker.create_topic(topic, configs={"max.message.bytes": "1000"})
+    async with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        with pytest.raises(KafkaError) as refusal:
+            await producer.send_later(topic, value, headers=headers, delay_s=60)
+    assert refusal.value.code is ErrorCode.MESSAGE_TOO_LARGE
+
+
+async def test_a_committed_offset_skips_no_job_after_the_broker_has_lost_moved_records(broker):
+    broker.create_topic("t", configs={"retention.ms": "-1"})
+    seen: list[ConsumerRecord] = []
+
+    async def send_and_forward(value: bytes) -> None:
+        async with producer_of(broker) as producer:
+            await producer.send_later("t", value, delay_s=2 * DAY_S)
+        async with working(worker_of(broker, seen.append)):
+            await asyncio.to_thread(broker.clock.advance, days=3)
+            await asyncio.to_thread(block_until, lambda: value in values(seen))
+
+    broker.faults.error("DeleteRecords", "NOT_LEADER_OR_FOLLOWER")
+    await send_and_forward(b"moved, but not deleted")
+    broker.kill()
+    [segment] = broker.data_dir.glob(f"**/{DELAYS}-{STEP_COUNT - 1}/*.log")
+    segment.write_bytes(b"")
+    for name in ("last-run", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"):
+        (broker.data_dir / name).unlink()
+    await asyncio.to_thread(broker.start)
+    await send_and_forward(b"at the same offset")
+    assert values(broker.records("t")) == [b"at the same offset", b"moved, but not deleted"]

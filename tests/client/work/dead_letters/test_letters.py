@@ -1,0 +1,365 @@
+"""Dead letters are listed, and resent once. tests/kafka runs some tests with Apache Kafka."""
+
+import asyncio
+import itertools
+import os
+import time
+from functools import partial
+from typing import NamedTuple
+
+import pytest
+
+from minikafka import (
+    AdminClient,
+    Consumer,
+    ConsumerRecord,
+    DeadLetterTopic,
+    ErrorCode,
+    KafkaError,
+    NewTopic,
+    Producer,
+    TopicPartition,
+    Worker,
+    sync,
+)
+from minikafka.client.work.dead_letters import letters as dead_letters
+from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
+from minikafka.client.work.results import dead_letter
+
+from ....waiting import DEADLINE_S
+
+NOW_MS = int(time.time() * 1000)
+HEADERS = (("trace", b"\x00"), ("trace", None), ("dead-letter.error", b"of the application"))
+NUMBERS = itertools.count()
+
+
+class Shop(NamedTuple):
+    """A topic with two partitions, and its dead letter topic."""
+
+    servers: str
+    topic: str
+    dead: str
+
+    @property
+    def letters(self) -> DeadLetterTopic:
+        return DeadLetterTopic(self.dead, bootstrap_servers=self.servers)
+
+    def admin(self) -> AdminClient:
+        return AdminClient(bootstrap_servers=self.servers)
+
+    def fail(self, values, error="ValueError: no", key=b"key", partition=0, at_ms=None) -> None:
+        """Write dead letters as a worker does, for records of partition 1."""
+        with sync.Producer(bootstrap_servers=self.servers) as producer:
+            for value in values:
+                offset = next(NUMBERS)
+                record = ConsumerRecord(self.topic, 1, offset, NOW_MS, 0, key, value, HEADERS, 0)
+                producer.send(*dead_letter(self.dead, record, error, 3)[:4], partition, at_ms)
+
+    def records(self) -> list[ConsumerRecord]:
+        """Return all records of the topic, as a consumer with the default options sees them."""
+        with sync.Consumer(
+            self.topic, bootstrap_servers=self.servers, auto_offset_reset="earliest"
+        ) as consumer:
+            count = sum(consumer.end_offsets(sorted(consumer.assignment())).values())
+            found = []
+            while len(found) < count:
+                found += itertools.chain(*consumer.getmany(1000).values())
+            return found
+
+    def values(self) -> list[bytes]:
+        return [each.value for each in self.records()]
+
+
+def new_shop(servers: str, dead_partitions: int = 1, configs=None) -> Shop:
+    topic = f"shop-{os.getpid()}-{next(NUMBERS)}"
+    shop = Shop(servers, topic, f"{topic}.dead")
+    with sync.AdminClient(bootstrap_servers=servers) as admin:
+        admin.create_topics(
+            [NewTopic(topic, 2, 1, configs or {}), NewTopic(shop.dead, dead_partitions, 1)]
+        )
+    return shop
+
+
+@pytest.fixture
+def servers(shared_broker) -> str:
+    return shared_broker.bootstrap_servers
+
+
+@pytest.fixture
+def shop(servers) -> Shop:
+    return new_shop(servers)
+
+
+async def listed(shop: Shop, **selection) -> list[tuple[bytes, bool]]:
+    return [(each.value, each.is_resent) async for each in shop.letters.letters(**selection)]
+
+
+@pytest.mark.parametrize("exactly_once", [False, True])
+async def test_a_resent_record_is_the_original_one_and_can_fail_again(shop, exactly_once):
+    seen = []
+
+    def handle(record):
+        seen.append((record.partition, record.key, record.value, record.headers[: len(HEADERS)]))
+        raise ValueError("declined")
+
+    consumer = Consumer(
+        bootstrap_servers=shop.servers,
+        group_id=shop.topic,
+        auto_offset_reset="earliest",
+        isolation_level="read_committed",
+    )
+    consumer.subscribe([shop.topic])
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        await producer.send(shop.topic, b"\xff", b"alice", HEADERS, partition=0)
+    options = {"dead_letter_topic": shop.dead, "max_attempts": 1, "exactly_once": exactly_once}
+    async with asyncio.timeout(DEADLINE_S), Worker(consumer, handle, **options) as worker:
+        for count in (1, 2):
+            await worker.run(until=lambda statistics, count=count: statistics.failed == count)
+            while len(await listed(shop)) < count:  # The commit marker is written later.
+                pass
+            if count == 1:
+                assert await shop.letters.resend() == (1, 0)
+    assert seen == [(0, b"alice", b"\xff", HEADERS)] * 2
+    first, second = [each async for each in shop.letters.letters()]
+    assert (first.is_resent, second.is_resent) == (True, False)
+    assert (second.original_topic, second.original_offset) == (shop.topic, 1)
+    assert (second.error, second.attempts) == ("ValueError: declined", 1)
+    assert await shop.letters.resend() == (1, 1)
+    original, once, twice = (each.headers for each in shop.records())
+    assert original == once[:-1] == twice[:-1] == HEADERS
+    assert (once[-1][0], twice[-1][0]) == ("dead-letter.resent",) * 2
+    assert once[-1][1] != twice[-1][1]
+
+
+async def test_each_selection_resends_only_what_is_left(servers):
+    shop = new_shop(servers, dead_partitions=2)
+    shop.fail([b"a", b"b", b"c"], at_ms=NOW_MS)
+    shop.fail([b"d"], "TimeoutError", at_ms=NOW_MS + 1)
+    shop.fail([b"e"], partition=1, at_ms=NOW_MS + 2)
+    shop.fail([b"f"], partition=1, at_ms=NOW_MS + 3)
+    resend = shop.letters.resend
+    assert await resend(dry_run=True) == (6, 0)
+    async with shop.admin() as admin:
+        assert f"{shop.dead}.resend-log" not in await admin.list_topics()
+    assert await resend(error="timeout") == (1, 0)
+    assert await resend(partition=0, offset=1) == (1, 0)
+    assert await resend(since_ms=NOW_MS + 1, until_ms=NOW_MS + 3) == (1, 1)
+    assert await listed(shop, partition=0, offset=range(1, 3)) == [(b"b", True), (b"c", False)]
+    assert await resend() == (3, 3)
+    assert await resend() == (0, 6)
+    assert shop.values() == [b"d", b"b", b"e", b"a", b"c", b"f"]
+
+
+async def test_runs_at_the_same_time_resend_each_letter_once_and_in_order(shop):
+    values = [b"%d" % number for number in range(2 * BLOCK_OFFSETS + 5)]
+    shop.fail(values)
+    results = await asyncio.gather(*(shop.letters.resend() for _ in range(3)))
+    assert sum(each.resent for each in results) == len(values)
+    assert shop.values() == values
+
+
+@pytest.mark.parametrize(
+    ("count", "timestamps"), [(0, "CreateTime"), (2, "LogAppendTime"), (3, "CreateTime")]
+)
+async def test_a_run_after_a_crash_resends_only_the_rest(servers, monkeypatch, count, timestamps):
+    shop = new_shop(servers, configs={"message.timestamp.type": timestamps})
+    values = [b"same", b"other", b"same"]
+    shop.fail(values)
+    write = dead_letters._write
+
+    async def crash(producer, letters, destinations, source):
+        await write(producer, letters[:count], destinations[:count], source)
+        # The same contents from another producer are another job.
+        await producer.send_and_wait(shop.topic, b"same", b"key", HEADERS, 1)
+        raise ConnectionAbortedError
+
+    with monkeypatch.context() as patch:
+        patch.setattr(dead_letters, "_write", crash)
+        with pytest.raises(ConnectionAbortedError):
+            await shop.letters.resend()
+    assert [is_resent for _, is_resent in await listed(shop)] == [n < count for n in range(3)]
+    monkeypatch.setattr(dead_letters, "CLAIM_S", 0)
+    assert await shop.letters.resend() == (3 - count, count)
+    assert shop.values() == [*values[:count], b"same", *values[count:]]
+
+
+async def test_a_run_after_a_crash_waits_for_records_above_the_high_watermark(
+    shared_broker, shop, monkeypatch
+):
+    shop.fail([b"a"])
+    write, faults = dead_letters._write, []
+
+    async def crash(_, *arguments):
+        faults.append(shared_broker.faults.slow_fsync(60_000))
+        async with Producer(bootstrap_servers=shop.servers, acks=1) as producer:
+            await write(producer, *arguments)
+        raise ConnectionAbortedError
+
+    with monkeypatch.context() as patch:
+        patch.setattr(dead_letters, "_write", crash)
+        with pytest.raises(ConnectionAbortedError):
+            await shop.letters.resend()
+    assert await listed(shop) == [(b"a", False)]  # A list does not wait.
+    read = dead_letters._Run._read
+
+    def end_fault_at_search(run, consumer, name, offsets):
+        if name.topic == shop.topic:
+            faults[0].end()
+        return read(run, consumer, name, offsets)
+
+    monkeypatch.setattr(dead_letters, "CLAIM_S", 0)
+    monkeypatch.setattr(dead_letters._Run, "_read", end_fault_at_search)
+    assert await shop.letters.resend() == (0, 1)
+    assert shop.values() == [b"a"]
+
+
+async def test_a_cancelled_run_finishes_its_batch(shop, monkeypatch):
+    shop.fail([b"a"])
+    write = dead_letters._write
+
+    async def cancel(*arguments):
+        run.cancel()
+        await write(*arguments)
+
+    monkeypatch.setattr(dead_letters, "_write", cancel)
+    run = asyncio.create_task(shop.letters.resend())
+    with pytest.raises(asyncio.CancelledError):
+        await run
+    assert shop.values() == [b"a"]
+
+
+async def test_no_letter_overtakes_one_that_its_topic_refuses(servers, monkeypatch):
+    shop = new_shop(servers, configs={"max.message.bytes": "1000"})
+    shop.fail([b"a", os.urandom(5000), b"c"])
+    with pytest.raises(KafkaError, match="offset 1 of partition 0") as raised:
+        await shop.letters.resend()
+    assert raised.value.code is ErrorCode.MESSAGE_TOO_LARGE
+    assert shop.values() == [b"a"]
+    monkeypatch.setattr(dead_letters, "CLAIM_S", 0)
+    assert await shop.letters.resend(offset=2) == (1, 0)
+    assert [is_resent for _, is_resent in await listed(shop)] == [True, False, True]
+
+
+async def test_topics_that_were_deleted_and_created_again(shop):
+    shop.fail([b"old"])
+    await shop.letters.resend()
+    async with shop.admin() as admin:
+        await admin.delete_topics([shop.topic, shop.dead])
+        await admin.create_topics([NewTopic(shop.dead, 1, 1)])
+        shop.fail([b"new"])
+        with pytest.raises(KafkaError) as raised:
+            await shop.letters.resend(dry_run=True)
+        assert raised.value.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        await admin.create_topics([NewTopic(shop.topic, 1, 1)])
+        await admin.list_offsets({TopicPartition(shop.topic, 0): -1})
+    assert await shop.letters.resend() == (1, 0)
+    assert shop.values() == [b"new"]
+
+
+async def test_a_resend_log_that_would_expire_is_refused(shop):
+    shop.fail([b"a"])
+    async with shop.admin() as admin:
+        await admin.create_topics([NewTopic(f"{shop.dead}.resend-log", 1, 1)])
+    with pytest.raises(ValueError, match=r"retention\.ms"):
+        await shop.letters.resend()
+    assert shop.values() == []
+
+
+async def test_other_records_are_left_out_and_alone_are_an_error(shop, caplog):
+    assert await listed(shop) == []
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        await producer.send(shop.dead, b"stray", headers={"dead-letter.topic": b"orders"})
+    with pytest.raises(ValueError, match=shop.dead):
+        await shop.letters.resend()
+    shop.fail([b"a"])
+    assert await listed(shop) == [(b"a", False)]
+    assert "no dead letters: 1" in caplog.text
+
+
+@pytest.mark.parametrize(
+    "selection", [{"offset": 0}, {"partition": 2}, {"partition": 0, "offset": -1}, {"error": ""}]
+)
+async def test_an_unclear_selection_resends_nothing(servers, selection):
+    shop = new_shop(servers, dead_partitions=2)
+    shop.fail([b"a"])
+    with pytest.raises(ValueError, match=[*selection][-1]):
+        await shop.letters.resend(**selection)
+    assert await listed(shop) == [(b"a", False)]
+
+
+def test_the_blocking_version(shop):
+    shop.fail([b"a", None], key=None)
+    letters = sync.DeadLetterTopic(shop.dead, bootstrap_servers=shop.servers)
+    assert next(letters.letters()).value == b"a"
+    assert letters.resend(offset=1) == (1, 0)
+    assert [each.is_resent for each in letters.letters()] == [False, True]
+    assert (0, 1) in letters.resent_offsets()
+    assert [(each.key, each.value) for each in shop.records()] == [(None, None)]
+
+
+def reasons(shop: Shop, offset: int) -> list[tuple[str, bytes]]:
+    """Return the headers of a broker's letter for a record of partition 1."""
+    texts = {"topic": shop.topic, "partition": 1, "offset": offset, "group": "g"}
+    texts |= {"delivery.count": 5, "message": "too often"}
+    return [(f"__dlq.errors.{name}", str(text).encode()) for name, text in texts.items()]
+
+
+async def test_a_letter_of_a_broker_gets_its_contents_from_the_original_topic(shop, caplog):
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        for number in range(4):
+            await producer.send_and_wait(shop.topic, b"%d" % number, b"key", HEADERS, 1, NOW_MS)
+        for offset, copy in [(0, None), (1, b"1"), (2, None), (3, b"3"), (2, b"other"), (9, None)]:
+            await producer.send_and_wait(shop.dead, copy, copy and b"key", reasons(shop, offset))
+    async with shop.admin() as admin:
+        await admin.delete_records({TopicPartition(shop.topic, 1): 2})
+
+    letters = [each async for each in shop.letters.letters(error="often")]
+    assert {(each.original_topic, each.attempts) for each in letters} == {(shop.topic, 5)}
+    assert [(each.value, each.headers, each.original_timestamp) for each in letters] == [
+        (None, (), -1),
+        (b"1", (), -1),
+        (b"2", HEADERS, NOW_MS),
+        (b"3", HEADERS, NOW_MS),
+        (b"other", (), -1),
+        (None, (), -1),
+    ]
+    resent = []
+    assert await shop.letters.resend(on_letter=resent.append) == (4, 0)
+    assert [each.value for each in resent] == [b"1", b"2", b"3", b"other"]
+    assert len(caplog.records) == 4
+    assert await shop.letters.resend() == (0, 4)
+
+
+async def test_a_record_that_cannot_be_decoded_hides_no_letter(shop, monkeypatch):
+    monkeypatch.setattr(dead_letters, "Consumer", partial(Consumer, max_decompressed_bytes=1000))
+    async with Producer(bootstrap_servers=shop.servers, compression_type="gzip") as producer:
+        for offset, value in enumerate([b"small", bytes(5000)]):
+            await producer.send_and_wait(shop.topic, value, partition=1)
+            await producer.send_and_wait(shop.dead, headers=reasons(shop, offset))
+    assert await listed(shop) == [(b"small", False), (None, False)]
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_a_record_with_several_letters_is_listed_and_resent_once(shop, is_deleted):
+    job = ConsumerRecord(shop.topic, 1, 0, NOW_MS, 0, None, b"job", (), 0)
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        await producer.send(shop.topic, b"job", None, None, 1, NOW_MS)
+        await producer.send(shop.dead, b"job" if is_deleted else None, None, reasons(shop, 0))
+        for record in (job, job):
+            await producer.send(*dead_letter(shop.dead, record, "ValueError", 1))
+    if is_deleted:
+        async with shop.admin() as admin:
+            await admin.delete_records({TopicPartition(shop.topic, 1): 1})
+    assert await listed(shop) == [(b"job", False)]
+    results = await asyncio.gather(*(shop.letters.resend(offset=each) for each in (1, 2)))
+    assert sorted(results) == [(0, 1), (1, 0)]
+    assert await listed(shop) == await listed(shop, offset=0) == [(b"job", True)]
+    assert await shop.letters.resend() == await shop.letters.resend(dry_run=True) == (0, 1)
+
+
+async def test_a_record_of_a_topic_that_was_created_again_is_another_one(shop):
+    async with Producer(bootstrap_servers=shop.servers) as producer:
+        for timestamp in (NOW_MS, NOW_MS + 1):
+            record = ConsumerRecord(shop.topic, 1, 0, timestamp, 0, None, b"job", (), 0)
+            await producer.send(*dead_letter(shop.dead, record, "ValueError", 1))
+    assert await shop.letters.resend() == (2, 0)
