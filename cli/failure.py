@@ -13,7 +13,7 @@ from typing import Final
 
 import click
 
-from .printable import printable
+from .terminal.printable import printable
 
 DONE: Final = 0
 FAILED: Final = 1

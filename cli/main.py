@@ -1,6 +1,6 @@
 """The command `minikafka`: imports the module of a command, runs it, and prints errors.
 
-    minikafka serve ...   ->  COMMANDS["serve"]  ->  import cli/serve.py  ->  its command `serve`
+    minikafka serve ...   ->  COMMANDS["serve"]  ->  import cli/node/serve.py  ->  its command `serve`
 
 The module of a command is imported only when the command runs, because imports take most of the
 start-up time: a node must not load the client, and this file imports nothing large but click.
@@ -21,30 +21,30 @@ import click
 from .failure import DONE, INTERRUPTED, Failure
 
 COMMANDS: Final = {
-    "serve": "serve",
-    "cluster": "cluster",
-    "run": "run",
+    "serve": "node.serve",
+    "cluster": "node.cluster",
+    "run": "node.run",
     "demo": "demo.demo",
-    "topic": "topic",
-    "produce": "produce",
-    "consume": "consume",
-    "worker": "worker",
-    "group": "group",
-    "dead-letters": "dead_letters",
-    "transaction": "transaction",
-    "user": "user",
-    "acl": "acl",
-    "certificate": "certificate",
-    "cluster-info": "cluster_info",
-    "events": "events",
-    "ui": "ui",
+    "topic": "admin.topic",
+    "produce": "records.produce",
+    "consume": "records.consume",
+    "worker": "work.worker",
+    "group": "admin.group",
+    "dead-letters": "work.dead_letters",
+    "transaction": "admin.transaction",
+    "user": "admin.user",
+    "acl": "admin.acl",
+    "certificate": "node.certificate",
+    "cluster-info": "inspect.cluster_info",
+    "events": "inspect.events",
+    "ui": "inspect.ui",
     "log": "log.log",
-    "recover-quorum": "recover_quorum",
-    "api": "api",
-    "config": "config",
-    "doctor": "doctor",
-    "check": "check",
-    "bench": "bench",
+    "recover-quorum": "node.recover_quorum",
+    "api": "inspect.api",
+    "config": "inspect.config",
+    "doctor": "inspect.doctor",
+    "check": "inspect.check",
+    "bench": "records.bench",
     "lab": "lab.lab",
     "tutorial": "tutorial",
 }
@@ -168,7 +168,7 @@ def _sentence(error: click.ClickException) -> str:
     """Return the error on one line, with a pointer to --help after wrong usage."""
     if isinstance(error, Failure) or not isinstance(error, click.UsageError):
         return " ".join(error.format_message().split())
-    from .usage import sentence  # Not at the top: a correct command does not need it.
+    from .terminal.usage import sentence  # Not at the top: a correct command does not need it.
 
     return sentence(error)
 

@@ -35,7 +35,7 @@ from .node import port
 STOP_TIMEOUT_S: Final = 20.0
 POLL_S: Final = 0.01
 MAX_READ_BYTES: Final = 1 << 16
-MODULES: Final = ("uvloop", "encodings.idna", "minikafka.cli.main", "minikafka.cli.serve")
+MODULES: Final = ("uvloop", "encodings.idna", "minikafka.cli.main", "minikafka.cli.node.serve")
 """Modules that every broker imports, besides those that `port` imports."""
 API_KEYS: Final = (
     ApiKey.LIST_OFFSETS,

@@ -19,7 +19,7 @@ LOST_WRITE = """\
 {"i":1,"proc":0,"type":"ok","f":"send","ts_mono":1,"value":[["send","t",[0,"a"]]]}
 """
 PROGRESS_BAR = """
-from minikafka.cli.progress_reporter import progress_reporter
+from minikafka.cli.terminal.progress_reporter import progress_reporter
 with progress_reporter() as reporter:
     reporter.say("hello")
     reporter.progress("records", 1, 2)

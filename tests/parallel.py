@@ -37,7 +37,7 @@ LONGEST_FIRST = (
     "tests/compat/",
     "tests/client/test_cancellation.py",
     "tests/broker/node/test_cluster_start.py",
-    "tests/cli/test_cluster.py",
+    "tests/cli/node/test_cluster.py",
     "tests/cli/test_lab.py",
     "tests/test_",
     "tests/tutorials/",

@@ -52,9 +52,9 @@ from minikafka.broker.requests.permissions import Permissions
 from minikafka.broker.requests.routes import APIS
 from minikafka.broker.transaction import transaction
 from minikafka.cli import main
-from minikafka.cli.api import list_row
-from minikafka.cli.config import DIFFERENCES
-from minikafka.cli.node_options import build_config
+from minikafka.cli.inspect.api import list_row
+from minikafka.cli.inspect.config import DIFFERENCES
+from minikafka.cli.node.node_options import build_config
 from minikafka.protocol.api import request_class
 from minikafka.protocol.codec import source
 from minikafka.testing.broker import Broker

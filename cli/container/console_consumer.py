@@ -14,8 +14,8 @@ from ...client.consumer import Consumer
 from ...client.record import LOG_APPEND_TIME, ConsumerRecord
 from ...protocol.topic_partition import TopicPartition
 from .. import command
-from ..consume import Membership, Task, write_records
 from ..failure import DONE, INTERRUPTED
+from ..records.consume import Membership, Task, write_records
 
 PROPERTIES: Final = {
     "print.timestamp": "false",

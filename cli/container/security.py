@@ -15,7 +15,7 @@ from typing import Final
 
 from ...broker.config.broker import SECURITY_PROTOCOLS, BrokerConfig, split_list
 from ...broker.config.options import ConfigError
-from ..text_encoding import decode, unify_line_ends
+from ..terminal.text_encoding import decode, unify_line_ends
 
 SECRETS: Final = "etc/kafka/secrets"
 SERVER_SECTION: Final = "KafkaServer"

@@ -31,9 +31,9 @@ from ...broker.node.kafka_directory import refuse_kafka_directory
 from ...broker.raft.peers import ForeignDirectory
 from ...protocol.api import ApiKey
 from ..failure import WRONG_USAGE
-from ..kafka_properties import read_properties
 from ..main import run
-from ..node_options import build_config
+from ..node.kafka_properties import read_properties
+from ..node.node_options import build_config
 from .security import with_secrets
 
 PROPERTIES: Final = "opt/kafka/config/server.properties"

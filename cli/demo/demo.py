@@ -34,8 +34,8 @@ from ...testing.ledger import FAULT_KINDS, Ledger
 from ...testing.replica_files import differing_partitions
 from .. import command
 from ..failure import DONE, FAILED
-from ..progress_reporter import ProgressReporter, progress_reporter
-from ..secure_option import secure_option
+from ..node.secure_option import secure_option
+from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from .scenes import PARTITIONS, SingleNode, ThreeNodes
 from .users import OPERATIONS, add_user
 from .writer import TOPIC, Writer

@@ -24,8 +24,8 @@ from ...client.cluster import Cluster, Partition
 from ...client.errors import KafkaError
 from ...testing.broker import Broker
 from ...testing.cluster import Cluster as BrokerCluster
-from ..cluster_watch import ClusterWatch
-from ..progress_reporter import ProgressReporter
+from ..node.cluster_watch import ClusterWatch
+from ..terminal.progress_reporter import ProgressReporter
 from .writer import TOPIC, Writer
 
 PARTITIONS: Final = 3

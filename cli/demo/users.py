@@ -8,7 +8,7 @@ from ...client.admin import AdminClient
 from ...client.errors import AuthenticationFailed
 from ...protocol.acls import Acl, AclOperation, ResourceType
 from ...testing.cluster import Cluster
-from ..cluster_watch import DEADLINE_S, POLL_S
+from ..node.cluster_watch import DEADLINE_S, POLL_S
 from .writer import TOPIC
 
 OPERATIONS: Final = {"writer": AclOperation.WRITE, "reader": AclOperation.READ}

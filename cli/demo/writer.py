@@ -11,8 +11,8 @@ from typing import Any, Final
 from ...client.producer import Producer
 from ...testing.ledger import Ledger
 from ..failure import Failure
-from ..in_flight import InFlight
-from ..progress_reporter import ProgressReporter
+from ..records.in_flight import InFlight
+from ..terminal.progress_reporter import ProgressReporter
 
 TOPIC: Final = "demo"
 MAX_IN_FLIGHT: Final = 50_000

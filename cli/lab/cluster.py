@@ -23,10 +23,10 @@ from ...testing.cluster import Cluster as BrokerCluster
 from ...testing.ledger import Ledger
 from ...tutorials.labs.cluster_picture import draw_cluster
 from ...tutorials.labs.cluster_view import ClusterView, lines_of, look
-from ..cluster_watch import ClusterWatch
+from ..admin.topic_reassign import plan_reassignment
 from ..failure import DONE, FAILED
-from ..progress_reporter import ProgressReporter, progress_reporter
-from ..topic_reassign import plan_reassignment
+from ..node.cluster_watch import ClusterWatch
+from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from .results import (
     describe_machine,
     pictures_option,

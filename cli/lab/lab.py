@@ -21,9 +21,9 @@ from ...testing.broker import Broker
 from ...tutorials.labs import lessons, pictures
 from ...tutorials.labs.accounts import Mode, Report
 from ...tutorials.labs.load_levelling import Plan, Run
-from .. import table
 from ..failure import DONE, FAILED, INTERRUPTED
-from ..progress_reporter import ProgressReporter, progress_reporter
+from ..terminal import table
+from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from .cluster import cluster
 from .results import (
     describe_machine,

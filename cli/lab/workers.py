@@ -15,9 +15,9 @@ from ...tutorials.labs import lessons, pictures
 from ...tutorials.labs.cell import Cell, Series, series_of
 from ...tutorials.labs.work import Kind
 from ...tutorials.labs.workers import KINDS, SWEEP_KINDS, Trial, matrix, measure_all, sweep
-from .. import table
 from ..failure import DONE, FAILED, INTERRUPTED
-from ..progress_reporter import ProgressReporter, progress_reporter
+from ..terminal import table
+from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from .results import (
     describe_machine,
     pictures_option,

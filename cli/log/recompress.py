@@ -15,7 +15,7 @@ from ...broker.log.recompression import recompress_segment, segments_with_linked
 from ...broker.node.data_dir import LOCK_FILE
 from ...protocol.primitives import ProtocolError
 from ..failure import Failure
-from ..table import counted
+from ..terminal.table import counted
 from .repair import PARTITION_NAME
 
 

@@ -33,7 +33,7 @@ from ...protocol.compression import MAX_DECOMPRESSED_BYTES, CompressionType
 from ...protocol.markers import read_marker
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, iterate
-from ..record_format import json_value
+from ..records.record_format import json_value
 
 COLUMNS: Final = (
     ("position", 10),

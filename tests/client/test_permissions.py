@@ -15,7 +15,7 @@ from minikafka import (
     Worker,
 )
 from minikafka.broker.config.broker import format_address
-from minikafka.cli.acl_options import AclOptions
+from minikafka.cli.admin.acl_options import AclOptions
 from minikafka.protocol.errors import ErrorCode
 
 from ..broker.handlers.with_acls import with_acls

@@ -16,7 +16,7 @@ from minikafka import sync
 from minikafka.client.admin import NewTopic
 
 from ..behaviour import programs
-from ..cli.test_secure import read_until, running
+from ..cli.node.test_secure import read_until, running
 from ..kafka import apache_kafka
 from ..waiting import DEADLINE_MS, DEADLINE_S
 from .transactional_clients import aiokafka, confluent, kafka

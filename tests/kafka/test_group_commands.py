@@ -6,11 +6,11 @@ from minikafka import ConfigResource
 from minikafka.broker.config.group import GroupConfig
 from minikafka.broker.config.options import option_rules, option_texts
 
+from ..cli.admin.test_group_types import TestGroupTypes as TestGroupTypes
+from ..cli.admin.test_group_types import admin as admin
+from ..cli.admin.test_group_types import group as group
+from ..cli.admin.test_group_types import name as name
 from ..cli.conftest import minikafka as minikafka
-from ..cli.test_group_types import TestGroupTypes as TestGroupTypes
-from ..cli.test_group_types import admin as admin
-from ..cli.test_group_types import group as group
-from ..cli.test_group_types import name as name
 from .apache_kafka import ApacheKafka
 
 

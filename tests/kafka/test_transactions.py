@@ -15,9 +15,10 @@ import pytest
 from confluent_kafka import Producer
 
 from minikafka import ConfigChange, ConfigResource, NewTopic, TopicPartition, sync
-from minikafka.cli import completion, main
+from minikafka.cli import main
+from minikafka.cli.admin.transaction import describe
 from minikafka.cli.command import Bootstrap
-from minikafka.cli.transaction import describe
+from minikafka.cli.terminal import completion
 
 from ..agreement import create_topics
 from ..broker.in_process import RawClient, batch_of, produce_request

@@ -11,7 +11,7 @@ import pytest
 from minikafka import Acl, AdminClient, Consumer, KafkaError, NewTopic, Producer
 from minikafka.cli.client_config import ClientConfig
 from minikafka.cli.command import Bootstrap
-from minikafka.cli.doctor import broker_findings
+from minikafka.cli.inspect.doctor import broker_findings
 from minikafka.protocol.control import ANSWERS, ReadEvents, WhoVotes
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts

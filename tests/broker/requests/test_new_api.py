@@ -10,7 +10,7 @@ from minikafka.broker import handlers
 from minikafka.broker.requests import routes
 from minikafka.broker.requests.api import FORWARDED, IN_TURN, Api
 from minikafka.broker.requests.permissions import ANYONE
-from minikafka.cli.api import list_row
+from minikafka.cli.inspect.api import list_row
 from minikafka.protocol import api as messages
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 

@@ -17,7 +17,7 @@ from minikafka.broker.node.node import Node
 from minikafka.broker.security import keystore
 from minikafka.cli.client_config import ClientConfig
 from minikafka.cli.command import Bootstrap
-from minikafka.cli.doctor import Finding, Status, broker_findings
+from minikafka.cli.inspect.doctor import Finding, Status, broker_findings
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connector import Connector
 from minikafka.transport.errors import AuthenticationFailed

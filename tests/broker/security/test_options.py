@@ -11,7 +11,7 @@ from minikafka.broker.config.addresses import check_exposure, check_listeners, s
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.security.listeners import listener_security
-from minikafka.cli.node_options import build_config
+from minikafka.cli.node.node_options import build_config
 from minikafka.protocol.api.describe_configs import (
     ConfigResourceType,
     DescribeConfigsRequest,

@@ -1,0 +1,12 @@
+"""The commands that manage a cluster.
+
+topic           manages topics
+topic_copy      copies a topic to another cluster
+topic_reassign  moves partitions
+group           manages consumer groups and share groups
+transaction     lists transactions, and aborts those that hang
+user            manages users and their passwords
+acl             manages ACLs
+acl_options     turns its options into ACLs
+option_changes  -c and --delete-config, for topics and groups
+"""

@@ -1,0 +1,269 @@
+"""The options of `minikafka acl`, and the ACLs or filters that they stand for.
+
+A role, such as --producer, stands for the operations that such a client needs. DESCRIBE is not
+among them, because READ and WRITE imply it.
+"""
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from ipaddress import ip_network
+from itertools import product
+from typing import Any, NamedTuple
+
+import click
+
+from ...client.delay.steps import PREFIX, delay_topic_of
+from ...client.work.shares.group import DEFAULT_PREFIX, default_dead_letter_topic
+from ...protocol.acls import (
+    CLUSTER_NAME,
+    RESOURCE_OPERATIONS,
+    WILDCARD,
+    Acl,
+    AclFilter,
+    AclOperation,
+    AclPermission,
+    PatternType,
+    ResourceType,
+)
+from ..command import Command
+from ..terminal import completion
+from .user import check_name
+
+
+class Resources(NamedTuple):
+    """The resources that an ACL applies to."""
+
+    type: ResourceType
+    name: str
+    pattern_type: PatternType = PatternType.LITERAL
+
+
+@dataclass(frozen=True, slots=True)
+class AclOptions:
+    """The values of the options; the methods raise click.UsageError if they do not fit."""
+
+    user: tuple[str, ...]
+    principal: tuple[str, ...]
+    topic: tuple[str, ...]
+    group: tuple[str, ...]
+    transactional_id: tuple[str, ...]
+    cluster: bool
+    prefix: bool
+    operation: tuple[str, ...]
+    deny: bool
+    host: tuple[str, ...]
+    producer: bool = False
+    consumer: bool = False
+    worker: bool = False
+    delayed: bool = False
+    share: bool = False
+    dead_letter_topic: str | None = None
+
+    def acls(self, alternative: str = "") -> list[Acl]:
+        """Return the ACLs that the options describe; `alternative` ends an error message."""
+        principals, resources = self._principals(), self._resources()
+        if not principals:
+            raise click.UsageError(f"use --user or --principal{alternative}")
+        if not self._has_role and not self.operation:
+            raise click.UsageError(
+                f"use --producer, --consumer, --worker or --operation{alternative}"
+            )
+        if not resources:
+            raise click.UsageError(
+                f"use --topic, --group, --transactional-id or --cluster{alternative}"
+            )
+        self._check_roles()
+        permission = AclPermission.DENY if self.deny else AclPermission.ALLOW
+        acls = (
+            Acl(principal, AclOperation(operation), *target, permission, host)
+            for target, operations in self._grants(resources)
+            for principal, operation, host in product(
+                principals, operations, self.host or [WILDCARD]
+            )
+        )
+        return sorted(set(acls))
+
+    def filters(self, pattern_type: PatternType) -> list[AclFilter]:
+        """Return filters for the ACLs with the given values; `pattern_type` is for whole names."""
+        if self._has_role or self.delayed or self.share or self.dead_letter_topic:
+            raise click.UsageError("--all selects by user, resource and operation, not by role")
+        targets: list[tuple[Any, ...]] = [
+            each if each.pattern_type is PatternType.PREFIXED else (*each[:2], pattern_type)
+            for each in self._resources()
+        ]
+        unnamed = (None, None, PatternType.PREFIXED if self.prefix else None)
+        permission = AclPermission.DENY if self.deny else None
+        return [
+            AclFilter(principal, operation, kind, name, pattern, permission, host)
+            for principal in self._principals() or [None]
+            for operation in [AclOperation(each) for each in self.operation] or [None]
+            for kind, name, pattern in targets or [unnamed]
+            for host in self.host or [None]
+        ]
+
+    @property
+    def _has_role(self) -> bool:
+        return self.producer or self.consumer or self.worker
+
+    def _principals(self) -> list[str]:
+        for each in self.principal:
+            if ":" not in each:
+                raise click.UsageError(f"--principal {each!r} has no type: use --user {each!r}")
+        return [*(f"User:{each.removeprefix('User:')}" for each in self.user), *self.principal]
+
+    def _resources(self) -> list[Resources]:
+        named = [
+            *product([ResourceType.TOPIC], self.topic),
+            *product([ResourceType.GROUP], self.group),
+            *product([ResourceType.TRANSACTIONAL_ID], self.transactional_id),
+        ]
+        pattern_type = PatternType.PREFIXED if self.prefix else PatternType.LITERAL
+        cluster = [Resources(ResourceType.CLUSTER, CLUSTER_NAME)] if self.cluster else []
+        return [*(Resources(*each, pattern_type) for each in named), *cluster]
+
+    def _check_roles(self) -> None:
+        if self._has_role and (self.deny or self.operation):
+            raise click.UsageError("--deny and --operation cannot be combined with a role")
+        if (self.consumer or self.worker) and not (self.topic and self.group):
+            raise click.UsageError("--consumer and --worker need --topic and --group")
+        if self.delayed and not self.producer:
+            raise click.UsageError("--delayed needs --producer")
+        if self.share and not self.worker:
+            raise click.UsageError("--share needs --worker; --consumer covers share groups too")
+        if self.dead_letter_topic and not self.worker:
+            raise click.UsageError("--dead-letter-topic needs --worker")
+
+    def _grants(self, resources: list[Resources]) -> Iterator[tuple[Resources, list[str]]]:
+        """Yield resources with operations on them."""
+        for each in resources:
+            if each.type is ResourceType.TOPIC and each.name != WILDCARD and WILDCARD in each.name:
+                raise click.UsageError(f"no topic can have the name {each.name!r}: use --prefix")
+            if each.name == WILDCARD and self.prefix:
+                raise click.UsageError("'*' stands for all names only without --prefix")
+            grants = list(self._of_roles(each)) if self._has_role else [self._of_operations(each)]
+            if not grants:
+                raise click.UsageError(f"this role needs no --{each.type}: use --operation for it")
+            yield from grants
+        if self.dead_letter_topic:
+            yield Resources(ResourceType.TOPIC, self.dead_letter_topic), ["write", "create"]
+
+    def _of_operations(self, resources: Resources) -> tuple[Resources, list[str]]:
+        possible = (AclOperation.ALL, *RESOURCE_OPERATIONS[resources.type])
+        for each in self.operation:
+            if each not in possible:
+                raise click.UsageError(
+                    f"--{resources.type} has no operation {each!r}, only {', '.join(possible)}"
+                )
+        return resources, list(self.operation)
+
+    def _of_roles(self, resources: Resources) -> Iterator[tuple[Resources, list[str]]]:
+        is_topic = resources.type is ResourceType.TOPIC
+        if self.producer and is_topic:
+            yield resources, ["write", "create"]
+        if self.producer and resources.type is ResourceType.TRANSACTIONAL_ID:
+            yield resources, ["write"]
+        if (self.consumer or self.worker) and (is_topic or resources.type is ResourceType.GROUP):
+            yield resources, ["read"]
+        if self.delayed and is_topic:
+            yield resources, ["describe-configs"]
+            yield _delay_topics(resources), ["write", "create", "describe-configs"]
+        if self.worker and is_topic:  # It moves due jobs from the delay topic into the topic.
+            delay_topics = _delay_topics(resources)
+            yield resources, ["write", "describe-configs"]
+            yield delay_topics, ["read", "write", "delete", "describe-configs"]
+            yield delay_topics._replace(type=ResourceType.GROUP), ["read"]
+        if self.share and resources.type is ResourceType.GROUP:
+            yield resources, ["alter-configs"]
+            yield self._broker_dead_letters(resources), ["write", "create", "alter-configs"]
+
+    def _broker_dead_letters(self, groups: Resources) -> Resources:
+        """Return the topics that a worker names as the dead letter topics of its share groups."""
+        if self.dead_letter_topic:
+            name = DEFAULT_PREFIX + self.dead_letter_topic.removeprefix(DEFAULT_PREFIX)
+            return Resources(ResourceType.TOPIC, name)
+        if groups.name == WILDCARD:
+            return Resources(ResourceType.TOPIC, DEFAULT_PREFIX, PatternType.PREFIXED)
+        return groups._replace(type=ResourceType.TOPIC, name=default_dead_letter_topic(groups.name))
+
+
+def _delay_topics(topics: Resources) -> Resources:
+    if topics.name == WILDCARD:
+        return Resources(ResourceType.TOPIC, PREFIX, PatternType.PREFIXED)
+    return topics._replace(name=delay_topic_of(topics.name))
+
+
+def _check_names(context: click.Context, parameter: click.Parameter, value: Any) -> Any:
+    for name in (value,) if isinstance(value, str) else value or ():
+        check_name(name)
+    return value
+
+
+def _check_hosts(
+    context: click.Context, parameter: click.Parameter, hosts: tuple[str, ...]
+) -> tuple[str, ...]:
+    for host in set(hosts) - {WILDCARD}:
+        try:
+            ip_network(host, strict=False)
+        except ValueError:
+            raise click.BadParameter(f"{host!r} is not an IP address or a CIDR range") from None
+    return hosts
+
+
+def _names(option: str, meaning: str, **settings: Any) -> Callable[[Any], Any]:
+    settings = {"metavar": "NAME", "callback": _check_names, **settings}
+    return click.option(option, multiple=True, help=f"{meaning}; repeatable.", **settings)
+
+
+def _flag(option: str, meaning: str) -> Callable[[Any], Any]:
+    return click.option(option, is_flag=True, help=meaning)
+
+
+def _with_options(command: Command, *options: Callable[[Any], Any]) -> Command:
+    for option in reversed(options):
+        command = option(command)
+    return command
+
+
+def selecting_options(command: Command) -> Command:
+    """Add the options for the values of an ACL."""
+    return _with_options(
+        command,
+        _names("--user", "A user, or '*' for everyone"),
+        _names("--principal", "A principal of any type", metavar="TYPE:NAME"),
+        _names("--topic", "A topic, or '*' for all", shell_complete=completion.topics),
+        _names("--group", "A group, or '*' for all", shell_complete=completion.groups),
+        _names("--transactional-id", "A transactional id, or '*' for all", metavar="ID"),
+        _flag("--cluster", "The cluster itself."),
+        _flag("--prefix", "The names of topics, groups and transactional ids are prefixes."),
+        _names(
+            "--operation",
+            "all, read, write, create, delete, alter, describe, describe-configs, alter-configs, "
+            "cluster-action or idempotent-write",
+            type=click.Choice([each.value for each in AclOperation], case_sensitive=False),
+        ),
+        _flag("--deny", "ACLs that deny the operations; they win over those that allow."),
+        _names(
+            "--host",
+            "Only for clients with this IP address, or in this CIDR range",
+            metavar="ADDRESS",
+            callback=_check_hosts,
+        ),
+    )
+
+
+def role_options(command: Command) -> Command:
+    """Add the options that stand for several operations."""
+    return _with_options(
+        command,
+        _flag("--producer", "Role: write to and create the topics, and use the transactional ids."),
+        _flag("--delayed", "With --producer: also send delayed jobs."),
+        _flag("--consumer", "Role: read the topics as a member of the groups."),
+        _flag("--worker", "Role: a consumer that also moves delayed jobs into the topics."),
+        _flag("--share", "With --worker: configure the share groups and their dead letter topics."),
+        click.option(
+            "--dead-letter-topic",
+            metavar="NAME",
+            callback=_check_names,
+            help="With --worker: create and write to this topic.",
+        ),
+    )

@@ -1,0 +1,544 @@
+"""`minikafka group`: list, describe, configure and delete groups, and reset their offsets.
+
+committed offset   the next offset that the group will read
+start offset       the same for a share group: its oldest record that is not finished
+log end offset     the offset that the next record will get
+lag                the difference, without the records that a share group has finished; unknown
+                   without an offset, a topic or a leader
+"""
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+import click
+
+from ...client.admin import AdminClient, ConfigChange, ConfigResource, GroupDescription, ShareOffset
+from ...client.administration.configs import ConfigSource
+from ...client.administration.groups import CLASSIC, CONSUMER, SHARE
+from ...client.group.offsets import OffsetAndMetadata
+from ...client.network.metadata import TopicInfo
+from ...client.network.requests import EARLIEST, LATEST, NO_OFFSET
+from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
+from .. import command
+from ..command import Bootstrap
+from ..failure import Failure
+from ..records.start_position import (
+    GRAMMAR,
+    AtOffset,
+    AtTime,
+    StartPosition,
+    parse_start_position,
+    start_offset,
+)
+from ..terminal import completion
+from ..terminal.printable import printable
+from ..terminal.table import counted, show, show_done
+from .option_changes import change_options, check_deleted, read_changes
+
+RESET_COLUMNS: Final = ("topic", "partition", "before", "after")
+SHARE_COLUMNS: Final = ("group", "topic", "partition", "start_offset", "log_end_offset", "lag")
+"""The first fields of PartitionLag, as a table calls them for a share group."""
+GROUP_KEYS: Final = ("state", "type", "assignor", "group_epoch", "assignment_epoch")
+"""What each row in JSON says about its group, in place of the headline."""
+
+
+class PartitionLag(NamedTuple):
+    """The lag of a group in one partition, and the member to which it is assigned.
+
+    A share group has its start offset in `committed_offset`, and no such member.
+    """
+
+    group: str
+    topic: str
+    partition: int
+    committed_offset: int | None
+    log_end_offset: int | None
+    lag: int | None
+    client_id: str | None = None
+    host: str | None = None
+    member_id: str | None = None
+
+
+class MemberRow(NamedTuple):
+    """A member of a group; `assignment` has names such as orders-0."""
+
+    group: str
+    member_id: str
+    instance_id: str | None
+    client_id: str
+    host: str
+    topics: tuple[str, ...]
+    assignment: tuple[str, ...]
+    member_epoch: int | None
+    target_assignment: tuple[str, ...] | None
+    pattern: str | None
+
+
+class ChosenTopic(NamedTuple):
+    """A topic, and some of its partitions; None stands for all."""
+
+    name: str
+    partitions: tuple[int, ...] | None
+
+
+@dataclass(frozen=True, slots=True)
+class Reset:
+    """The offsets to reset, and their new position.
+
+    Without topics, all partitions with a committed offset are reset.
+    """
+
+    group: str
+    topics: tuple[ChosenTopic, ...]
+    start: StartPosition
+    dry_run: bool
+    is_share: bool
+    """Whether the group must be a share group; an existing one is recognized anyway."""
+
+
+class Target(NamedTuple):
+    """The new offset of a partition, and its range of offsets [beginning, end)."""
+
+    offset: int
+    beginning: int
+    end: int
+
+
+@click.group()
+def group() -> None:
+    """Manage consumer groups and share groups.
+
+    \b
+    Example:
+      minikafka group describe billing
+    """
+
+
+@group.command("list")
+@click.option(
+    "--state",
+    "states",
+    metavar="STATE",
+    multiple=True,
+    help="List only groups in this state, such as Stable or Empty; repeatable.",
+)
+@click.option(
+    "--type",
+    "types",
+    type=click.Choice((CLASSIC, CONSUMER, SHARE), case_sensitive=False),
+    multiple=True,
+    help="List only groups of this type; repeatable.",
+)
+@command.output_option
+@command.cluster_options
+def list_(
+    states: tuple[str, ...], types: tuple[str, ...], output: str, bootstrap: Bootstrap
+) -> None:
+    """List the groups of all brokers.
+
+    \b
+    Examples:
+      minikafka group list --type share
+      minikafka group list --state Stable --state Empty -o json
+    """
+    groups = command.ask(bootstrap, lambda admin: admin.list_groups(states=states))
+    # Brokers that name no type have only classic groups, and cannot filter by type.
+    rows = [
+        (each.group_id, kind, each.state, each.protocol_type or None)
+        for each in groups
+        if (kind := each.type or CLASSIC) in types or not types
+    ]
+    show(output, ("group", "type", "state", "protocol_type"), rows)
+
+
+@group.command()
+@click.argument("names", nargs=-1, required=True, shell_complete=completion.groups)
+@click.option("--members", is_flag=True, help="Show members and partitions instead of offsets.")
+@command.output_option
+@command.cluster_options
+def describe(names: tuple[str, ...], members: bool, output: str, bootstrap: Bootstrap) -> None:
+    """Show the offsets and the lag of groups.
+
+    The lag is the number of offsets from the committed offset to the end of the partition. A
+    partition without a committed offset has no lag. A share group has a start offset instead, and
+    its lag leaves out the later records that are finished.
+
+    \b
+    Examples:
+      minikafka group describe billing
+      minikafka group describe billing --members
+    """
+    groups, lags = command.run(_describe(bootstrap, names, with_lag=not members))
+    if output == "json":
+        facts = {
+            each.group_id: (
+                each.state,
+                each.type,
+                each.protocol or None,
+                each.epoch,
+                each.assignment_epoch,
+            )
+            for each in groups
+        }
+        columns = MemberRow._fields if members else PartitionLag._fields
+        rows = _member_rows(groups) if members else lags
+        show(output, (*columns, *GROUP_KEYS), ((*row, *facts[row.group]) for row in rows))
+        return
+    for each in groups:
+        click.echo(printable(_headline(each)))
+    if members:
+        _show_members(_member_rows(groups))
+    else:
+        _show_lags(groups, lags)
+
+
+@group.command("reset-offsets")
+@click.argument("name", shell_complete=completion.groups, callback=command.check_group)
+@click.option(
+    "--topic",
+    "topics",
+    metavar="TOPIC[:0,2]",
+    multiple=True,
+    help="Reset the offsets of this topic; TOPIC:0,2 selects partitions 0 and 2.",
+)
+@click.option("--all-topics", is_flag=True, help="Reset all offsets of the group.")
+@click.option("--to", "where", required=True, metavar="WHERE", help=f"New position: {GRAMMAR}.")
+@click.option("--share", is_flag=True, help="If the group does not exist, create a share group.")
+@click.option("--dry-run", is_flag=True, help="Show the new offsets without committing them.")
+@command.output_option
+@command.cluster_options
+def reset_offsets(
+    name: str,
+    topics: tuple[str, ...],
+    all_topics: bool,
+    where: str,
+    share: bool,
+    dry_run: bool,
+    output: str,
+    bootstrap: Bootstrap,
+) -> None:
+    """Reset the offsets of a group.
+
+    Stop the members of the group NAME first. If the group does not exist, it is created with these
+    offsets. An offset outside a partition is replaced by the nearest valid one.
+
+    \b
+    Examples:
+      minikafka group reset-offsets billing --topic orders --to beginning --dry-run
+      minikafka group reset-offsets billing --topic orders:0,2 --to 1500
+      minikafka group reset-offsets mailers --share --topic mails --to beginning
+      minikafka group reset-offsets billing --all-topics --to @2026-01-31T12:00:00Z
+    """
+    if bool(topics) == all_topics:
+        raise click.UsageError("use either --topic TOPIC or --all-topics")
+    try:
+        chosen = tuple(map(parse_chosen_topic, topics))
+        start = parse_start_position(where)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
+    rows = command.run(_reset(bootstrap, Reset(name, chosen, start, dry_run, share)))
+    show(output, RESET_COLUMNS, rows)
+    if dry_run:
+        click.echo("dry run: no offset was changed", err=True)
+
+
+@group.command()
+@click.argument("names", nargs=-1, required=True, shell_complete=completion.groups)
+@command.output_option
+@command.cluster_options
+def delete(names: tuple[str, ...], output: str, bootstrap: Bootstrap) -> None:
+    """Delete groups with their offsets.
+
+    A group with members is not deleted: stop the members first.
+
+    \b
+    Example:
+      minikafka group delete billing audit
+    """
+    command.ask(bootstrap, lambda admin: admin.delete_groups(names))
+    show_done(output, "group", "deleted", names)
+
+
+@group.command()
+@click.argument("name", shell_complete=completion.groups, callback=command.check_group)
+@change_options("group")
+@command.output_option
+@command.cluster_options
+def config(
+    name: str, pairs: tuple[str, ...], deleted: tuple[str, ...], output: str, bootstrap: Bootstrap
+) -> None:
+    """Show or change the options of a group.
+
+    The options apply to share groups and to groups of the protocol `consumer`. You can set them
+    before the group exists, and they stay when it is deleted.
+
+    \b
+    Examples:
+      minikafka group config mailers
+      minikafka group config mailers -c share.auto.offset.reset=earliest
+    """
+    resource = ConfigResource.group(name)
+    if changes := read_changes(pairs, deleted):
+        command.ask(bootstrap, lambda admin: _alter(admin, resource, changes))
+        show_done(output, "group", "altered", (name,))
+        return
+    entries = command.ask(bootstrap, lambda admin: admin.describe_configs([resource]))[resource]
+    if not entries:
+        raise Failure("the cluster has no options of groups: it needs minikafka 0.3 or Kafka 4")
+    rows = (
+        (
+            option,
+            each.value,
+            "group" if each.source == ConfigSource.DYNAMIC_GROUP_CONFIG else "broker",
+        )
+        for option, each in sorted(entries.items())
+    )
+    show(output, ("option", "value", "set_by"), rows)
+
+
+async def _alter(admin: AdminClient, resource: ConfigResource, changes: list[ConfigChange]) -> None:
+    await check_deleted(admin, resource, changes)
+    await admin.incremental_alter_configs({resource: changes})
+
+
+async def _describe(
+    bootstrap: Bootstrap, names: tuple[str, ...], with_lag: bool
+) -> tuple[list[GroupDescription], list[PartitionLag]]:
+    async with await command.connect_admin(bootstrap) as admin:
+        groups = list((await admin.describe_groups(names)).values())
+        if not with_lag:
+            return groups, []
+        return groups, [row for each in groups for row in await measure_lag(admin, each)]
+
+
+def _headline(group: GroupDescription) -> str:
+    """Return a summary: billing: Stable, 3 members, assignor range, coordinated by broker 1"""
+    words = [group.state, counted(len(group.members), "member")]
+    if group.type != CLASSIC:
+        words = [f"{group.type} group", *words, f"epoch {group.epoch}"]
+    if group.protocol:
+        words.append(f"assignor {group.protocol}")
+    if group.coordinator is not None:
+        words.append(f"coordinated by broker {group.coordinator.id}")
+    return f"{group.group_id}: {', '.join(words)}"
+
+
+def _member_rows(groups: list[GroupDescription]) -> list[MemberRow]:
+    return [
+        MemberRow(
+            group.group_id,
+            member.member_id,
+            member.instance_id,
+            member.client_id,
+            member.host,
+            member.topics,
+            _names(member.assignment),
+            member.epoch,
+            None if member.target_assignment is None else _names(member.target_assignment),
+            member.pattern,
+        )
+        for group in groups
+        for member in group.members
+    ]
+
+
+def _names(partitions: Iterable[TopicPartition]) -> tuple[str, ...]:
+    return tuple(f"{each.topic}-{each.partition}" for each in partitions)
+
+
+def _show_members(rows: list[MemberRow]) -> None:
+    """Print a table, without those of the last columns in which no member has a value."""
+    count = len(MemberRow._fields)
+    while count > MemberRow._fields.index("member_epoch") and all(
+        row[count - 1] is None for row in rows
+    ):
+        count -= 1
+    show("table", MemberRow._fields[:count], (row[:count] for row in rows))
+
+
+def _show_lags(groups: list[GroupDescription], lags: list[PartitionLag]) -> None:
+    """Print one table for the share groups, and one for the others."""
+    shared = {each.group_id for each in groups if each.type == SHARE}
+    if len(shared) < len(groups):
+        show("table", PartitionLag._fields, (row for row in lags if row.group not in shared))
+    if shared:
+        rows = (row[: len(SHARE_COLUMNS)] for row in lags if row.group in shared)
+        show("table", SHARE_COLUMNS, rows)
+
+
+async def measure_lag(admin: AdminClient, group: GroupDescription) -> list[PartitionLag]:
+    """Return the lag of a group in each partition, in order of topic and partition.
+
+    The end offsets are read after the committed offsets. In the other order, a group that keeps up
+    would seem to be ahead of the log.
+    """
+    assigned = {each for member in group.members for each in member.assignment}
+    if group.type == SHARE:
+        offsets = dict.fromkeys(assigned, ShareOffset(None, None))
+        offsets |= await admin.list_share_group_offsets(group.group_id)
+        ends = await _ends(admin, offsets)
+        return [
+            PartitionLag(group.group_id, *each, start, ends.get(each), lag)
+            for each, (start, lag) in sorted(offsets.items())
+        ]
+    committed = await admin.list_group_offsets(group.group_id)
+    return lag_rows(group, committed, await _ends(admin, committed.keys() | assigned))
+
+
+def lag_rows(
+    group: GroupDescription,
+    committed: Mapping[TopicPartition, OffsetAndMetadata],
+    ends: Mapping[TopicPartition, int],
+) -> list[PartitionLag]:
+    """Combine members, committed offsets and end offsets into rows."""
+    owners = {each: member for member in group.members for each in member.assignment}
+    rows: list[PartitionLag] = []
+    for partition in sorted(committed.keys() | owners.keys()):
+        offset = committed[partition].offset if partition in committed else None
+        end, owner = ends.get(partition), owners.get(partition)
+        rows.append(
+            PartitionLag(
+                group.group_id,
+                *partition,
+                committed_offset=offset,
+                log_end_offset=end,
+                # A truncated log or a recreated topic may end before the committed offset.
+                lag=None if offset is None or end is None else max(end - offset, 0),
+                client_id=owner and owner.client_id,
+                host=owner and owner.host,
+                member_id=owner and owner.member_id,
+            )
+        )
+    return rows
+
+
+async def _ends(
+    admin: AdminClient, partitions: Collection[TopicPartition]
+) -> dict[TopicPartition, int]:
+    """Return the end offset of each partition with a leader, of topics that still exist."""
+    names = {each.topic for each in partitions}
+    known = names.intersection(await admin.list_topics(include_internal=True))
+    topics = await admin.describe_topics(sorted(known))
+    led = {TopicPartition(each.name, index) for each in topics for index in each.available}
+    found = await admin.list_offsets({each: LATEST for each in partitions if each in led})
+    return {partition: each.offset for partition, each in found.items()}
+
+
+async def _reset(bootstrap: Bootstrap, reset: Reset) -> list[tuple[str, int, int | None, int]]:
+    """Reset the offsets, unless it is a dry run; return a row for each partition."""
+    async with await command.connect_admin(bootstrap) as admin:
+        found = await _find_empty(admin, reset.group)
+        if reset.is_share and found is not None and found.type != SHARE:
+            raise Failure(f"group {reset.group!r} is a {found.type} group, not a share group")
+        is_share = reset.is_share if found is None else found.type == SHARE
+        before = await _offsets(admin, reset.group, is_share)
+        partitions = await choose_partitions(admin, reset.topics, before)
+        if not partitions:
+            raise Failure(
+                f"group {reset.group!r} has no committed offsets: check its name, or choose "
+                "topics with --topic"
+            )
+        targets = await find_targets(admin, partitions, reset.start)
+        for sentence in clamped(reset.start, targets):
+            click.echo(sentence, err=True)
+        if not reset.dry_run:
+            offsets = {partition: target.offset for partition, target in targets.items()}
+            alter = admin.alter_share_group_offsets if is_share else admin.alter_group_offsets
+            await alter(reset.group, offsets)
+    return [
+        (each.topic, each.partition, before.get(each), target.offset)
+        for each, target in targets.items()
+    ]
+
+
+async def _offsets(
+    admin: AdminClient, name: str, is_share: bool
+) -> Mapping[TopicPartition, int | None]:
+    """Return the committed offsets of a group, or the start offsets of a share group."""
+    if is_share:
+        shared = await admin.list_share_group_offsets(name)
+        return {partition: each.start_offset for partition, each in shared.items()}
+    committed = await admin.list_group_offsets(name)
+    return {partition: each.offset for partition, each in committed.items()}
+
+
+async def _find_empty(admin: AdminClient, name: str) -> GroupDescription | None:
+    """Return a group, or None if it does not exist; raises Failure if it has members."""
+    try:
+        found = (await admin.describe_groups([name]))[name]
+    except KafkaError as error:
+        if error.code is not ErrorCode.GROUP_ID_NOT_FOUND:
+            raise
+        return None
+    if found.members:
+        clients = ", ".join(sorted({f"{each.client_id} at {each.host}" for each in found.members}))
+        raise Failure(
+            f"group {name!r} has active members, which would overwrite the offsets: "
+            f"stop them first ({clients})"
+        )
+    return found
+
+
+def parse_chosen_topic(text: str) -> ChosenTopic:
+    """Parse TOPIC or TOPIC:0,2; raises ValueError with a sentence."""
+    name, colon, numbers = text.partition(":")
+    parts = numbers.split(",") if colon else []
+    if not name or not all(part.isdecimal() for part in parts):
+        raise ValueError(f"--topic takes TOPIC or TOPIC:0,2 (partitions 0 and 2), not {text!r}")
+    return ChosenTopic(name, tuple(map(int, parts)) if colon else None)
+
+
+async def choose_partitions(
+    admin: AdminClient, chosen: Iterable[ChosenTopic], committed: Collection[TopicPartition]
+) -> list[TopicPartition]:
+    """Return the partitions in `chosen`; if it is empty, all with a committed offset."""
+    wanted = list(chosen)
+    if not wanted:
+        known = await admin.list_topics(include_internal=True)
+        return sorted(each for each in committed if each.topic in known)
+    described = await admin.describe_topics(sorted({each.name for each in wanted}))
+    topics = {each.name: each for each in described}
+    return sorted({each for one in wanted for each in _partitions_of(one, topics[one.name])})
+
+
+def _partitions_of(chosen: ChosenTopic, topic: TopicInfo) -> list[TopicPartition]:
+    """Return the chosen partitions; raises Failure for one that does not exist."""
+    count = len(topic.partitions)
+    indexes = range(count) if chosen.partitions is None else chosen.partitions
+    for index in indexes:
+        if index >= count:
+            raise Failure(
+                f"topic {topic.name!r} has no partition {index}; its last partition is {count - 1}"
+            )
+    return [TopicPartition(topic.name, index) for index in indexes]
+
+
+async def find_targets(
+    admin: AdminClient, partitions: Collection[TopicPartition], start: StartPosition
+) -> dict[TopicPartition, Target]:
+    """Return the offset of `start` in each partition, with the partition's range of offsets."""
+    beginnings = await admin.list_offsets(dict.fromkeys(partitions, EARLIEST))
+    ends = await admin.list_offsets(dict.fromkeys(partitions, LATEST))
+    times = dict.fromkeys(partitions, start.time_ms) if isinstance(start, AtTime) else {}
+    found = await admin.list_offsets(times)
+    targets: dict[TopicPartition, Target] = {}
+    for partition in partitions:
+        beginning, end = beginnings[partition].offset, ends[partition].offset
+        at_time = found[partition].offset if partition in found else NO_OFFSET
+        offset = start_offset(start, beginning, end, None if at_time == NO_OFFSET else at_time)
+        targets[partition] = Target(offset, beginning, end)
+    return targets
+
+
+def clamped(start: StartPosition, targets: Mapping[TopicPartition, Target]) -> list[str]:
+    """Return a sentence for each partition that does not contain the requested offset."""
+    if not isinstance(start, AtOffset):
+        return []
+    return [
+        f"{topic}-{index} begins at {target.beginning} and ends at {target.end}:"
+        f" using {target.offset} instead of {start.offset}"
+        for (topic, index), target in targets.items()
+        if target.offset != start.offset
+    ]

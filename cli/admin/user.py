@@ -1,0 +1,153 @@
+"""`minikafka user`: add, list and delete the users of a cluster.
+
+A password is never an argument, because other users of the machine can see the process list.
+"""
+
+import sys
+from typing import BinaryIO, Final
+
+import click
+
+from ...protocol.scram import HASHES, MAX_ITERATIONS, MIN_ITERATIONS
+from .. import command
+from ..terminal.table import show, show_done
+from ..terminal.text_encoding import decode, unify_line_ends
+
+MAX_FILE_BYTES: Final = 4096
+MAX_NAME_CHARACTERS: Final = 4096
+
+
+@click.group()
+def user() -> None:
+    """Add, list and delete users.
+
+    \b
+    Example:
+      minikafka user add alice
+    """
+
+
+@user.command(context_settings={"allow_extra_args": True})
+@click.argument("name")
+@click.option(
+    "--password-file",
+    type=click.File("rb"),
+    metavar="FILE",
+    help="File with the password on one line. Default: a prompt, or stdin if it is no terminal.",
+)
+@click.option(
+    "--mechanism",
+    type=click.Choice(list(HASHES), case_sensitive=False),
+    help="Store a credential only for this mechanism. Default: for both.",
+)
+@click.option(
+    "--iterations",
+    type=click.IntRange(MIN_ITERATIONS, MAX_ITERATIONS),
+    default=MIN_ITERATIONS,
+    show_default=True,
+    metavar="N",
+    help="Rounds of hashing; more make each guess of the password and each login slower.",
+)
+@command.output_option
+@command.cluster_options
+def add(
+    name: str,
+    password_file: BinaryIO | None,
+    mechanism: str | None,
+    iterations: int,
+    output: str,
+    bootstrap: command.Bootstrap,
+) -> None:
+    """Add the user NAME, or change its password.
+
+    \b
+    Examples:
+      minikafka user add alice
+      minikafka user add billing --password-file billing.password
+    """
+    if click.get_current_context().args:  # Click's own message would repeat the password.
+        raise click.UsageError(
+            "a password cannot be an argument: use the prompt or --password-file"
+        )
+    check_name(name)
+    password = _ask_password(password_file)
+    mechanisms = [mechanism] if mechanism else None
+    command.ask(
+        bootstrap,
+        lambda admin: admin.set_user(name, password, mechanisms=mechanisms, iterations=iterations),
+    )
+    show_done(output, "user", "saved", [name])
+
+
+@user.command("list")
+@command.output_option
+@command.cluster_options
+def list_(output: str, bootstrap: command.Bootstrap) -> None:
+    """List the users with their mechanisms.
+
+    \b
+    Example:
+      minikafka user list
+    """
+    users = command.ask(bootstrap, lambda admin: admin.describe_users())
+    rows = [(name, *each) for name, credentials in users.items() for each in credentials.items()]
+    show(output, ("user", "mechanism", "iterations"), rows)
+
+
+@user.command()
+@click.argument("names", nargs=-1, required=True)
+@command.output_option
+@command.cluster_options
+def delete(names: tuple[str, ...], output: str, bootstrap: command.Bootstrap) -> None:
+    """Delete users; their ACLs stay.
+
+    \b
+    Example:
+      minikafka user delete alice
+    """
+    for name in names:
+        check_name(name)
+    command.run(_delete(bootstrap, names, output))
+
+
+async def _delete(bootstrap: command.Bootstrap, names: tuple[str, ...], output: str) -> None:
+    async with await command.connect_admin(bootstrap) as admin:
+        for name in dict.fromkeys(names):
+            await admin.delete_user(name)
+            show_done(output, "user", "deleted", [name])
+
+
+def check_name(name: str) -> None:
+    """Raise click.BadParameter for a name that is empty, as "$UNSET" is, or cannot be sent."""
+    if not name or not name.isprintable() or len(name) > MAX_NAME_CHARACTERS:
+        raise click.BadParameter(
+            f"a name must have 1 to {MAX_NAME_CHARACTERS} printable characters, not {name[:80]!r}"
+        )
+
+
+def _ask_password(file: BinaryIO | None) -> str:
+    if file is None and sys.stdin.isatty():
+        return click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
+    source = "stdin" if file is None else file.name
+    try:
+        return read_password((file or sys.stdin.buffer).read(MAX_FILE_BYTES + 1))
+    except ValueError as error:
+        raise click.UsageError(f"cannot read a password from {source}: {error}") from None
+
+
+def read_password(content: bytes) -> str:
+    """Return the password in a text file; raises ValueError, whose message does not quote it."""
+    if len(content) > MAX_FILE_BYTES:
+        raise ValueError(f"it has more than {MAX_FILE_BYTES} bytes")
+    try:
+        text = decode(content)
+    except UnicodeDecodeError:
+        raise ValueError("it is not text in UTF-8 or UTF-16") from None
+    lines = [each for each in unify_line_ends(text).split("\n") if each.strip()]
+    if len(lines) != 1:
+        raise ValueError(f"it must have one line, but has {len(lines)}")
+    if lines[0] != lines[0].strip():
+        raise ValueError("the line begins or ends with white space; remove it")
+    if "\0" in lines[0]:
+        raise ValueError("the line has a NUL character, which clients cannot send")
+    return lines[0]

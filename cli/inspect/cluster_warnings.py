@@ -1,0 +1,69 @@
+"""The warnings of `cluster-info` and `doctor`: missing leaders and votes, and damaged files."""
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from ...client.admin import AdminClient, ClusterDescription, QuorumInfo, TopicInfo
+from ...client.cluster import Cluster
+from ...client.errors import KafkaError
+from ..command import Bootstrap
+
+QUORUM_TIMEOUT_S = 4.0
+STORAGE_TIMEOUT_S = 2.0
+"""This machine need not reach the control ports, so they get little time."""
+MAX_NAMES = 5
+NO_CONTROLLER = (
+    "no controller responds: start the voters that are down. A node with a new data directory "
+    "cannot replace them; if half or more have lost their data, see `minikafka recover-quorum "
+    "--help`"
+)
+
+
+async def quorum_if_known(admin: AdminClient) -> QuorumInfo | None:
+    """Return the quorum; None if the cluster does not describe it. Raises TimeoutError."""
+    try:
+        async with asyncio.timeout(QUORUM_TIMEOUT_S):
+            return await admin.describe_quorum()
+    except KafkaError:
+        return None
+
+
+async def storage_warnings(bootstrap: Bootstrap) -> list[str]:
+    """Return what the nodes report about their files, without those that do not answer."""
+    found: dict[int, tuple[str, ...]] = {}
+
+    async def ask(cluster: Cluster, node_id: int) -> None:
+        with suppress(KafkaError):
+            found[node_id] = (await cluster.storage_report(node_id)).warnings
+
+    with suppress(KafkaError, TimeoutError):
+        async with asyncio.timeout(STORAGE_TIMEOUT_S), Cluster(**bootstrap.options) as cluster:
+            await asyncio.gather(*(ask(cluster, each.id) for each in cluster.brokers))
+    return [f"node {node_id}: {each}" for node_id in sorted(found) for each in found[node_id]]
+
+
+def cluster_warnings(
+    cluster: ClusterDescription, topics: Sequence[TopicInfo], quorum: QuorumInfo | None
+) -> Iterator[str]:
+    """Yield each problem that may need the operator, with its remedy."""
+    waiting = {
+        f"{topic.name}-{each.index}": each.replicas
+        for topic in topics
+        for each in topic.partitions
+        if each.index not in topic.available
+    }
+    if waiting:
+        names = ", ".join([*waiting][:MAX_NAMES]) + (", ..." if len(waiting) > MAX_NAMES else "")
+        replicas = {each for replicas in waiting.values() for each in replicas}
+        away = ", ".join(map(str, sorted(replicas - {each.id for each in cluster.brokers})))
+        remedy = f"start broker {away}; if that is not possible" if away else "if this lasts"
+        yield (
+            f"partitions without a leader: {len(waiting)} ({names}); {remedy}, run `minikafka "
+            "topic elect --all --unclean`, which may lose acknowledged records"
+        )
+    for node_id in quorum.missing_votes if quorum is not None else ():
+        yield (
+            f"node {node_id} has no vote, because its data directory is new; it gets the vote when "
+            "it has caught up and all nodes run version 0.3.0 or later"
+        )

@@ -1,0 +1,14 @@
+"""The commands that run nodes and clusters.
+
+serve             runs a node
+cluster           runs several nodes
+run               runs a command beside a throwaway broker
+certificate       writes the files of --secure for a further node
+recover_quorum    continues a cluster that has lost most of its voters
+node_options      merges the options of a node from all sources
+kafka_properties  reads those of Apache Kafka
+secure            the files and options of --secure
+secure_option     the option --secure itself
+ui_option         --ui of serve and cluster
+cluster_watch     waits until a cluster has recovered
+"""

@@ -1,0 +1,483 @@
+"""`minikafka cluster`: runs several nodes on this machine, as child processes, until Ctrl-C.
+
+    node 1 | process 4711 at 127.0.0.1:9092
+    node 2 | process 4712 at 127.0.0.1:9093
+    node 3 | process 4713 at 127.0.0.1:9094
+    3 nodes ready after 1,214 ms: 127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094
+    node 1 | 2026-01-01 12:30:01.123 WARNING minikafka.server: ...    log lines, each with its node
+    node 2 | the node was killed by signal 9
+    node 2 | press Enter to restart it
+
+Only the ready line, the URL of the web UI and the settings of --secure go to stdout.
+"""
+
+import asyncio
+import os
+import re
+import select
+import shlex
+import signal
+import socket
+from collections.abc import Callable
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final, TypeAlias
+
+import click
+
+from ...broker.config.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
+from ...broker.log.checkpoints import META_PROPERTIES, CorruptCheckpoint, decode_meta_properties
+from ...broker.log.files import Files, StorageError
+from ...broker.raft.messages import UnknownRecord
+from ...broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
+from ...broker.raft.quorum_state import QUORUM_STATE
+from ...broker.runtime.process import raise_descriptor_limit
+from ...protocol.primitives import ProtocolError
+from ...testing import cluster_server
+from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
+from ...testing.cluster import Cluster, Ports, voter_count
+from ...transport.shared_port import refuse_shared_port
+from ...ui.process import UiProcess
+from ..failure import DONE, FAILED, Failure
+from ..terminal.table import counted
+from .node_options import build_config, read_pairs
+from .secure_option import refuse_to_open, secure_option
+from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
+
+COLOURS: Final = ("green", "yellow", "blue", "magenta", "cyan", "red")
+RESTART_AFTER_S: Final = 1.0
+POLL_S: Final = 0.1
+INFO_LINE: Final = re.compile(r'\S+ \S+ INFO |\{"time": "[^"]*", "level": "info"')
+"""The start of a log line of level INFO, as text or JSON."""
+CONNECT_TIMEOUT_S: Final = 1.0
+STDIN: Final = 0
+FIRST_TEMPORARY_PORT: Final = 32_768
+"""Linux uses ports from here on for outgoing connections; macOS starts higher."""
+NODES_DIR: Final = Path("minikafka-data")
+"""The default directory of `minikafka serve`, and of clusters created by version 0.1.0."""
+CLUSTER_DIR: Final = NODES_DIR / "cluster"
+OnReady: TypeAlias = Callable[[], None]
+
+
+@click.command()
+@click.option(
+    "--nodes",
+    "count",
+    type=click.IntRange(1, 100),
+    default=3,
+    show_default=True,
+    metavar="N",
+    help="Number of nodes.",
+)
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    default=9092,
+    metavar="PORT",
+    show_default=True,
+    help="Client port of the first node; each further node uses the next port. 0 picks free ports.",
+)
+@click.option(
+    "--data-dir",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    default=CLUSTER_DIR,
+    show_default=True,
+    help="Directory for the data directories of the nodes: node-1, node-2, ...",
+)
+@click.option(
+    "-c", "pairs", metavar="KEY=VALUE", multiple=True, help="Set an option of every node."
+)
+@click.option("--restart", is_flag=True, help="Restart a node that exits.")
+@secure_option
+@ui_option
+def cluster(
+    count: int,
+    port: int,
+    data_dir: Path,
+    pairs: tuple[str, ...],
+    restart: bool,
+    secure: bool,
+    ui: str | None,
+) -> int:
+    """Run a cluster of several nodes on this machine.
+
+    If a node exits, the command reports it and the other nodes keep running. Enter restarts the
+    node. Ctrl-C stops all nodes cleanly.
+
+    \b
+    Examples:
+      minikafka cluster
+      minikafka cluster --nodes 4 --port 19092 --data-dir /tmp/cluster -c num.partitions=8
+    """
+    raise_descriptor_limit()  # This process uses three descriptors for each node.
+    build_config(read_pairs(pairs), {}, None)  # Report a wrong option once, not for each node.
+    if data_dir == CLUSTER_DIR:
+        data_dir = default_directory(count)
+    check_node_count(data_dir, count)
+    if not secure:
+        refuse_to_open(data_dir if count > 1 else data_dir / "node-1")
+    voters = voter_count(count)
+    if voters:
+        count = max(count, last_node(data_dir))
+    ports = ports_from(port, count) if port else ()
+    options = [part for pair in pairs for part in ("-c", pair)]
+    try:
+        data_dir.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise Failure(
+            f"cannot create the directory {data_dir}: {error.strerror}; choose another "
+            "directory with --data-dir"
+        ) from error
+    log = NodeLog()
+    nodes = Cluster(
+        *options,
+        *([SECURE] if secure else []),
+        nodes=count,
+        voters=voters,
+        data_dir=data_dir,
+        ports=ports,
+        on_line=log.show,
+        environment=os.environ,
+        has_test_port=ui is not None,
+        has_metrics=ui is not None and find_spec("prometheus_client") is not None,
+    )
+
+    def show_settings() -> None:
+        if secure:
+            from .secure import describe  # Not at the top: it loads the library for certificates.
+
+            click.echo("\n".join(describe(nodes.client_config, nodes.security_files)))
+
+    if ui is None:
+        return asyncio.run(_run(nodes, log, restart, show_settings, has_page=False))
+    properties = client_properties_for_ui()
+    with (
+        UiProcess(listen_for_ui(ui, "--ui", is_insecure=False)) as page,
+        cluster_server.serve(nodes) as url,
+    ):
+
+        def start_page() -> None:
+            servers = nodes.bootstrap_servers
+            chosen = properties(servers, nodes.client_config if secure else {})
+            click.echo(f"web UI: {page.start(servers, nodes_url=url, client_properties=chosen)}")
+            show_settings()
+
+        return asyncio.run(_run(nodes, log, restart, start_page, has_page=True))
+
+
+def default_directory(count: int) -> Path:
+    """Return CLUSTER_DIR, or NODES_DIR if version 0.1.0 created a cluster there."""
+    if count == 1:
+        return NODES_DIR  # A cluster of one node is the node that `minikafka serve` starts.
+    is_old_cluster = (NODES_DIR / "node-1" / QUORUM_STATE).exists()
+    return NODES_DIR if is_old_cluster and not CLUSTER_DIR.exists() else CLUSTER_DIR
+
+
+def check_node_count(data_dir: Path, count: int) -> None:
+    """Raise UsageError if the cluster in this directory was created with other voters.
+
+    There may be more nodes than voters: those that the web UI has added have no vote.
+    """
+    path = data_dir / "node-1" / METADATA_DIRECTORY / f"{0:020d}.log"
+    try:
+        with path.open("rb") as file:
+            existing = len(initial_voters(file.read(READ_BYTES)))
+    except (FileNotFoundError, NotADirectoryError):
+        return
+    except (OSError, ProtocolError, UnknownRecord) as error:
+        raise Failure(f"cannot read {path}: {error}") from error
+    if existing and existing != (voter_count(count) or 1):
+        raise click.UsageError(
+            f"{data_dir} has the data of a cluster with {counted(existing, 'voter')}, and the "
+            f"number of voters cannot change: use --nodes {existing}, or another --data-dir"
+        )
+
+
+def last_node(data_dir: Path) -> int:
+    """Return the highest id of the nodes whose data is in this directory; 0 if there is none.
+
+    The web UI may have added nodes. `minikafka serve` uses the same directory as clusters created
+    by version 0.1.0, so nodes of other clusters do not count, nor do those that are running.
+    """
+    clusters: dict[int, str] = {}
+    for path in data_dir.glob(f"node-*/{META_PROPERTIES}"):
+        try:
+            found = decode_meta_properties(path.read_bytes())
+        except (OSError, CorruptCheckpoint) as error:
+            raise Failure(f"cannot read {path}: {error}") from error
+        if not _is_running(path.parent):
+            clusters[found.node_id] = found.cluster_id
+    return max((each for each in clusters if clusters[each] == clusters.get(1)), default=0)
+
+
+def _is_running(node_dir: Path) -> bool:
+    """Return whether a node uses this data directory."""
+    from ...broker.node.data_dir import (
+        LOCK_FILE,  # Not at the top: the import would delay every start.
+    )
+
+    try:
+        Files().lock(str(node_dir / LOCK_FILE)).close()
+    except StorageError:
+        return True
+    return False
+
+
+def ports_from(port: int, count: int) -> list[Ports]:
+    """Return the ports of `count` nodes, the first at `port`; Failure if one of them is in use.
+
+    Controller ports are 10000 higher, or lower where that would be a temporary port.
+    """
+    if port + count - 1 > LAST_PORT:
+        raise Failure(f"--port {port} leaves no ports for {count} nodes; choose a lower one")
+    distance = controller_distance(port, count)
+    ports = [(each, each + distance) for each in range(port, port + count)]
+    for each in (each for pair in ports for each in pair):
+        _check_is_free(each)
+    return ports
+
+
+def controller_distance(port: int, count: int) -> int:
+    """Return how far the controller ports are above the client ports."""
+    distance = CONTROL_PORT_DISTANCE
+    while port + distance + count > FIRST_TEMPORARY_PORT or distance == 0:
+        distance -= CONTROL_PORT_DISTANCE
+    return distance
+
+
+def _check_is_free(port: int) -> None:
+    """Raise Failure if no node can listen on this port."""
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            refuse_shared_port(port)
+            probe.bind((HOST, port))
+        except OSError as error:
+            reason = error.strerror or str(error)
+            raise Failure(
+                f"cannot listen on {HOST}:{port}: {reason}; stop the program that uses this port, "
+                "or choose other ports with --port"
+            ) from error
+
+
+class NodeLog:
+    """Shows the log lines of the nodes."""
+
+    def __init__(self) -> None:
+        self.is_brief = True
+        """Whether INFO lines are left out: while all nodes start or stop, they would be dozens."""
+
+    def show(self, node_id: int, line: str) -> None:
+        """Print a log line of a node."""
+        if not (self.is_brief and INFO_LINE.match(line)):
+            _show_line(node_id, line)
+
+
+class EnterKey:
+    """Counts how often the user has pressed Enter in the terminal of this command."""
+
+    def __init__(self) -> None:
+        self._presses = 0
+
+    @property
+    def is_available(self) -> bool:
+        """Whether this process gets the input of a terminal; one in the background does not."""
+        try:
+            return os.tcgetpgrp(STDIN) == os.getpgrp()
+        except OSError:
+            return False
+
+    def count(self) -> int:
+        """Return the number of times so far; several since the last call count as one."""
+        if self.is_available and select.select([STDIN], [], [], 0)[0] and os.read(STDIN, 1024):
+            self._presses += 1
+        return self._presses
+
+
+async def _run(
+    cluster: Cluster, log: NodeLog, is_restarting: bool, on_ready: OnReady, *, has_page: bool
+) -> int:
+    """Run the nodes until a signal; return 1 if a node did not stop cleanly."""
+    stopping = asyncio.Event()
+    for number in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(number, stopping.set)
+    signal_task = asyncio.create_task(stopping.wait())
+    nodes_task = asyncio.create_task(
+        _run_nodes(cluster, log, is_restarting, on_ready, has_page=has_page)
+    )
+    await asyncio.wait([signal_task, nodes_task], return_when=asyncio.FIRST_COMPLETED)
+    signal_task.cancel()
+    if not nodes_task.done():
+        nodes_task.cancel()
+        await asyncio.gather(nodes_task, return_exceptions=True)
+        return await _stop(cluster, log)
+    log.is_brief = True
+    await asyncio.to_thread(cluster.stop)
+    try:
+        nodes_task.result()
+    except BrokerFailed as error:
+        raise Failure(str(error)) from error
+    raise Failure("all nodes have exited")
+
+
+async def _run_nodes(
+    cluster: Cluster, log: NodeLog, is_restarting: bool, on_ready: OnReady, *, has_page: bool
+) -> None:
+    """Start the nodes, call `on_ready`, and return after the last one has exited."""
+    cluster.launch()
+    await asyncio.to_thread(cluster.wait_until_ready)
+    nodes = cluster.brokers.values()
+    for node in nodes:
+        _show_line(node.node_id, _describe_process(node))
+    took_s = max(node.ready_after_s for node in nodes)
+    click.echo(
+        f"{counted(len(nodes), 'node')} ready after {took_s * 1000:,.0f} ms: "
+        f"{cluster.bootstrap_servers}"
+    )
+    on_ready()
+    log.is_brief = False
+    await _watch_all(cluster, is_restarting, has_page=has_page)
+
+
+async def _stop(cluster: Cluster, log: NodeLog) -> int:
+    """Stop all nodes; return 1 if one of them did not stop cleanly."""
+    log.is_brief = True
+    nodes = cluster.brokers.values()
+    click.echo(f"stopping {counted(sum(each.is_running for each in nodes), 'node')}", err=True)
+    statuses = await asyncio.to_thread(cluster.stop)
+    # In the first moments of its start, a node has no handler for SIGTERM yet. The web UI may have
+    # added another node meanwhile; it stops with this process.
+    failed = {
+        node.node_id: status
+        for node, status in zip(nodes, statuses, strict=False)
+        if status not in (0, -signal.SIGTERM)
+    }
+    for node_id, status in failed.items():
+        _show_line(node_id, _describe_exit(status))
+    click.echo("stopped", err=True)
+    for node in nodes:
+        if _accepts_clients(node):
+            _show_line(
+                node.node_id,
+                f"the node still runs at {node.bootstrap_servers}: another command started it",
+            )
+    return FAILED if failed else DONE
+
+
+async def _watch_all(cluster: Cluster, is_restarting: bool, *, has_page: bool) -> None:
+    """Watch all nodes, and those that the web UI adds.
+
+    Return when no node is left, but not with a web UI, because its user can start them again.
+    """
+    enter = EnterKey()
+    first_nodes = cluster.brokers
+    watches: dict[int, asyncio.Task[None]] = {}
+    async with asyncio.TaskGroup() as group:
+        while not watches or not all(each.done() for each in watches.values()):
+            for node_id, node in cluster.brokers.items():
+                if node_id not in watches:
+                    if node_id not in first_nodes:
+                        _show_line(node_id, f"added to the cluster: {_describe_process(node)}")
+                    watch = _watch(cluster, node, enter, is_restarting, has_page=has_page)
+                    watches[node_id] = group.create_task(watch)
+            await asyncio.sleep(POLL_S)
+
+
+async def _watch(
+    cluster: Cluster, node: Broker, enter: EnterKey, is_restarting: bool, *, has_page: bool
+) -> None:
+    """Report when the node exits, and restart it; return when no node is left.
+
+    With `is_restarting` it starts again by itself, otherwise when the user presses Enter.
+    """
+    while True:
+        while node.is_running:
+            await asyncio.sleep(POLL_S)
+        node.wait()
+        _show_line(node.node_id, _describe_exit(node.exit_status))
+        _report_lost_majority(cluster, node)
+        while not node.is_running:
+            if is_restarting:
+                await asyncio.sleep(RESTART_AFTER_S)
+            elif not await _wait_for_enter(cluster, node, enter, has_page=has_page):
+                return
+            if not node.is_running:  # The web UI may have started it.
+                await _restart(node)
+
+
+def _report_lost_majority(cluster: Cluster, exited: Broker) -> None:
+    """Print a line if the cluster cannot work without the node that has exited."""
+    voters = cluster.voters
+    majority = len(voters) // 2 + 1
+    running = sum(each.is_running or _accepts_clients(each) for each in voters)
+    if exited in voters and running < majority:
+        _show_line(
+            exited.node_id,
+            f"the cluster serves no records until {majority} of its first {len(voters)} nodes run",
+        )
+
+
+async def _wait_for_enter(
+    cluster: Cluster, node: Broker, enter: EnterKey, *, has_page: bool
+) -> bool:
+    """Return True when the user presses Enter to restart the node, or False when no node is left.
+
+    Also return True when the node runs again, because the user has started it in the web UI.
+
+    A node that another command has restarted is left alone.
+    """
+    count = enter.count()  # Before the hint, since the user may react at once.
+    if has_page or _is_any_running(cluster):
+        command = f"to restart it: minikafka {shlex.join(node.command)}"
+        _show_line(node.node_id, "press Enter to restart it" if enter.is_available else command)
+    while has_page or _is_any_running(cluster):
+        await asyncio.sleep(POLL_S)
+        if node.is_running:
+            return True
+        if enter.count() > count:
+            if not _accepts_clients(node):
+                return True
+            count = enter.count()
+    return False
+
+
+def _is_any_running(cluster: Cluster) -> bool:
+    return any(each.is_running for each in cluster.brokers.values())
+
+
+async def _restart(node: Broker) -> None:
+    """Try to restart a node that has exited, and report the result."""
+    node.launch()
+    try:
+        await asyncio.to_thread(node.wait_until_ready)
+    except BrokerFailed as error:
+        _show_line(node.node_id, str(error))
+    else:
+        took_ms = node.ready_after_s * 1000
+        _show_line(node.node_id, f"ready again after {took_ms:,.0f} ms: {_describe_process(node)}")
+
+
+def _accepts_clients(node: Broker) -> bool:
+    """Return whether a process listens on the node's port, even if another command started it."""
+    try:
+        socket.create_connection((HOST, node.port), CONNECT_TIMEOUT_S).close()
+    except OSError:
+        return False
+    return True
+
+
+def _describe_process(node: Broker) -> str:
+    return f"process {node.pid} at {node.bootstrap_servers}"
+
+
+def _describe_exit(status: int) -> str:
+    """Return a sentence for an exit status, or for a signal as a negative number."""
+    how = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
+    return f"the node {how}"
+
+
+def _show_line(node_id: int, line: str) -> None:
+    """Print a line to stderr with the name of the node, in its colour."""
+    colour = COLOURS[(node_id - 1) % len(COLOURS)]
+    click.echo(f"{click.style(f'node {node_id} |', fg=colour)} {line}", err=True)

@@ -1,0 +1,144 @@
+"""The sources of a node's options, and their precedence.
+
+    command line  >  environment  >  file  >  default
+
+    --flush os, -c log.segment.bytes=1048576
+    MINIKAFKA_LOG_SEGMENT_BYTES=1048576
+    log.segment.bytes = 1048576            in the TOML file of --config; [log] segment.bytes = ...
+                                           and ["log.segment.bytes"] are the same key
+    log.segment.bytes=1048576              in a file whose name ends with .properties: Kafka's
+                                           properties, see kafka_properties.py
+
+All sources use Kafka's names and give values as text; broker/config/broker.py declares the types, ranges
+and meanings. The error for a wrong name or value names its source.
+"""
+
+import logging
+import re
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Final, cast
+
+import click
+
+from ...broker.config.broker import BrokerConfig, in_milliseconds
+from ...broker.config.options import ConfigError
+from ..terminal.text_encoding import decode, unify_line_ends
+
+log = logging.getLogger("minikafka.node")
+
+ENVIRONMENT_PREFIX: Final = "MINIKAFKA_"
+NOT_NODE_OPTIONS: Final = frozenset(
+    {"MINIKAFKA_BOOTSTRAP", "MINIKAFKA_CLIENT_CONFIG", "MINIKAFKA_CONFIG", "MINIKAFKA_FAULTS"}
+)
+"""Variables with the prefix that belong to other commands, not to nodes."""
+_SERVICE: Final = re.compile(r"MINIKAFKA_(\w+_)?(SERVICE_HOST|SERVICE_PORT|PORT_\d+_|PORT=\w+://)")
+"""The start of NAME=VALUE, if Kubernetes set the variable for a Service such as `minikafka`."""
+
+
+def build_config(
+    command_line: Mapping[str, str],
+    environment: Mapping[str, str],
+    file: str | None,
+    warn: Callable[[str], None] = log.warning,
+) -> BrokerConfig:
+    """Merge the options from all sources; raises click.UsageError with a sentence.
+
+    `warn` is called for each of Kafka's properties in the file that is ignored.
+    """
+    merged: dict[str, str | None] = {}
+    if file is not None and file.endswith(".properties"):
+        merged |= _checked(f"{file}: ", read_kafka_file(file, warn))
+    elif file is not None:
+        merged |= _checked(f"{file}: ", read_file(file))
+    for variable, value in environment.items():
+        if options := read_environment({variable: value}):
+            _checked(f"environment variable {variable}: ", options)
+    merged |= in_milliseconds(read_environment(environment))
+    # An option of a listener has several spellings, and the last one counts.
+    merged = {name: text for name, text in merged.items() if name not in command_line}
+    merged |= _checked("", command_line)
+    return BrokerConfig.parse(merged)
+
+
+def _checked(prefix: str, values: Mapping[str, str]) -> dict[str, str | None]:
+    """Return the options of one source with durations in ms; raises click.UsageError.
+
+    `prefix` names the source in the message.
+    """
+    try:
+        BrokerConfig.parse(values)
+    except ConfigError as error:
+        raise click.UsageError(f"{prefix}{error}") from None
+    return in_milliseconds(values)
+
+
+def read_environment(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the options in environment variables: MINIKAFKA_NODE_ID sets node.id."""
+    return {
+        name.removeprefix(ENVIRONMENT_PREFIX).lower().replace("_", "."): value
+        for name, value in environment.items()
+        if name.startswith(ENVIRONMENT_PREFIX)
+        and name not in NOT_NODE_OPTIONS
+        and not _SERVICE.match(f"{name}={value}")
+    }
+
+
+def read_pairs(pairs: Iterable[str]) -> dict[str, str]:
+    """Return the options in KEY=VALUE texts; raises click.BadParameter."""
+    options: dict[str, str] = {}
+    for pair in pairs:
+        name, equals, value = pair.partition("=")
+        if not equals or not name.strip():
+            raise click.BadParameter(f"-c takes KEY=VALUE, not {pair!r}")
+        options[name.strip()] = value.strip()
+    return options
+
+
+def read_file(path: str) -> dict[str, str]:
+    """Return the options in a TOML file; raises click.UsageError if it cannot be read."""
+    import tomllib  # Not at the top: most nodes start without a file.
+
+    try:
+        return dict(_flatten(tomllib.loads(unify_line_ends(_read_text(path))), ""))
+    except ValueError as error:
+        raise click.UsageError(f"{path} is not TOML: {error}") from error
+
+
+def read_kafka_file(path: str, warn: Callable[[str], None]) -> dict[str, str]:
+    """Return the options in a file of Kafka's properties; raises click.UsageError."""
+    from .kafka_properties import read_properties, to_options  # Not at the top, as above.
+
+    try:
+        options, ignored = to_options(read_properties(_read_text(path)))
+    except ConfigError as error:
+        raise click.UsageError(f"{path}: {error}") from None
+    for message in ignored:
+        warn(f"ignored in {path}: {message}")
+    return options
+
+
+def _read_text(path: str) -> str:
+    try:
+        with open(path, "rb") as file:
+            return decode(file.read())
+    except OSError as error:
+        raise click.UsageError(f"cannot read {path}: {error.strerror}") from error
+    except UnicodeDecodeError as error:
+        raise click.UsageError(f"{path} is not UTF-8: save it in that encoding") from error
+
+
+def _flatten(table: Mapping[str, Any], prefix: str) -> Iterable[tuple[str, str]]:
+    """Join nested keys with dots, and turn values into text: {a: {b: true}} is (a.b, "true")."""
+    for name, value in table.items():
+        if isinstance(value, dict):
+            yield from _flatten(cast(dict[str, Any], value), f"{prefix}{name}.")
+        else:
+            yield f"{prefix}{name}", _text(value)
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, bool):
+        return str(value).lower()
+    if isinstance(value, list):
+        return ",".join(map(_text, cast(list[Any], value)))
+    return str(value)

@@ -1,0 +1,233 @@
+"""`minikafka run`: runs a command beside a throwaway broker.
+
+    minikafka run --topic orders:3 -- npm test
+
+    start the brokers and create the topics
+    run the command, with the address in its environment    signals are passed on to it
+    stop the brokers and remove their data
+    exit with the status of the command                     128 + N if signal N ended it
+
+Nothing else is printed, so that the output is that of the command, unless a broker has exited.
+With --redeliver, a line for each consumer group says whether it has received duplicates.
+"""
+
+import os
+import shutil
+import signal
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final, Self
+
+import click
+
+from ...protocol.errors import KafkaError
+from ...testing.broker import SECURE, BrokerFailed
+from ...testing.cluster import Cluster
+from ...testing.cluster_server import serve
+from ...testing.faults import Redelivery
+from ..client_config import VARIABLE
+from ..failure import Failure
+from .node_options import build_config, read_pairs
+from .secure_option import secure_option
+
+ADDRESS_VARIABLES: Final = ("KAFKA_BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVERS", "MINIKAFKA_BOOTSTRAP")
+FAULTS_VARIABLE: Final = "MINIKAFKA_FAULTS"
+SIGNALS: Final = (
+    signal.SIGINT,
+    signal.SIGQUIT,
+    signal.SIGTERM,
+    signal.SIGHUP,
+    signal.SIGUSR1,
+    signal.SIGUSR2,
+)
+KEYBOARD_SIGNALS: Final = (signal.SIGINT, signal.SIGQUIT)
+SIGNAL_STATUS: Final = 128
+
+
+class CannotRun(Failure):
+    """The command cannot be started."""
+
+    exit_code = 127  # as in shells
+
+
+@click.command(context_settings={"allow_interspersed_args": False})
+@click.option(
+    "--nodes",
+    type=click.IntRange(1, 100),
+    default=1,
+    show_default=True,
+    metavar="N",
+    help="Number of brokers.",
+)
+@click.option(
+    "--topic",
+    "topics",
+    multiple=True,
+    metavar="NAME[:PARTITIONS]",
+    help="Create a topic before the command starts; repeatable.",
+)
+@click.option(
+    "-c", "pairs", metavar="KEY=VALUE", multiple=True, help="Set an option of every broker."
+)
+@click.option(
+    "--redeliver",
+    is_flag=True,
+    help="Let every consumer group receive records a second time; fail if none does.",
+)
+@click.option(
+    "--redeliver-group",
+    "groups",
+    multiple=True,
+    metavar="GROUP",
+    help="Do so only for this group; repeatable.",
+)
+@secure_option
+@click.argument("command", metavar="COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
+def run(
+    nodes: int,
+    topics: tuple[str, ...],
+    pairs: tuple[str, ...],
+    redeliver: bool,
+    groups: tuple[str, ...],
+    secure: bool,
+    command: tuple[str, ...],
+) -> int:
+    """Run a command beside a throwaway broker.
+
+    The command finds the broker's address in the variables KAFKA_BOOTSTRAP_SERVERS,
+    BOOTSTRAP_SERVERS and MINIKAFKA_BOOTSTRAP. MINIKAFKA_FAULTS has a URL through which it can make
+    the broker fail on purpose. With --secure, MINIKAFKA_CLIENT_CONFIG names a file with the
+    settings of a super user. When the command exits, the broker and its data are removed, and the
+    exit status is that of the command.
+
+    \b
+    Examples:
+      minikafka run -- pytest
+      minikafka run --topic orders:3 -- npm test
+      minikafka run --redeliver -- npm test
+      minikafka run --nodes 3 -c min.insync.replicas=2 -- go test ./...
+    """
+    partitions = dict(map(parse_topic, topics))
+    build_config(read_pairs(pairs), {}, None)  # Report a wrong option before anything starts.
+    if "" in groups:
+        raise click.BadParameter("--redeliver-group takes the name of a consumer group, not ''")
+    check_command(command[0])
+    redelivered = list(dict.fromkeys(groups)) or ([None] if redeliver else [])
+    options = [part for pair in pairs for part in ("-c", pair)] + ([SECURE] if secure else [])
+    try:
+        with Child() as child, Cluster(*options, nodes=nodes) as cluster:
+            for name, count in partitions.items():
+                cluster.create_topic(name, count)
+            faults = [cluster.faults.redeliver(group) for group in redelivered]
+            variables: dict[str, str] = dict.fromkeys(ADDRESS_VARIABLES, cluster.bootstrap_servers)
+            # The settings and credentials in this file belong to another cluster.
+            inherited = {name: value for name, value in os.environ.items() if name != VARIABLE}
+            if secure:
+                variables[VARIABLE] = str(cluster.security_files.client_properties)
+            with serve(cluster) as url:
+                status = child.run(command, {**inherited, **variables, FAULTS_VARIABLE: url})
+            report_exits(cluster)
+            report_redeliveries(cluster, faults, status)
+            return status
+    except (BrokerFailed, KafkaError) as error:
+        raise Failure(str(error)) from error
+
+
+def check_command(name: str) -> None:
+    """Raise CannotRun unless this program exists and is executable."""
+    if shutil.which(name) is not None:
+        return
+    if "/" in name and Path(name).is_file():  # for example ./gradlew, committed on Windows
+        raise CannotRun(
+            f"cannot run {name}: Permission denied; `chmod +x {name}` makes it executable"
+        )
+    raise CannotRun(f"command not found: {name}")
+
+
+def parse_topic(text: str) -> tuple[str, int | None]:
+    """Return the name and the number of partitions in NAME or NAME:PARTITIONS."""
+    name, colon, count = text.partition(":")
+    if not name or (colon and not (count.isdecimal() and int(count) > 0)):
+        raise click.BadParameter(
+            f"--topic takes NAME or NAME:PARTITIONS, not {text!r}; orders:3 creates 3 partitions"
+        )
+    return name, int(count) if colon else None
+
+
+def report_exits(cluster: Cluster) -> None:
+    """Report brokers that have exited by themselves: the command may have failed because of it."""
+    for broker in cluster.brokers.values():
+        if broker.pid and not broker.is_running:
+            last_line = broker.log.strip().rpartition("\n")[2]
+            click.echo(
+                f"minikafka: node {broker.node_id} exited with status {broker.wait()} while the "
+                f"command ran; the last line of its log: {last_line}",
+                err=True,
+            )
+
+
+def report_redeliveries(cluster: Cluster, faults: Sequence[Redelivery], status: int) -> None:
+    """Say which groups have received duplicates; raises Failure for a success that had none."""
+    for broker in cluster.brokers.values():
+        broker.resume()  # A paused broker would not answer.
+    for fault in faults:
+        for line in fault.explain():
+            click.echo(f"minikafka: {line}", err=True)
+    if status == 0 and not all(fault.has_duplicates for fault in faults):
+        raise Failure("the command succeeded, but it was not tested with duplicates")
+
+
+class Child:
+    """The process of the command, which gets the signals that this process receives.
+
+    Signals that arrive while the brokers start are noted. Then the command does not run.
+    """
+
+    def __init__(self) -> None:
+        self._process: subprocess.Popen[bytes] | None = None
+        self._early_signals: list[int] = []
+        self._handlers: dict[signal.Signals, Any] = {}
+
+    def __enter__(self) -> Self:
+        """Handle signals from now on, unless the parent of this process had them ignored."""
+        for number in SIGNALS:
+            if signal.getsignal(number) is not signal.SIG_IGN:
+                self._handlers[number] = signal.signal(number, self._handle)
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        for number, handler in self._handlers.items():
+            signal.signal(number, handler)
+
+    def run(self, command: Sequence[str], environment: Mapping[str, str]) -> int:
+        """Run the command until it exits, and return its status as a shell does."""
+        if self._early_signals:
+            return SIGNAL_STATUS + self._early_signals[0]
+        try:
+            self._process = subprocess.Popen(command, env=environment)
+        except OSError as error:
+            raise CannotRun(f"cannot run {command[0]}: {error.strerror}") from error
+        for number in self._early_signals:  # They arrived while `Popen` started the command.
+            self._process.send_signal(number)
+        status = self._process.wait()
+        return status if status >= 0 else SIGNAL_STATUS - status
+
+    def _handle(self, number: int, frame: object) -> None:
+        """Pass a signal on, or note it if the command has not started yet."""
+        if self._process is None:
+            self._early_signals.append(number)
+        elif number not in KEYBOARD_SIGNALS or not is_in_foreground():
+            self._process.send_signal(number)
+
+
+def is_in_foreground() -> bool:
+    """Return whether Ctrl-C in the terminal reaches this process, and so the command as well."""
+    try:
+        terminal = os.open(os.ctermid(), os.O_RDONLY)
+    except OSError:
+        return False
+    try:
+        return os.tcgetpgrp(terminal) == os.getpgrp()
+    finally:
+        os.close(terminal)

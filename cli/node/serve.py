@@ -1,0 +1,276 @@
+"""`minikafka serve`: runs a node in this process until SIGTERM or Ctrl-C.
+
+The command reads the options, sets up logging and runs broker/node/node_process.py.
+The imports of this file are part of the start-up time of a node: the broker and click, never the
+client or rich.
+"""
+
+import gc
+import json
+import logging
+import os
+import sys
+import time
+from collections.abc import Callable, Generator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+import click
+
+from ...broker.config.addresses import local_address
+from ...broker.config.broker import BrokerConfig, format_address
+from ...broker.config.options import ConfigError
+from ..failure import Failure
+from ..terminal.printable import printable
+from .node_options import build_config, read_pairs
+from .secure_option import refuse_to_open, secure_option
+from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
+
+if TYPE_CHECKING:
+    from ...broker.node.node import Node
+    from ...broker.node.node_process import OnReady
+    from .secure import SecuredNode
+
+    RunNode: TypeAlias = Callable[[BrokerConfig, OnReady | None], int]
+
+TEXT_FORMAT: Final = "%(asctime)s.%(msecs)03d %(levelname)s %(name)s: %(message)s"
+TEXT_TIME_FORMAT: Final = "%Y-%m-%d %H:%M:%S"
+MAX_LINES_PER_S = 20
+
+
+@click.command()
+@click.option("--node-id", metavar="N", help="ID of this node, unique in the cluster; default: 1.")
+@click.option(
+    "--listen",
+    metavar="HOST:PORT",
+    help="Address for clients; default: 127.0.0.1:9092. Port 0 picks a free port.",
+)
+@click.option(
+    "--advertise",
+    metavar="HOST:PORT",
+    help="Address that the node gives to clients; default: the address they connected to, or in a "
+    "cluster, that of --listen.",
+)
+@secure_option
+@click.option(
+    "--insecure-listen",
+    flag_value="true",
+    default=None,
+    help="Allow connections from other machines, without encryption or authentication.",
+)
+@click.option(
+    "--controller-listen",
+    metavar="HOST:PORT",
+    help="Address for the other nodes of the cluster; default: the host of --listen, with its port "
+    "+ 10000.",
+)
+@click.option(
+    "--voters",
+    metavar="ID@HOST:PORT,…",
+    help="Nodes that elect the controller, with their --controller-listen addresses; the same list "
+    "on each of these nodes; default: this node alone.",
+)
+@click.option(
+    "--join",
+    metavar="HOST:PORT,…",
+    help="Join a running cluster as a broker without a vote; takes the --controller-listen address "
+    "of one or more of its voters.",
+)
+@click.option(
+    "--cluster-secret-file",
+    metavar="FILE",
+    help="File with the secret that all nodes share; required if they run on several machines.",
+)
+@click.option(
+    "--metrics",
+    metavar="HOST:PORT",
+    help="Address for Prometheus metrics and health checks; default: none.",
+)
+@ui_option
+@click.option("--route", "routes", metavar="ID=HOST:PORT", multiple=True, hidden=True)
+@click.option("--data-dir", metavar="DIR", help="Data directory; default: minikafka-data/node-N.")
+@click.option(
+    "--flush",
+    type=click.Choice(["fsync", "os"]),
+    help="Acknowledge records when they are on disk (fsync, default) or in the page cache (os).",
+)
+@click.option(
+    "--chapter",
+    metavar="N",
+    help="Serve only the Kafka APIs that the tutorial covers up to chapter N; default: all.",
+)
+@click.option(
+    "--config",
+    "file",
+    metavar="FILE",
+    envvar="MINIKAFKA_CONFIG",
+    help="TOML or .properties file with options; default: $MINIKAFKA_CONFIG.",
+)
+@click.option(
+    "-c",
+    "pairs",
+    metavar="KEY=VALUE",
+    multiple=True,
+    help="Set any option by its name; repeatable.",
+)
+@click.option(
+    "--log-format", type=click.Choice(["text", "json"]), help="Format of log lines; default: text."
+)
+@click.option(
+    "--log-level",
+    type=click.Choice(["debug", "info", "warning", "error"]),
+    help="Minimum log level; default: info.",
+)
+@click.pass_obj
+def serve(
+    run_node: "RunNode | None",
+    file: str | None,
+    pairs: tuple[str, ...],
+    routes: tuple[str, ...],
+    ui: str | None,
+    secure: bool,
+    **named: Any,
+) -> int:
+    """Run a broker.
+
+    Every option except --secure and --ui can also be set by an environment variable, such as
+    MINIKAFKA_DATA_DIR, or in the file of --config. The command line takes precedence over the
+    environment, and the environment over the file. `minikafka config list` shows all options.
+
+    \b
+    Examples:
+      minikafka serve
+      minikafka serve --secure
+      minikafka serve --listen 127.0.0.1:0 --data-dir /var/lib/minikafka -c num.partitions=3
+      minikafka serve --node-id 4 --listen 127.0.0.1:9095 --join 127.0.0.1:19092
+    """
+    command_line = read_pairs(pairs)
+    command_line |= {
+        name.replace("_", "."): value for name, value in named.items() if value is not None
+    }
+    if routes:
+        command_line["route"] = ",".join(routes)
+    warnings: list[str] = []
+    config = build_config(command_line, os.environ, file, warnings.append)
+    set_up_logging(config.log_format, config.log_level)
+    for warning in warnings:
+        logging.getLogger("minikafka.node").warning("%s", warning)
+    with _without_collections():  # Not at the top: a wrong option is reported sooner.
+        from ...broker.node import data_dir, node, node_process
+
+    run_node = run_node or node_process.run
+    try:
+        secured = None
+        if secure:
+            from .secure import SecuredNode
+
+            secured = SecuredNode(config)
+            config = secured.config
+        else:
+            refuse_to_open(data_dir.data_dir_of(config))
+        if ui is None:
+            return run_node(config, secured and secured.publish)
+        return _run_with_ui(run_node, config, ui, secured)
+    except ConfigError as error:
+        raise click.UsageError(str(error)) from error
+    except node.NodeError as error:
+        raise Failure(str(error)) from error
+
+
+@contextmanager
+def _without_collections() -> Generator[None, None, None]:
+    """Keep the garbage collector away from the modules that are imported here: they never die."""
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+def _run_with_ui(
+    run_node: "RunNode", config: BrokerConfig, ui: str, secured: "SecuredNode | None"
+) -> int:
+    """Run a node, and beside it the web UI on this address."""
+    from ...ui.process import UiProcess
+
+    properties = client_properties_for_ui()
+
+    def start(node: "Node") -> list[str]:
+        clients, metrics = (
+            format_address(*local_address(each))
+            for each in (node.client_address, node.ports.metrics)
+        )
+        own = secured.settings(node) if secured else {}
+        clients = own.get("bootstrap.servers", clients)
+        url = page.start(clients, metrics if config.metrics else "", "", properties(clients, own))
+        return [f"web UI: {url}", *(secured.publish(node) if secured else ())]
+
+    with UiProcess(listen_for_ui(ui, "--ui", is_insecure=config.insecure_listen)) as page:
+        return run_node(config, start)
+
+
+def set_up_logging(log_format: str, log_level: str) -> None:
+    """Write log lines of `log_level` and above to stderr, as "text" or "json"."""
+    handler = logging.StreamHandler(sys.stderr)
+    text_formatter = TextFormatter(TEXT_FORMAT, TEXT_TIME_FORMAT)
+    handler.setFormatter(JsonFormatter() if log_format == "json" else text_formatter)
+    handler.addFilter(LineLimit())
+    handler.setLevel(log_level.upper())  # The recent events of the node include other levels.
+    logging.basicConfig(level=log_level.upper(), handlers=[handler], force=True)
+
+
+class TextFormatter(logging.Formatter):
+    """Escapes control characters: messages and exceptions may quote names that clients chose."""
+
+    def formatMessage(self, record: logging.LogRecord) -> str:
+        """Return the line without the traceback."""
+        return printable(super().formatMessage(record))
+
+    def format(self, record: logging.LogRecord) -> str:
+        """Return the line, and the lines of its traceback."""
+        return "\n".join(map(printable, super().format(record).split("\n")))
+
+
+class JsonFormatter(logging.Formatter):
+    """A JSON object per line: time (UTC), level, logger, message, and error with a traceback."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        """Return the record as one line."""
+        seconds = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(record.created))
+        fields = {
+            "time": f"{seconds}.{int(record.msecs):03d}Z",
+            "level": record.levelname.lower(),
+            "logger": record.name,
+            "message": record.getMessage(),
+        }
+        if record.exc_info:
+            fields["error"] = self.formatException(record.exc_info)
+        return json.dumps(fields)
+
+
+class LineLimit(logging.Filter):
+    """Limits the lines per second of each logger and level."""
+
+    def __init__(self, max_lines_per_s: int = MAX_LINES_PER_S) -> None:
+        super().__init__()
+        self._max_lines_per_s = max_lines_per_s
+        self._seconds: dict[tuple[str, int], tuple[int, int]] = {}
+        """For each logger and level: the current second, and its lines so far."""
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        """Return whether to write the line.
+
+        The first line of a second also gets the number of lines omitted before it.
+        """
+        key = record.name, record.levelno
+        now_s = int(record.created)
+        second, lines = self._seconds.get(key, (now_s, 0))
+        if second != now_s:
+            omitted = lines - self._max_lines_per_s
+            if omitted > 0:
+                record.msg = f"{record.getMessage()} ({omitted} lines like it were left out)"
+                record.args = ()
+            second, lines = now_s, 0
+        self._seconds[key] = second, lines + 1
+        return lines < self._max_lines_per_s

@@ -1,0 +1,362 @@
+"""`minikafka consume`: writes the records of topics to stdout.
+
+    --from, or --group -> an offset in each partition -> getmany -> format -> stdout
+
+Without a group, the command reads all partitions from the position of --from, and commits nothing.
+With a group, it reads the assigned partitions from their committed offsets, and commits the records
+that it has written to stdout. It exits after --max records, at the end that a partition had when it
+was assigned (--exit-at-end), after Ctrl-C, or when the reader of the pipe exits.
+"""
+
+import asyncio
+import math
+import os
+import select
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import click
+
+from ...client.consume.session import GroupProtocol, RebalanceListener
+from ...client.consumer import GROUP_PROTOCOLS, ISOLATION, Consumer, IsolationLevel
+from ...client.record import ConsumerRecord
+from ...protocol.errors import ErrorCode, KafkaError, error_class
+from ...protocol.topic_partition import TopicPartition
+from .. import command
+from ..command import Bootstrap
+from ..failure import INTERRUPTED, Failure
+from ..terminal import completion
+from .record_format import DEFAULT_FORMAT, Formatter, json_line, parse_format
+from .start_position import (
+    GRAMMAR,
+    AtTime,
+    Beginning,
+    End,
+    StartPosition,
+    parse_start_position,
+    start_offset,
+)
+
+POLL_MS: Final = 1000
+POLL_RECORDS: Final = 1000
+LAST_WRITE_S: Final = 5.0
+"""Time for the reader of the pipe to take the last records after Ctrl-C or SIGTERM."""
+UnknownTopic: Final = error_class(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    """The validated options of the command."""
+
+    topics: tuple[str, ...]
+    group: str | None
+    start: StartPosition | None
+    """None stands for the group's committed offsets, or the beginning without them."""
+    max_records: int | None
+    exit_at_end: bool
+    isolation_level: IsolationLevel
+    formatter: Formatter
+
+
+@click.command()
+@click.argument("topics", nargs=-1, required=True, shell_complete=completion.topics)
+@click.option(
+    "--group",
+    metavar="NAME",
+    shell_complete=completion.groups,
+    callback=command.check_group,
+    help="Read as a member of this consumer group, and commit offsets.",
+)
+@click.option(
+    "--group-protocol",
+    type=click.Choice(list(GROUP_PROTOCOLS)),
+    help="Protocol of the consumer group. Default: group.protocol of --client-config, or classic.",
+)
+@click.option(
+    "--share",
+    is_flag=True,
+    help="--group is a share group: accept each record after writing it. A new share group starts"
+    " at the end, unless its config share.auto.offset.reset says otherwise.",
+)
+@click.option(
+    "--from",
+    "start",
+    metavar="WHERE",
+    help=f"First record to read: {GRAMMAR}. Default: beginning. With --group, reading continues at"
+    " the committed offsets; WHERE can only be beginning or end, and applies to partitions without"
+    " a committed offset.",
+)
+@click.option(
+    "--max", "max_records", metavar="N", type=click.IntRange(min=0), help="Exit after N records."
+)
+@click.option(
+    "--exit-at-end", is_flag=True, help="Exit after reading up to the current end of the topics."
+)
+@click.option(
+    "--isolation-level",
+    type=click.Choice(list(ISOLATION)),
+    default="read_uncommitted",
+    show_default=True,
+    help="read_committed skips aborted transactions, and waits for open ones to end.",
+)
+@click.option(
+    "--format",
+    "format_text",
+    default=DEFAULT_FORMAT,
+    show_default=True,
+    metavar="FORMAT",
+    help=r"Format of a record, as in kcat: %t topic, %p partition, %o offset, %k key, %v value,"
+    r" %T timestamp, %h headers, %K and %S size of key and value, \n, \t.",
+)
+@command.output_option
+@command.cluster_options
+def consume(
+    topics: tuple[str, ...],
+    group: str | None,
+    group_protocol: GroupProtocol | None,
+    share: bool,
+    start: str | None,
+    max_records: int | None,
+    exit_at_end: bool,
+    isolation_level: IsolationLevel,
+    format_text: str,
+    output: str,
+    bootstrap: Bootstrap,
+) -> None:
+    """Write the records of topics to stdout.
+
+    The command waits for new records until Ctrl-C, unless --max or --exit-at-end is given. A topic
+    that does not exist is created, except with --exit-at-end or if the broker forbids it.
+
+    \b
+    Examples:
+      minikafka consume orders --exit-at-end --format '%t [%p] %o %k %v\\n'
+      minikafka consume orders payments --from -10 -o json
+      minikafka consume orders --from @2026-01-31T12:00:00Z --max 5
+      minikafka consume orders --group billing
+      minikafka consume orders --group packing --share
+    """
+    if share and (group is None or start or exit_at_end or ISOLATION[isolation_level]):
+        raise click.UsageError(
+            "--share needs --group, and does not work with --from, --exit-at-end or "
+            "--isolation-level: the configs of a share group say which records it gets"
+        )
+    if group_protocol and (group is None or share):
+        raise click.UsageError("--group-protocol needs --group, and does not work with --share")
+    try:
+        position = _start_in_group(start) if group is not None else _start_alone(start)
+        formatter = json_line if output == "json" else parse_format(format_text)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
+    task = Task(topics, group, position, max_records, exit_at_end, isolation_level, formatter)
+    if share:
+        command.run_until_terminated(_consume_shared(bootstrap, task))
+    else:
+        protocol = "classic" if group is None else group_protocol or bootstrap.group_protocol
+        command.run_until_terminated(_consume(bootstrap, task, protocol))
+
+
+def _start_alone(start: str | None) -> StartPosition:
+    if start == "stored":
+        raise ValueError(
+            "--from stored needs --group: it starts at the committed offsets of that group"
+        )
+    return parse_start_position(start or "beginning")
+
+
+def _start_in_group(start: str | None) -> StartPosition | None:
+    if start in (None, "stored"):
+        return None
+    position = parse_start_position(start)
+    if not isinstance(position, Beginning | End):
+        remedy = "to change them, use `minikafka group reset-offsets`"
+        raise ValueError(f"a group starts at its committed offsets, not at {start}; {remedy}")
+    return position
+
+
+class Membership(RebalanceListener):
+    """Knows whether the assignment is complete, and not in the middle of a rebalance."""
+
+    is_assigned = False
+
+    def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
+        """Note that the rebalance has ended."""
+        self.is_assigned = True
+
+    def on_partitions_revoked(self, revoked: set[TopicPartition]) -> None:
+        """Note that a rebalance has begun."""
+        self.is_assigned = False
+
+    async def is_final(self, consumer: Consumer) -> bool:
+        """Return whether the consumer has all partitions that the rebalance gives it."""
+        return True
+
+
+class GradualMembership(Membership):
+    """For the consumer protocol, in which a member cannot tell whether it gets more partitions."""
+
+    def __init__(self, bootstrap: Bootstrap) -> None:
+        """`bootstrap` is the consumer's cluster."""
+        self._bootstrap = bootstrap
+
+    async def is_final(self, consumer: Consumer) -> bool:
+        """Ask the coordinator whether the group is stable, with this assignment of the consumer."""
+        try:
+            me = consumer.group_metadata()
+        except KafkaError:
+            return False
+        async with await command.connect_admin(self._bootstrap) as admin:
+            group = (await admin.describe_groups([me.group_id]))[me.group_id]
+        mine = [set(each.assignment) for each in group.members if each.member_id == me.member_id]
+        return group.state == "Stable" and mine == [consumer.assignment()]
+
+
+async def _consume(bootstrap: Bootstrap, task: Task, protocol: GroupProtocol) -> None:
+    membership = Membership() if protocol == "classic" else GradualMembership(bootstrap)
+    consumer = Consumer(
+        **bootstrap.options,
+        group_id=task.group,
+        group_protocol=protocol,
+        auto_offset_reset="latest" if isinstance(task.start, End) else "earliest",
+        allow_auto_create_topics=not task.exit_at_end,  # A misspelt name creates no topic.
+        isolation_level=task.isolation_level,
+        request_timeout_ms=command.REQUEST_TIMEOUT_MS,
+    )
+    consumer.subscribe(task.topics, listener=membership)
+    await command.check_advertised(bootstrap)
+    missing = await _missing_topics(bootstrap, task.topics)
+    if missing and task.exit_at_end:
+        raise _no_topic(missing[0])
+    try:
+        await consumer.start()  # Waits until the broker has created the missing topics.
+    except UnknownTopic as error:
+        if not missing:
+            raise
+        raise _no_topic(missing[0]) from error
+    async with consumer:
+        for name in missing:
+            click.echo(f"created topic {name}; waiting for records", err=True)
+        if task.group is None and task.start is not None:
+            await _seek(consumer, task.start)
+            membership.is_assigned = True
+        await write_records(consumer, task, membership)
+
+
+async def _consume_shared(bootstrap: Bootstrap, task: Task) -> None:
+    from ...client.share_consumer import ShareConsumer  # Imported on use, for a fast start.
+
+    await command.check_advertised(bootstrap)
+    room = task.max_records
+    async with ShareConsumer(
+        *task.topics,
+        **bootstrap.options,
+        group_id=task.group or "",
+        request_timeout_ms=command.REQUEST_TIMEOUT_MS,
+    ) as consumer:
+        try:
+            while room != 0:
+                batches = await consumer.getmany(POLL_MS, min(room or POLL_RECORDS, POLL_RECORDS))
+                records = [each for name in batches for each in batches[name]]
+                await _write(b"".join(map(task.formatter, records)))
+                room = None if room is None else room - len(records)
+        except asyncio.CancelledError:
+            await consumer.commit()  # All records are written.
+            raise
+
+
+async def _missing_topics(bootstrap: Bootstrap, names: Sequence[str]) -> list[str]:
+    """Return the topics that do not exist; raises KafkaError for an invalid name."""
+    missing: list[str] = []
+    async with await command.connect_admin(bootstrap) as admin:
+        for name in names:
+            try:
+                await admin.describe_topics([name])
+            except UnknownTopic:
+                missing.append(name)
+    return missing
+
+
+def _no_topic(name: str) -> Failure:
+    return Failure(f"topic {name!r} does not exist; create it with `minikafka topic create {name}`")
+
+
+async def write_records(consumer: Consumer, task: Task, membership: Membership) -> None:
+    """Write records until --max or --exit-at-end is reached; after Ctrl-C, commit them."""
+    room = task.max_records
+    ends: dict[TopicPartition, int] = {}
+    try:
+        while room != 0:
+            if task.exit_at_end and membership.is_assigned:
+                new = [name for name in consumer.assignment() if name not in ends]
+                ends |= await consumer.end_offsets(new)
+                if await _has_reached(consumer, ends) and await membership.is_final(consumer):
+                    return
+            limit = POLL_RECORDS if room is None else min(room, POLL_RECORDS)
+            batches = await consumer.getmany(POLL_MS, limit)
+            records = [each for name in batches for each in batches[name]]
+            if task.exit_at_end and task.group is None:
+                records = [
+                    each for each in records if each.offset < ends.get(_name(each), math.inf)
+                ]
+            await _write(b"".join(map(task.formatter, records)))
+            room = None if room is None else room - len(records)
+    except asyncio.CancelledError:
+        # All records are written. A new task has no exception, so there `close` commits them.
+        await asyncio.create_task(consumer.close())
+        raise
+
+
+async def _write(data: bytes) -> None:
+    """Write to stdout in a thread: a slow reader of the pipe must not delay the heartbeats."""
+    writing = asyncio.ensure_future(asyncio.to_thread(_write_now, data))
+    try:
+        await asyncio.shield(writing)
+    except asyncio.CancelledError:
+        try:
+            await asyncio.wait([writing], timeout=LAST_WRITE_S)
+        finally:
+            if not writing.done():
+                os._exit(INTERRUPTED)  # Nothing else can end a thread that waits for the reader.
+        writing.result()
+        raise
+
+
+def _write_now(data: bytes) -> None:
+    sys.stdout.buffer.write(data)
+    sys.stdout.buffer.flush()
+    if _is_pipe_closed():
+        raise BrokenPipeError
+
+
+def _is_pipe_closed() -> bool:
+    """Return whether the reader of stdout has exited, as `head` does."""
+    poll = select.poll()
+    poll.register(sys.stdout, 0)
+    return any(events & select.POLLERR for _, events in poll.poll(0))
+
+
+async def _seek(consumer: Consumer, start: StartPosition) -> None:
+    """Seek to the start position in each partition."""
+    names = sorted(consumer.assignment())
+    beginnings = await consumer.beginning_offsets(names)
+    ends = await consumer.end_offsets(names)
+    times_ms = dict.fromkeys(names, start.time_ms) if isinstance(start, AtTime) else {}
+    found = await consumer.offsets_for_times(times_ms)
+    for name in names:
+        at_time = found.get(name)
+        offset = at_time.offset if at_time is not None else None
+        consumer.seek(name, start_offset(start, beginnings[name], ends[name], offset))
+
+
+async def _has_reached(consumer: Consumer, ends: Mapping[TopicPartition, int]) -> bool:
+    """Return whether every assigned partition has been read up to its end in `ends`."""
+    for name in consumer.assignment():
+        if await consumer.position(name) < ends.get(name, math.inf):
+            return False
+    return True
+
+
+def _name(record: ConsumerRecord) -> TopicPartition:
+    return TopicPartition(record.topic, record.partition)

@@ -1,0 +1,133 @@
+"""Reads the input of `minikafka produce` as lines of bytes.
+
+    pipe, terminal or file -> chunks -> UTF-8 -> lines
+
+Lines end with LF or CR LF. A CR alone ends a line only in text without any LF, such as a file
+from classic Mac OS; elsewhere it is data. Pipes and terminals are read without blocking the event
+loop, so that the producer can send while the command waits for input.
+"""
+
+import asyncio
+import codecs
+import os
+import re
+import stat
+from collections.abc import AsyncIterator
+from typing import Final
+
+from ..failure import Failure
+from ..terminal.text_encoding import (
+    UTF_8,
+    UTF_8_WITH_MARK,
+    UTF_16_WITH_MARK,
+    encoding_of,
+    is_part_of_mark,
+)
+
+READ_BYTES: Final = 128 << 10
+MAX_LINE_BYTES: Final = 16 << 20
+_LF_OR_BINARY: Final = re.compile(rb"[\n\x00-\x08]")
+
+
+async def byte_lines(
+    descriptor: int, *, is_raw: bool = False, max_bytes: int = MAX_LINE_BYTES
+) -> AsyncIterator[bytes]:
+    """Read lines from a file descriptor, without their line ends.
+
+    Raises Failure for a line longer than `max_bytes`, or for text that cannot be decoded.
+    """
+    chunks = _chunks(descriptor)
+    rest = bytearray()
+    async for chunk in chunks if is_raw else _with_newlines(_in_utf_8(chunks), max_bytes):
+        rest += chunk
+        if b"\n" in chunk:
+            *lines, rest = rest.split(b"\n")
+            for line in lines:
+                yield bytes(line if is_raw else line.removesuffix(b"\r"))
+        if len(rest) > max_bytes:
+            raise Failure(
+                f"a line is longer than {max_bytes} bytes: the input needs a newline after "
+                "each record"
+            )
+    if rest:
+        yield bytes(rest)
+
+
+async def _with_newlines(chunks: AsyncIterator[bytes], max_bytes: int) -> AsyncIterator[bytes]:
+    """Replace CR by LF if the input is text, and has no LF where its first line must have ended."""
+    start: list[bytes] = []
+    size_bytes, line_end = 0, b"\r"
+    async for chunk in chunks:
+        start.append(chunk)
+        size_bytes += len(chunk)
+        if _LF_OR_BINARY.search(chunk):
+            line_end = b"\n"
+        if line_end == b"\n" or size_bytes > max_bytes:
+            break
+    for chunk in start:
+        yield chunk.replace(line_end, b"\n")
+    async for chunk in chunks:
+        yield chunk.replace(line_end, b"\n")
+
+
+async def _chunks(descriptor: int) -> AsyncIterator[bytes]:
+    """Read the file descriptor until its end."""
+    may_block = _may_block(descriptor)
+    while True:
+        if may_block:
+            await _wait_until_readable(descriptor)
+        chunk = os.read(descriptor, READ_BYTES)
+        if not chunk:
+            return
+        yield chunk
+
+
+async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    """Convert UTF-16 to UTF-8, and remove a byte order mark; other bytes stay as they are."""
+    start = b""
+    async for chunk in chunks:
+        start += chunk
+        if not is_part_of_mark(start):
+            break
+    encoding = encoding_of(start)
+    if encoding in (UTF_8, UTF_8_WITH_MARK):
+        yield start.removeprefix(codecs.BOM_UTF8)
+        async for chunk in chunks:
+            yield chunk
+    elif encoding == UTF_16_WITH_MARK:
+        decoder = codecs.getincrementaldecoder(encoding)()
+        try:
+            yield decoder.decode(start).encode()
+            async for chunk in chunks:
+                yield decoder.decode(chunk).encode()
+            decoder.decode(b"", final=True)
+        except UnicodeDecodeError as error:
+            raise Failure(
+                "the input begins with a UTF-16 byte order mark, but is not valid UTF-16 "
+                f"({error.reason}); to write its bytes as they are, use --raw"
+            ) from error
+    else:
+        raise Failure(
+            "the input looks like UTF-16 without a byte order mark: convert it to UTF-8 "
+            f"(iconv -f {encoding} -t utf-8), or write its bytes as they are with --raw"
+        )
+
+
+def _may_block(descriptor: int) -> bool:
+    """Return whether a read may block; files never do, and the event loop cannot watch them."""
+    mode = os.fstat(descriptor).st_mode
+    return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode) or os.isatty(descriptor)
+
+
+async def _wait_until_readable(descriptor: int) -> None:
+    """Wait until a read returns data or the end."""
+    loop = asyncio.get_running_loop()
+    readable = asyncio.Event()
+    is_blocking = os.get_blocking(descriptor)
+    loop.add_reader(descriptor, readable.set)
+    try:
+        await readable.wait()
+    finally:
+        loop.remove_reader(descriptor)
+        # uvloop has changed this for all programs that share the terminal or pipe.
+        os.set_blocking(descriptor, is_blocking)

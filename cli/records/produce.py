@@ -1,0 +1,277 @@
+"""`minikafka produce`: writes each line of stdin or of a file as a record.
+
+    bytes -> lines -> records -> producer -> number of acknowledgements
+
+A line is text (a value, or a key and a value), or a whole record as `consume -o json` prints it.
+
+The command reads no faster than the cluster writes, so memory is limited to MAX_IN_FLIGHT records
+and the producer's buffer. Counts go to stderr; the exit status is 1 if a record failed.
+"""
+
+import os
+import shlex
+import sys
+from collections import Counter
+from collections.abc import Generator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, Final
+
+import click
+
+from ...client.producer import MAX_REQUEST_BYTES, Acks, CompressionName, Producer
+from ...client.record import ProducerRecord
+from ...protocol.errors import ErrorCode, error_class
+from .. import command
+from ..command import Bootstrap, acks_option, compression_option
+from ..failure import Failure
+from ..terminal import completion
+from ..terminal.table import counted
+from .in_flight import InFlight
+from .input_lines import MAX_LINE_BYTES, byte_lines
+from .record_format import MAX_JSON_GROWTH, is_json_line, parse_json_line, unescape
+
+MAX_IN_FLIGHT: Final = 50_000
+SETTLE_RECORDS: Final = 500
+MessageTooLarge: Final = error_class(ErrorCode.MESSAGE_TOO_LARGE)
+
+NO_DELIMITER: Final = "without the key delimiter: written as records without a key"
+NOT_UTF_8: Final = (
+    "not in UTF-8: written unchanged. Next time, convert the input first "
+    "(iconv -f latin1 -t utf-8), or use --raw for binary data"
+)
+HAS_CR: Final = (
+    "with a carriage return inside: written unchanged. If it should end a line, convert the input "
+    r"next time (tr '\r' '\n')"
+)
+LOOKS_LIKE_JSON: Final = (
+    "the input looks like the output of `consume -o json`, but each whole line becomes a value. To "
+    "restore the records, use --input-format json; to hide this warning, --input-format text"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    """The validated options of the command."""
+
+    topic: str | None
+    """None stands for the topic in each line of JSON."""
+    key: bytes | None
+    key_delimiter: bytes | None
+    headers: tuple[tuple[str, bytes], ...]
+    partition: int | None
+    acks: Acks
+    compression: CompressionName
+    max_request_bytes: int
+    is_raw: bool
+    input_format: str | None
+
+
+@click.command(context_settings={"allow_extra_args": True})
+@click.argument("topic", required=False, shell_complete=completion.topics)
+@click.option("-k", "--key", metavar="KEY", help="Key of every record.")
+@click.option(
+    "--key-delimiter",
+    metavar="TEXT",
+    help=r"Text between the key and the value of a line, such as : or \t (tab).",
+)
+@click.option(
+    "--header",
+    "headers",
+    metavar="NAME=VALUE",
+    multiple=True,
+    help="Add a header to every record; repeatable.",
+)
+@click.option(
+    "--partition",
+    metavar="N",
+    type=click.IntRange(min=0),
+    help="Partition to write to; default: chosen by the key, or any for records without a key.",
+)
+@acks_option
+@compression_option
+@click.option(
+    "--max-request-bytes",
+    type=click.IntRange(min=1),
+    default=MAX_REQUEST_BYTES,
+    show_default=True,
+    metavar="BYTES",
+    help="Maximum size of a request, and so of a record; see also max.message.bytes of the topic.",
+)
+@click.option("--raw", "is_raw", is_flag=True, help="Keep every byte of a line except the newline.")
+@click.option(
+    "--input-format",
+    type=click.Choice(["text", "json"]),
+    help="A line is a value (text, the default), or a record as consume -o json prints it (json).",
+)
+@click.option("--file", metavar="FILE", help="Read this file instead of stdin.")
+@command.cluster_options
+@click.pass_context
+def produce(
+    context: click.Context,
+    topic: str | None,
+    key: str | None,
+    key_delimiter: str | None,
+    headers: tuple[str, ...],
+    file: str | None,
+    bootstrap: Bootstrap,
+    **options: Any,
+) -> None:
+    """Write each line of the input to a topic as a record.
+
+    A topic that does not exist is created, unless the broker forbids it. A line without the key
+    delimiter becomes a record without a key.
+
+    Text in UTF-16 is converted to UTF-8; a byte order mark and the \\r of \\r\\n are removed. In an
+    input without any \\n, \\r ends a line. --raw turns this off.
+
+    With --input-format json, records keep their key, value, headers, timestamp and partition, and
+    without TOPIC also their topic. The command stops at the first invalid line.
+
+    \b
+    Examples:
+      echo hello | minikafka produce greetings
+      minikafka produce orders --file orders.txt --key-delimiter : --compression lz4
+      minikafka produce --input-format json --file backup.jsonl
+    """
+    is_json = options["input_format"] == "json"
+    if topic is None and not is_json:
+        raise click.MissingParameter(ctx=context, param_hint="'TOPIC'", param_type="argument")
+    if is_json and (key is not None or key_delimiter or options["is_raw"]):
+        raise click.UsageError("--key, --key-delimiter and --raw are only for --input-format text")
+    if topic is not None and context.args:
+        raise click.UsageError(_remedy_for_input(topic, file, context.args), context)
+    if key is not None and key_delimiter:
+        raise click.UsageError("--key and --key-delimiter cannot be used together")
+    task = Task(
+        topic,
+        None if key is None else key.encode(),
+        unescape(key_delimiter) if key_delimiter else None,
+        tuple(_header(text) for text in headers),
+        **options,
+    )
+    with _open(file) as descriptor:
+        command.run_until_terminated(_produce(bootstrap, task, descriptor))
+
+
+async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
+    """Send every line; raises Failure if a record was not written."""
+    producer = Producer(
+        **bootstrap.options,
+        acks=task.acks,
+        compression_type=task.compression,
+        max_request_bytes=task.max_request_bytes,
+        request_timeout_ms=command.REQUEST_TIMEOUT_MS,
+    )
+    in_flight = InFlight()
+    problems: list[str] = []
+    await command.check_advertised(bootstrap)
+    try:
+        async with await command.connect(producer):
+            try:
+                await _send_lines(producer, task, descriptor, in_flight)
+            except Failure as error:
+                problems.append(error.message)
+            await in_flight.settle(0)
+    finally:
+        in_flight.count_answered()
+        # With acks 0, the broker does not respond.
+        result = "acknowledged" if task.acks else "sent"
+        click.echo(f"{counted(in_flight.acknowledged_count, 'record')} {result}", err=True)
+    if in_flight.first_error is not None:
+        is_too_large = isinstance(in_flight.first_error, MessageTooLarge)
+        remedy = "; see --max-request-bytes" if is_too_large else ""
+        failed = counted(in_flight.failed_count, "record")
+        problems.append(f"{failed} failed: {in_flight.first_error}{remedy}")
+    if problems:
+        raise Failure(". ".join(problems))
+
+
+async def _send_lines(producer: Producer, task: Task, descriptor: int, in_flight: InFlight) -> None:
+    """Send the records; raises Failure at the first line that is invalid."""
+    is_json = task.input_format == "json"
+    max_bytes = max(MAX_LINE_BYTES, MAX_JSON_GROWTH * task.max_request_bytes if is_json else 0)
+    number, warnings = 0, Counter[str]()
+    async for line in byte_lines(descriptor, is_raw=task.is_raw, max_bytes=max_bytes):
+        number += 1
+        if is_json and not line.strip():
+            continue
+        if number == 1 and task.input_format is None and is_json_line(line):
+            click.echo(LOOKS_LIKE_JSON, err=True)
+        try:
+            record = _from_json(line, task) if is_json else _from_text(line, task, warnings)
+            in_flight.add(await producer.send(*record))
+        except MessageTooLarge as error:
+            in_flight.fail(error)
+        except ValueError as error:
+            stop = f"line {number}: {error}. This line and the following ones were not written"
+            raise Failure(stop if is_json else str(error)) from error
+        if number % SETTLE_RECORDS == 0:
+            await in_flight.settle(MAX_IN_FLIGHT)
+    for warning, count in warnings.items():
+        click.echo(f"{counted(count, 'line')} {warning}", err=True)
+
+
+def _from_text(line: bytes, task: Task, warnings: Counter[str]) -> ProducerRecord:
+    """Return the record for a line of text, and count what is unusual about it."""
+    key, value = task.key, line
+    if task.key_delimiter is not None:
+        before, delimiter, after = line.partition(task.key_delimiter)
+        if delimiter:
+            key, value = before, after
+        else:
+            warnings[NO_DELIMITER] += 1
+    if not task.is_raw and not _is_utf_8(line):
+        warnings[NOT_UTF_8] += 1
+    elif not task.is_raw and b"\r" in value:
+        warnings[HAS_CR] += 1
+    return ProducerRecord(task.topic or "", value, key, task.headers, task.partition)
+
+
+def _from_json(line: bytes, task: Task) -> ProducerRecord:
+    """Return the record in a line of JSON, changed by the options; raises ValueError."""
+    record = parse_json_line(line, more_headers=task.headers)
+    if task.topic is not None:
+        record = record._replace(topic=task.topic)
+    elif not record.topic:
+        raise ValueError('"topic" is missing: add it, or name a topic after `minikafka produce`')
+    return record if task.partition is None else record._replace(partition=task.partition)
+
+
+def _is_utf_8(line: bytes) -> bool:
+    if line.isascii():
+        return True
+    try:
+        line.decode()
+    except UnicodeDecodeError:
+        return False
+    return True
+
+
+def _remedy_for_input(topic: str, file: str | None, extra: Sequence[str]) -> str:
+    """Return the message for extra arguments, which are file names or records."""
+    text = " ".join(extra if file is None else [file, *extra])
+    if file is not None or os.path.exists(text):
+        return f"to read a file, use --file {shlex.quote(text)}"
+    return f"to write a record, use echo {shlex.quote(text)} | minikafka produce {topic}"
+
+
+def _header(text: str) -> tuple[str, bytes]:
+    name, equals, value = text.partition("=")
+    if not equals:
+        raise click.BadParameter(f"--header takes NAME=VALUE, not {text!r}")
+    return name, value.encode()
+
+
+@contextmanager
+def _open(file: str | None) -> Generator[int]:
+    """Open the file, or use stdin without one; raises click.UsageError."""
+    if file is None:
+        yield sys.stdin.fileno()
+        return
+    try:
+        opened = open(file, "rb", buffering=0)  # noqa: SIM115 - only its own errors are caught
+    except OSError as error:
+        raise click.UsageError(f"cannot read {file}: {error.strerror}") from error
+    with opened:
+        yield opened.fileno()

@@ -1,0 +1,9 @@
+"""What commands need to work in a terminal.
+
+table              output as a table or as JSON
+printable          escapes control characters in names that clients chose
+progress_reporter  progress of long commands
+completion         completes the names of topics, groups and transactional ids in a shell
+text_encoding      reads text files in the encodings that editors write
+usage              messages for wrong usage
+"""

@@ -1,0 +1,53 @@
+"""Shell completion for topics, groups and transactional ids, which the cluster provides.
+
+Without a response from the cluster within TIMEOUT_MS, there are no suggestions.
+"""
+
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+import click
+
+from ...client.admin import AdminClient
+from .. import command
+
+TIMEOUT_MS: Final = 2000
+
+
+def topics(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
+    """Return the topics whose names begin with `incomplete`."""
+    return _names(context, incomplete, AdminClient.list_topics)
+
+
+def groups(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
+    """Return the groups whose names begin with `incomplete`."""
+
+    async def names(admin: AdminClient) -> list[str]:
+        return [group.group_id for group in await admin.list_groups()]
+
+    return _names(context, incomplete, names)
+
+
+def transactional_ids(
+    context: click.Context, parameter: click.Parameter, incomplete: str
+) -> list[str]:
+    """Return the transactional ids that begin with `incomplete`."""
+
+    async def names(admin: AdminClient) -> list[str]:
+        return [each.transactional_id for each in await admin.list_transactions()]
+
+    return _names(context, incomplete, names)
+
+
+def _names(
+    context: click.Context, incomplete: str, request: Callable[[AdminClient], Awaitable[list[str]]]
+) -> list[str]:
+    bootstrap = context.params.get("bootstrap")
+    if not isinstance(bootstrap, command.Bootstrap):  # An option has a wrong value.
+        return []
+    try:
+        found = command.ask(bootstrap, request, TIMEOUT_MS)
+    except click.ClickException:
+        return []
+    # The shell would print control characters as they are.
+    return [name for name in found if name.startswith(incomplete) and name.isprintable()]

@@ -1,0 +1,290 @@
+"""`minikafka dead-letters`: list, show and resend the records that were given up on.
+
+The output is printed while the topic is read, so only a digest of each letter stays in memory.
+Errors and contents are text of strangers: control characters are escaped.
+"""
+
+import json
+import re
+from collections.abc import Awaitable, Callable
+from contextlib import aclosing
+from typing import Any, Final, TypeVar, cast
+
+import click
+
+from ...client.work.dead_letters.letters import DeadLetter, DeadLetterTopic
+from .. import command
+from ..command import Bootstrap, Command
+from ..failure import Failure
+from ..log.segment_dump import shown_time
+from ..records.record_format import json_value
+from ..records.start_position import AtTime, parse_start_position
+from ..terminal import completion
+from ..terminal.printable import printable
+from ..terminal.table import counted, show
+
+T = TypeVar("T")
+
+COLUMNS: Final = ("partition", "offset", "time", "original_topic", "key", "resent", "error")
+TABLE_ROWS: Final = 1000
+"""A table needs all its rows to choose the widths, so a longer list has several."""
+KEY_CHARACTERS: Final = 40
+ERROR_CHARACTERS: Final = 200
+_OFFSETS: Final = re.compile(r"([0-9]{1,18})(?:-([0-9]{1,18}))?")
+
+
+@click.group("dead-letters")
+def dead_letters() -> None:
+    """List, show and resend dead letters.
+
+    \b
+    Example:
+      minikafka dead-letters list orders.dead
+      minikafka dead-letters resend orders.dead --error timeout
+    """
+
+
+def _parse_offsets(
+    context: click.Context, parameter: click.Parameter, value: str | None
+) -> range | None:
+    if value is None:
+        return None
+    match = _OFFSETS.fullmatch(value)
+    offsets = match and range(int(match[1]), int(match[2] or match[1]) + 1)
+    if not offsets:
+        raise click.BadParameter(f"{value!r} is not an offset such as 17, or a range such as 17-20")
+    return offsets
+
+
+def _parse_time(
+    context: click.Context, parameter: click.Parameter, value: str | None
+) -> int | None:
+    if value is None:
+        return None
+    try:
+        return cast(AtTime, parse_start_position(f"@{value.removeprefix('@')}")).time_ms
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
+
+
+def selection_options(function: Command) -> Command:
+    """Add the topic, the conditions of `DeadLetterTopic.letters`, and the common options."""
+    options = (
+        click.argument("topic", shell_complete=completion.topics),
+        click.option(
+            "-p",
+            "--partition",
+            metavar="N",
+            type=click.IntRange(min=0),
+            help="Only this partition of the dead letter topic.",
+        ),
+        click.option(
+            "--offset",
+            metavar="N[-LAST]",
+            callback=_parse_offsets,
+            help="Only these offsets of the dead letter topic; with several partitions, add -p.",
+        ),
+        click.option(
+            "--since",
+            "since_ms",
+            metavar="TIME",
+            callback=_parse_time,
+            help="Only failures at or after this time: ISO 8601 (UTC by default) or ms since 1970.",
+        ),
+        click.option(
+            "--until",
+            "until_ms",
+            metavar="TIME",
+            callback=_parse_time,
+            help="Only failures before this time.",
+        ),
+        click.option("--error", metavar="TEXT", help="Only errors with this text, in any case."),
+        command.output_option,
+        command.cluster_options,
+    )
+    for option in reversed(options):
+        function = option(function)
+    return function
+
+
+@dead_letters.command("list")
+@selection_options
+@click.option("--pending", is_flag=True, help="Leave out letters that were resent.")
+def list_(topic: str, output: str, bootstrap: Bootstrap, pending: bool, **selection: Any) -> None:
+    """List dead letters with their errors.
+
+    \b
+    Examples:
+      minikafka dead-letters list orders.dead
+      minikafka dead-letters list orders.dead --pending --since 2026-01-31T12:00Z
+    """
+
+    async def work(letters: DeadLetterTopic) -> None:
+        async with aclosing(letters.letters(**selection)) as found:
+            async for letter in found:
+                if not (pending and letter.is_resent):
+                    rows.add(letter)
+
+    with Rows(output) as rows:
+        _run(topic, bootstrap, work)
+    if not rows.count and output == "table":
+        click.echo("found no dead letters", err=True)
+
+
+@dead_letters.command("show")
+@selection_options
+def show_(topic: str, output: str, bootstrap: Bootstrap, **selection: Any) -> None:
+    """Print dead letters with key, value and headers.
+
+    \b
+    Example:
+      minikafka dead-letters show orders.dead -p 0 --offset 17
+    """
+
+    async def work(letters: DeadLetterTopic) -> int:
+        count = 0
+        async with aclosing(letters.letters(**selection)) as found:
+            async for letter in found:
+                if output == "json":
+                    click.echo(json.dumps(_summary(letter) | _contents(letter)))
+                else:
+                    click.echo(("\n" if count else "") + _details(letter))
+                count += 1
+        return count
+
+    if not _run(topic, bootstrap, work):
+        raise Failure("found no such dead letter; `minikafka dead-letters list` shows all")
+
+
+@dead_letters.command()
+@selection_options
+@click.option("--dry-run", is_flag=True, help="Only list the letters that would be resent.")
+def resend(topic: str, output: str, bootstrap: Bootstrap, dry_run: bool, **selection: Any) -> None:
+    """Write dead letters to their original topics, each only once.
+
+    Without a condition, this resends all letters that were not resent before. Every consumer group
+    of the original topic reads them again. After an error or a crash, run the command again.
+
+    \b
+    Examples:
+      minikafka dead-letters resend orders.dead --error timeout --dry-run
+      minikafka dead-letters resend orders.dead -p 0 --offset 17-20
+    """
+
+    def add(letter: DeadLetter) -> None:
+        try:
+            rows.add(letter)
+        except BrokenPipeError:
+            if dry_run:
+                raise
+            # After `| head`, other commands end with success. This one has work left to do.
+
+    with Rows(output) as rows:
+        result = _run(
+            topic,
+            bootstrap,
+            lambda letters: letters.resend(**selection, dry_run=dry_run, on_letter=add),
+        )
+    before = f"; skipped {result.already_resent} resent before" if result.already_resent else ""
+    verb = "would resend" if dry_run else "resent"
+    click.echo(f"{verb} {counted(result.resent, 'dead letter')}{before}", err=True)
+
+
+def _run(topic: str, bootstrap: Bootstrap, work: Callable[[DeadLetterTopic], Awaitable[T]]) -> T:
+    async def connected() -> T:
+        await command.check_advertised(bootstrap)
+        timeout_ms = command.REQUEST_TIMEOUT_MS
+        return await work(
+            DeadLetterTopic(topic, **bootstrap.options, request_timeout_ms=timeout_ms)
+        )
+
+    try:
+        return command.run(connected())
+    except ValueError as error:
+        raise Failure(str(error)) from error
+
+
+class Rows:
+    """Prints a line for each letter; the end of a `with` block prints the last ones."""
+
+    def __init__(self, output: str) -> None:
+        self.count = 0
+        self._output = output
+        self._rows: list[tuple[object, ...]] = []
+
+    def __enter__(self) -> "Rows":
+        """Return this object."""
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        """Print the last rows, also after an error: their letters may have been resent."""
+        self._flush()
+
+    def add(self, letter: DeadLetter) -> None:
+        """Print a letter, now or with the next ones."""
+        self.count += 1
+        if self._output == "json":
+            click.echo(json.dumps(_summary(letter)))
+            return
+        self._rows.append(
+            (
+                letter.partition,
+                letter.offset,
+                shown_time(letter.timestamp),
+                letter.original_topic,
+                None if letter.key is None else _cut(_text(letter.key), KEY_CHARACTERS),
+                "yes" if letter.is_resent else "no",
+                _cut(letter.error, ERROR_CHARACTERS),
+            )
+        )
+        if len(self._rows) == TABLE_ROWS:
+            self._flush()
+
+    def _flush(self) -> None:
+        rows, self._rows = self._rows, []
+        if rows:
+            show("table", COLUMNS, rows)
+
+
+def _summary(letter: DeadLetter) -> dict[str, Any]:
+    fields = letter._asdict() | {"key": json_value(letter.key)}
+    del fields["value"], fields["headers"]
+    return fields
+
+
+def _contents(letter: DeadLetter) -> dict[str, Any]:
+    headers = [[name, json_value(value)] for name, value in letter.headers]
+    return {"value": json_value(letter.value), "headers": headers}
+
+
+def _details(letter: DeadLetter) -> str:
+    """Return a letter with one field on each line; further lines of a field are indented."""
+    is_read = letter.original_timestamp >= 0
+    written = shown_time(letter.original_timestamp) if is_read else "time unknown"
+    fields = (
+        ("letter", f"partition {letter.partition}, offset {letter.offset}"),
+        ("failed", f"{shown_time(letter.timestamp)}, after {counted(letter.attempts, 'attempt')}"),
+        ("error", letter.error),
+        ("resent", "yes" if letter.is_resent else "no"),
+        (
+            "original",
+            f"{letter.original_topic}, partition {letter.original_partition}, "
+            f"offset {letter.original_offset}, {written}",
+        ),
+        ("key", _text(letter.key)),
+        *(("header", f"{name}={_text(value)}") for name, value in letter.headers),
+        ("value", _text(letter.value)),
+    )
+    return "\n".join(
+        f"{'' if number else name:10}{printable(line)}"
+        for name, text in fields
+        for number, line in enumerate(text.split("\n"))
+    )
+
+
+def _text(data: bytes | None) -> str:
+    return "-" if data is None else data.decode(errors="backslashreplace")
+
+
+def _cut(text: str, length: int) -> str:
+    return text if len(text) <= length else f"{text[: length - 1]}…"

@@ -1,0 +1,413 @@
+"""`minikafka worker`: calls a function of the user for each record, until SIGTERM or Ctrl-C.
+
+    MODULE:FUNCTION -> handler_import -> Worker, with a consumer in --group -> run_until_signal
+
+The defaults of the library must stay as they were released. This command has those that suit a work
+queue: a new group starts at the oldest record, a rebalance moves only the partitions that it must,
+and a handler gets minutes to finish before its record goes to another worker.
+"""
+
+import asyncio
+import contextlib
+import io
+import logging
+import os
+import socket
+import sys
+from collections.abc import AsyncGenerator, Callable, Iterable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, cast
+
+import click
+
+from ...broker.config.addresses import is_loopback
+from ...broker.config.broker import Address, format_address, parse_address
+from ...broker.config.options import ConfigError
+from ...broker.controller.topics import refuse_topic_name
+from ...broker.installation import how_to_install
+from ...client.consume.session import RebalanceListener
+from ...client.consumer import Consumer, GroupProtocol
+from ...client.errors import KafkaError
+from ...client.record import ConsumerRecord
+from ...client.share_consumer import ShareConsumer
+from ...client.work.handler import Handler, describe, is_async
+from ...client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
+from ...client.work.shares.group import default_dead_letter_topic
+from ...client.worker import Worker
+from ...protocol.topic_partition import TopicPartition
+from .. import command
+from ..command import Bootstrap
+from ..failure import Failure
+from ..node.serve import TEXT_FORMAT, TEXT_TIME_FORMAT, JsonFormatter, TextFormatter
+from ..terminal import completion
+from .handler_import import import_handler
+
+HANDLERS: Final = 10
+"""The number of tasks or threads, unless an option sets it."""
+MAX_IN_FLIGHT: Final = 1000
+STOP_TIMEOUT_S: Final = 300.0
+REJOIN_S: Final = 60.0
+"""How much longer than --stop-timeout the group waits for a member: it has to commit and join."""
+MAX_TIMEOUT_S: Final = 7 * 24 * 3600
+
+log = logging.getLogger("minikafka.worker")
+
+
+def _count(name: str, text: str, default: int | None = None) -> Callable[[Any], Any]:
+    """Return an option whose value is at least 1."""
+    kind = click.IntRange(min=1)
+    return click.option(name, metavar="N", type=kind, default=default, show_default=True, help=text)
+
+
+def _seconds(name: str, text: str, default: float | None = None) -> Callable[[Any], Any]:
+    """Return an option whose value is a duration; its parameter ends with `_s`."""
+    return click.option(
+        name,
+        f"{name.removeprefix('--').replace('-', '_')}_s",
+        metavar="SECONDS",
+        type=float,
+        callback=_check_seconds,
+        default=default,
+        show_default=True,
+        help=text,
+    )
+
+
+def _check_seconds(
+    context: click.Context, parameter: click.Parameter, value: float | None
+) -> float | None:
+    if value is not None and not 0 < value <= MAX_TIMEOUT_S:  # click.FloatRange accepts "nan".
+        raise click.BadParameter(f"must be above 0 and at most {MAX_TIMEOUT_S}, not {value:g}")
+    return value
+
+
+@click.command()
+@click.argument("name", metavar="MODULE:FUNCTION")
+@click.option(
+    "--topic",
+    "topics",
+    metavar="NAME",
+    multiple=True,
+    required=True,
+    shell_complete=completion.topics,
+    help="Topic to read; may be repeated.",
+)
+@click.option(
+    "--group",
+    metavar="NAME",
+    required=True,
+    shell_complete=completion.groups,
+    callback=command.check_group,
+    help="Group; its workers share the partitions, or with --share the records.",
+)
+@click.option(
+    "--share",
+    is_flag=True,
+    help="Use a share group: more workers than partitions, but no order by key.",
+)
+@click.option(
+    "--group-protocol",
+    type=click.Choice(["classic", "consumer"]),
+    help="Protocol of the consumer group. Default: group.protocol of --client-config, or classic.",
+)
+@_count("--tasks", f"Run N calls at once as asyncio tasks; default if async: {HANDLERS}.")
+@_count("--threads", f"Run N calls at once in threads; default if not async: {HANDLERS}.")
+@_count("--processes", "Run N calls at once in child processes.")
+@click.option("--inline", is_flag=True, help="Run one call at a time, each partition in order.")
+@_count(
+    "--max-in-flight",
+    f"Unfinished records to hold; default: {MAX_IN_FLIGHT}, or three for each call at once.",
+)
+@_count("--max-attempts", "Calls for a record, including the first.", 3)
+@_seconds("--retry-backoff", "Wait before the first retry; it doubles each time.", 0.1)
+@_seconds("--retry-backoff-max", "Longest wait before a retry.", 10)
+@click.option(
+    "--dead-letter-topic",
+    metavar="NAME",
+    shell_complete=completion.topics,
+    help="Topic for records that fail for good; without it, such a record stops the worker. "
+    "Default with --share: dlq.GROUP.",
+)
+@_seconds("--handler-timeout", "Time limit of a call; in threads, only a warning. Default: none.")
+@_seconds("--stop-timeout", "Wait for running calls at a stop or a rebalance.", STOP_TIMEOUT_S)
+@click.option(
+    "--exactly-once",
+    is_flag=True,
+    help="Write the records that the function returns in a transaction with the offsets.",
+)
+@click.option(
+    "--metrics",
+    metavar="HOST:PORT",
+    help="Address for Prometheus metrics and a health check; default: none.",
+)
+@click.option("--insecure-listen", is_flag=True, help="Allow --metrics for other machines.")
+@click.option(
+    "--log-format",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    show_default=True,
+    help="Format of log lines.",
+)
+@click.option(
+    "--log-level",
+    type=click.Choice(["debug", "info", "warning", "error"]),
+    default="info",
+    show_default=True,
+    help="Minimum log level.",
+)
+@command.cluster_options
+def worker(
+    name: str,
+    topics: tuple[str, ...],
+    group: str,
+    share: bool,
+    group_protocol: GroupProtocol | None,
+    tasks: int | None,
+    threads: int | None,
+    processes: int | None,
+    inline: bool,
+    max_in_flight: int | None,
+    max_attempts: int,
+    retry_backoff_s: float,
+    retry_backoff_max_s: float,
+    dead_letter_topic: str | None,
+    handler_timeout_s: float | None,
+    stop_timeout_s: float,
+    exactly_once: bool,
+    metrics: str | None,
+    insecure_listen: bool,
+    log_format: str,
+    log_level: str,
+    bootstrap: Bootstrap,
+) -> None:
+    """Call a Python function for each record.
+
+    The function gets a ConsumerRecord, and may be async. MODULE is imported from the working
+    directory or from the environment of minikafka. If the function raises an exception, it is
+    called again. Records with the same key are handled in order, except with --share.
+
+    SIGTERM and Ctrl-C stop the worker when the running calls have ended; a second signal does not
+    wait for them. For more throughput, start more workers with the same group.
+
+    \b
+    Examples:
+      minikafka worker shop:charge --topic orders --group billing
+      minikafka worker mail:send --topic mails --group mailer --share
+      minikafka worker images.jobs:resize --topic uploads --group images \\
+          --processes 4 --handler-timeout 60 --dead-letter-topic uploads.dead
+    """
+    if share:
+        _check_share(inline, exactly_once, group_protocol)
+        dead_letter_topic = dead_letter_topic or default_dead_letter_topic(group)
+    _check_topics(topics, dead_letter_topic)
+    address = None if metrics is None else _metrics_address(metrics, insecure_listen)
+    chosen = _chosen_concurrency(tasks, threads, processes, inline)
+    load = partial(_load, name, log_format, log_level)
+    handler = load()
+    concurrency = chosen or (Tasks if is_async(handler) else Threads)(HANDLERS)
+    if tasks and not is_async(handler):
+        raise click.UsageError(f"--tasks needs an async function; for {name}, use --threads")
+    slots = slots_of(concurrency)
+    if max_in_flight is not None and max_in_flight < slots:
+        raise click.UsageError(f"--max-in-flight must be at least {slots}, the calls at once")
+    client_id = f"{socket.gethostname()}-{os.getpid()}"
+    options: dict[str, Any] = {**bootstrap.options, "client_id": client_id, "group_id": group}
+    consumer = (
+        ShareConsumer(*topics, **options)
+        if share
+        else _consumer(topics, options, group_protocol or bootstrap.group_protocol, stop_timeout_s)
+    )
+    service = Worker(
+        consumer,
+        _LoadedByChild(handler, load) if processes else handler,
+        concurrency=concurrency,
+        max_in_flight=max_in_flight or max(MAX_IN_FLIGHT, 3 * slots),
+        max_attempts=max_attempts,
+        retry_backoff_ms=round(retry_backoff_s * 1000),
+        retry_backoff_max_ms=round(retry_backoff_max_s * 1000),
+        dead_letter_topic=dead_letter_topic,
+        exactly_once=exactly_once,
+        handler_timeout_s=handler_timeout_s,
+        stop_timeout_s=stop_timeout_s,
+        isolation_level="read_committed",
+    )
+
+    async def work() -> None:
+        async with _metrics_port(address, service, group):
+            await command.check_advertised(bootstrap)
+            await command.connect(service)
+            started = "worker %s started: %s for %s in %s %s, %s"
+            kind = "share group" if share else "group"
+            log.info(started, client_id, name, ", ".join(topics), kind, group, concurrency)
+            await _run(service, client_id)
+
+    command.run(work())
+
+
+def _consumer(
+    topics: tuple[str, ...], options: dict[str, Any], protocol: GroupProtocol, stop_timeout_s: float
+) -> Consumer:
+    """Return a consumer whose rebalances move only the partitions that they must."""
+    if protocol == "classic":
+        options = options | {"partition_assignment_strategy": "cooperative-sticky"}
+    consumer = Consumer(
+        **options,
+        group_protocol=protocol,
+        auto_offset_reset="earliest",
+        isolation_level="read_committed",
+        max_poll_interval_ms=round((max(stop_timeout_s, STOP_TIMEOUT_S) + REJOIN_S) * 1000),
+    )
+    consumer.subscribe(topics, listener=_AssignmentLog())
+    return consumer
+
+
+def _check_share(is_inline: bool, exactly_once: bool, protocol: GroupProtocol | None) -> None:
+    """Raise click.UsageError for an option that needs a consumer group."""
+    if is_inline:
+        raise click.UsageError(
+            "--inline keeps the order, but a share group has none: leave out --share, or use "
+            "--threads 1"
+        )
+    if exactly_once or protocol:
+        option = "--exactly-once" if exactly_once else "--group-protocol"
+        raise click.UsageError(f"{option} needs a consumer group: leave out --share")
+
+
+def _check_topics(topics: tuple[str, ...], dead_letter_topic: str | None) -> None:
+    """Raise click.UsageError at the start, and not only when the first dead letter fails."""
+    for name in (*topics, dead_letter_topic):
+        if name is not None and (reason := refuse_topic_name(name)):
+            raise click.UsageError(reason)
+    if dead_letter_topic in topics:
+        raise click.UsageError(f"{dead_letter_topic!r} cannot be --topic and --dead-letter-topic")
+
+
+def _chosen_concurrency(
+    tasks: int | None, threads: int | None, processes: int | None, inline: bool
+) -> Concurrency | None:
+    """Return the concurrency that an option selects, or None; raises click.UsageError."""
+    counts = ((Tasks, tasks), (Threads, threads), (Processes, processes))
+    chosen: list[Concurrency] = [kind(count) for kind, count in counts if count]
+    chosen += [Inline()] if inline else []
+    if len(chosen) > 1:
+        raise click.UsageError("use only one of --tasks, --threads, --processes and --inline")
+    return chosen[0] if chosen else None
+
+
+def _load(name: str, log_format: str, log_level: str) -> Handler:
+    """Set up the output of this process, and import the handler.
+
+    Unlike `minikafka serve`, this omits no log lines: some are those of the user's program.
+    """
+    stdout = cast("object", sys.stdout)
+    if isinstance(stdout, io.TextIOWrapper):
+        stdout.reconfigure(line_buffering=True)  # `print` reaches the log of a service at once.
+    stream = logging.StreamHandler(sys.stderr)
+    is_json = log_format == "json"
+    stream.setFormatter(
+        JsonFormatter() if is_json else TextFormatter(TEXT_FORMAT, TEXT_TIME_FORMAT)
+    )
+    logging.basicConfig(level=log_level.upper(), handlers=[stream])
+    return import_handler(name)
+
+
+@dataclass(frozen=True, slots=True)
+class _LoadedByChild:
+    """A handler that each child process loads as its parent did, so it need not be picklable."""
+
+    handler: Handler
+    load: Callable[[], Handler]
+
+    def __call__(self, record: ConsumerRecord) -> object:
+        return self.handler(record)
+
+    def __reduce__(self) -> tuple[Callable[[], Handler], tuple[()]]:
+        return self.load, ()
+
+
+async def _run(service: Worker, client_id: str) -> None:
+    """Work until a signal; raises KafkaError, or Failure if a record stops the worker."""
+    try:
+        await service.run_until_signal()
+    except (asyncio.CancelledError, KeyboardInterrupt):
+        raise
+    except BaseException as error:  # A handler may raise anything, even SystemExit(0).
+        notes: list[str] = getattr(error, "__notes__", [])
+        if isinstance(error, KafkaError) and not notes:
+            raise
+        log.exception("the worker cannot continue")
+        where = notes[-1] if notes else "the worker stopped"
+        raise Failure(f"{where}: {describe(error)}") from error
+    finally:
+        counts = service.statistics
+        stopped = "worker %s stopped: %d done, %d retried, %d failed"
+        log.info(stopped, client_id, counts.done, counts.retried, counts.failed)
+
+
+class _AssignmentLog(RebalanceListener):
+    """Logs the partitions that this worker gets and gives up."""
+
+    def __init__(self) -> None:
+        self._owned: set[TopicPartition] = set()
+        self._is_idle = False
+
+    def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
+        self._owned |= assigned
+        if assigned:
+            log.info("assigned: %s", _names(assigned))
+        elif not self._owned and not self._is_idle:
+            log.info("assigned: no partition yet; each partition has only one worker")
+        self._is_idle = not self._owned
+
+    def on_partitions_revoked(self, revoked: set[TopicPartition]) -> None:
+        self._owned -= revoked
+        log.info("revoked: %s", _names(revoked))
+
+    def on_partitions_lost(self, lost: set[TopicPartition]) -> None:
+        self._owned -= lost
+        log.warning("lost, because the group continued without this worker: %s", _names(lost))
+
+
+def _names(partitions: Iterable[TopicPartition]) -> str:
+    return ", ".join(f"{topic}-{partition}" for topic, partition in sorted(partitions))
+
+
+def _metrics_address(text: str, is_insecure: bool) -> Address:
+    """Return the value of --metrics; raises click.UsageError."""
+    try:
+        host, port = parse_address(text, "--metrics")
+    except ConfigError as error:
+        raise click.UsageError(str(error)) from error
+    if not is_loopback(host) and not is_insecure:
+        raise click.UsageError(
+            f"other machines can read metrics on {host} without a password; add --insecure-listen "
+            "to allow it"
+        )
+    return host, port
+
+
+@contextlib.asynccontextmanager
+async def _metrics_port(
+    address: Address | None, service: Worker, group: str
+) -> AsyncGenerator[None]:
+    """Serve the statistics at this address, if there is one; raises Failure."""
+    if address is None:
+        yield
+        return
+    try:
+        from ...broker.metrics.page_server import PageServer
+        from .worker_metrics import page  # Imported on use: its package is optional.
+    except ModuleNotFoundError as error:
+        remedy = how_to_install("prometheus-client")
+        raise Failure(f"--metrics needs the package prometheus-client: {remedy}") from error
+    server = PageServer(partial(page, service, group))
+    try:
+        bound = await server.serve(*address)
+    except OSError as error:
+        raise Failure(f"cannot serve metrics on {format_address(*address)}: {error}") from error
+    log.info("metrics: http://%s/metrics", format_address(*bound))
+    try:
+        yield
+    finally:
+        await server.stop()

@@ -1,0 +1,67 @@
+"""The pages of `minikafka worker --metrics`.
+
+/metrics         the worker's statistics, for Prometheus
+/health/live     200 while the event loop works: otherwise restart the worker
+"""
+
+from http import HTTPStatus
+from typing import Final
+
+from ...broker.http_server import Response
+from ...broker.metrics.exposition import Page, format_labels
+from ...broker.metrics.families import Family
+from ...broker.metrics.page_server import PROMETHEUS_TEXT
+from ...client.work.results import Durations
+from ...client.worker import Worker
+
+PERCENTILES: Final = (50, 99)
+
+
+def _family(name: str, kind: str, meaning: str) -> Family:
+    return Family(f"minikafka_worker_{name}", kind, meaning, ("group",))
+
+
+PAUSED: Final = _family("paused", "gauge", "1 while the worker is paused, otherwise 0")
+IN_FLIGHT: Final = _family("in_flight", "gauge", "records that are read but not finished")
+DONE: Final = _family("done_total", "counter", "records whose handler succeeded")
+RETRIED: Final = _family("retried_total", "counter", "failed calls that are repeated")
+FAILED: Final = _family("failed_total", "counter", "records whose last attempt failed")
+OVERDUE: Final = _family("overdue_total", "counter", "calls that exceeded the timeout")
+WAIT: Final = _family("wait_seconds", "summary", "time from reading a record to its first call")
+WORK: Final = _family("work_seconds", "summary", "duration of the calls of the handler")
+
+
+async def page(worker: Worker, group: str, path: str) -> Response:
+    """Return the page at a path."""
+    match path:
+        case "/metrics":
+            return Response(HTTPStatus.OK, await _metrics(worker, group).encode(), PROMETHEUS_TEXT)
+        case "/health/live":
+            return Response(HTTPStatus.OK, [b"alive\n"])
+        case _:
+            return Response(HTTPStatus.NOT_FOUND, [b"the pages are /metrics and /health/live\n"])
+
+
+def _metrics(worker: Worker, group: str) -> Page:
+    metrics, statistics = Page(), worker.statistics
+    row = {
+        PAUSED: int(worker.is_paused),
+        IN_FLIGHT: statistics.in_flight,
+        DONE: statistics.done,
+        RETRIED: statistics.retried,
+        FAILED: statistics.failed,
+        OVERDUE: statistics.overdue,
+    }
+    metrics.add_row(row, format_labels(group=group))
+    _add_summary(metrics, WAIT, statistics.wait, group)
+    _add_summary(metrics, WORK, statistics.work, group)
+    return metrics
+
+
+def _add_summary(metrics: Page, family: Family, durations: Durations, group: str) -> None:
+    for percent in PERCENTILES:
+        labels = format_labels(group=group, quantile=str(percent / 100))
+        metrics.add(family, durations.percentile_ms(percent) / 1000, labels)
+    labels = format_labels(group=group)
+    metrics.add(family, durations.average_ms * durations.count / 1000, labels, "_sum")
+    metrics.add(family, durations.count, labels, "_count")

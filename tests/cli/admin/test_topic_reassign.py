@@ -1,0 +1,51 @@
+"""`minikafka topic reassign --throttle` between real brokers."""
+
+import time
+from pathlib import Path
+
+import pytest
+
+from minikafka import ConfigResource, NewTopic
+from minikafka.sync import AdminClient, Producer
+
+from ...agreement import Cluster, create_topics
+from ...waiting import block_until
+from ..conftest import Command
+
+RECORDS, RECORD_BYTES = 300, 10_000
+RATE = 1_000_000
+THROTTLED_RATE = "follower.replication.throttled.rate"
+
+
+@pytest.fixture
+def cluster(tmp_path: Path):
+    with Cluster(nodes=2, data_dir=tmp_path) as cluster:
+        yield cluster
+
+
+def test_a_throttle_limits_the_speed_and_is_removed_at_the_end(
+    cluster: Cluster, minikafka: Command
+) -> None:
+    here = ("-b", cluster.brokers[1].bootstrap_servers)
+    create_topics(cluster.bootstrap_servers, NewTopic("slow", replica_assignments={0: [1]}))
+    with Producer(bootstrap_servers=cluster.brokers[1].bootstrap_servers) as producer:
+        for _ in range(RECORDS):
+            producer.send("slow", b"x" * RECORD_BYTES)
+        producer.flush()
+    began_s = time.monotonic()
+    outcome = minikafka(
+        "topic", "reassign", "slow", "--brokers", "2", "--throttle", str(RATE), *here
+    )
+    assert outcome.status == 0, outcome.err
+    # The throttle allows a burst of one second, and one response of up to a megabyte in advance.
+    assert time.monotonic() - began_s > (RECORDS * RECORD_BYTES - RATE - (1 << 20)) / RATE
+    assert (cluster.brokers[2].data_dir / "slow-0").is_dir()
+    with AdminClient(bootstrap_servers=cluster.brokers[1].bootstrap_servers) as admin:
+
+        def is_unlimited() -> bool:
+            (entries,) = admin.describe_configs([ConfigResource.broker(2)]).values()
+            return entries[THROTTLED_RATE].is_default
+
+        # Brokers learn of changes soon after the controller has made them.
+        block_until(is_unlimited)
+        block_until(lambda: admin.describe_topics(["slow"])[0].partitions[0].replicas == (2,))

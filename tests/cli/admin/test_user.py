@@ -1,0 +1,70 @@
+"""`minikafka user` adds, lists and deletes users, and reads passwords as people save them."""
+
+import json
+import os
+import pty
+import sys
+from pathlib import Path
+
+import pytest
+
+from minikafka.cli.admin.user import read_password
+from minikafka.testing.broker import Broker
+
+from ..conftest import Command, run_process
+
+
+def test_users_are_added_listed_and_deleted(
+    minikafka: Command, broker: Broker, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", broker.bootstrap_servers)
+    file = tmp_path / "password"
+    file.write_text("secret\n")
+    assert run_process("user", "add", "alice", stdin=b"secret\n") == (0, "saved user alice\n", "")
+    options = ("--mechanism", "scram-sha-512", "--iterations", "8192")
+    assert minikafka("user", "add", "bob", "--password-file", str(file), *options).status == 0
+    listed = minikafka("user", "list", "-o", "json").out.splitlines()
+    assert [tuple(json.loads(each).values()) for each in listed] == [
+        ("alice", "SCRAM-SHA-256", 4096),
+        ("alice", "SCRAM-SHA-512", 4096),
+        ("bob", "SCRAM-SHA-512", 8192),
+    ]
+    status, out, err = minikafka("user", "delete", "alice", "bob", "carol")
+    assert (status, out) == (1, "deleted user alice\ndeleted user bob\n")
+    assert "carol" in err
+
+
+def test_a_terminal_is_asked_twice(minikafka: Command, broker: Broker, monkeypatch) -> None:
+    answers = ["secret", "typo", "secret", "secret"]
+    monkeypatch.setattr("click.termui.hidden_prompt_func", lambda _: answers.pop(0))
+    keyboard, terminal = pty.openpty()
+    with os.fdopen(keyboard), os.fdopen(terminal) as stdin:
+        monkeypatch.setattr(sys, "stdin", stdin)
+        outcome = minikafka("user", "add", "alice", "-b", broker.bootstrap_servers)
+    assert (outcome.status, outcome.out, answers) == (0, "saved user alice\n", [])
+
+
+@pytest.mark.parametrize("rest", [["secret"], ["--password", "secret"], ["--password=secret"]])
+def test_a_password_is_no_argument_and_is_not_repeated(minikafka: Command, rest: list[str]) -> None:
+    outcome = minikafka("user", "add", "alice", *rest)
+    assert outcome.status == 2
+    assert "--password-file" in outcome.err
+    assert "secret" not in outcome.err
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16le"])
+@pytest.mark.parametrize("text", ["pä ss", "pä ss\n", "\r\npä ss\r\n \r\n", "pä ss\r"])
+def test_a_password_file_may_have_any_encoding_and_line_end(text: str, encoding: str) -> None:
+    assert read_password(text.encode(encoding)) == "pä ss"
+
+
+@pytest.mark.parametrize(
+    "content", [b"\n", b"secret\nsecret\n", b"secret \r\n", b"secret\xe4", b"secret\0", b"s" * 5000]
+)
+def test_a_file_without_one_password_is_refused(minikafka, tmp_path: Path, content: bytes) -> None:
+    file = tmp_path / "password"
+    file.write_bytes(content)
+    outcome = minikafka("user", "add", "alice", "--password-file", str(file))
+    assert outcome.status == 2
+    assert str(file) in outcome.err
+    assert "secret" not in outcome.err.replace(str(file), "")

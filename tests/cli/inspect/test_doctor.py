@@ -1,0 +1,141 @@
+"""`minikafka doctor` with a working broker, and with each problem that it reports."""
+
+import json
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from minikafka.broker.log import checkpoints
+from minikafka.cli.inspect import doctor
+from minikafka.testing.broker import Broker
+
+from ..conftest import Command, Outcome
+
+
+def findings_of(outcome: Outcome) -> dict[str, tuple[str, str]]:
+    """Return the status and the sentence of each check."""
+    rows = [json.loads(line) for line in outcome.out.splitlines()]
+    return {row["check"]: (row["status"], row["what"]) for row in rows}
+
+
+def test_no_check_fails_with_a_working_broker(on_broker: Command, shared_broker: Broker) -> None:
+    outcome = on_broker("doctor", "-o", "json", "--data-dir", str(shared_broker.data_dir))
+    assert (outcome.status, outcome.err) == (0, "")
+    findings = findings_of(outcome)
+    assert list(findings) == [
+        *("versions", "event loop", "checksum", "codecs", "open files"),
+        *("data directory", "disk space", "file system", "broker", "advertised", "cluster"),
+    ]
+    assert {status for status, _ in findings.values()} <= {"ok", "warn"}
+    for check in ("versions", "event loop", "codecs", "data directory", "broker", "advertised"):
+        assert findings[check][0] == "ok"
+    assert "node 1 of cluster" in findings["data directory"][1]
+    assert shared_broker.bootstrap_servers in findings["advertised"][1]
+    table = on_broker("doctor", "--data-dir", str(shared_broker.data_dir)).out.splitlines()
+    assert table[0].split() == ["CHECK", "STATUS", "WHAT"]
+    assert len(table) == 1 + len(findings)
+
+
+def test_an_unreachable_advertised_address_is_bad(minikafka: Command, tmp_path: Path) -> None:
+    with socket.socket() as taken:  # Bound but not listening: connections are refused.
+        taken.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        with Broker("--advertise", address, data_dir=tmp_path / "node-1") as node:
+            outcome = minikafka("doctor", "-o", "json", "-b", node.bootstrap_servers)
+    assert (outcome.status, outcome.err) == (1, "minikafka: failed checks: advertised\n")
+    status, sentence = findings_of(outcome)["advertised"]
+    assert status == "bad"
+    assert f"broker 1 advertises {address}" in sentence
+    assert "--advertise" in sentence
+
+
+def test_a_missing_broker_is_bad_only_if_its_address_was_given(
+    minikafka: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with socket.socket() as taken:
+        taken.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        named = minikafka("doctor", "-o", "json", "-b", address)
+        monkeypatch.setattr(
+            "minikafka.cli.inspect.doctor.parse_servers", lambda _: (_split(address),)
+        )
+        unnamed = minikafka("doctor", "-o", "json")
+    assert named.status == 1
+    assert findings_of(named)["broker"][0] == "bad"
+    assert unnamed.status == 0
+    assert findings_of(unnamed)["broker"][0] == "warn"
+    assert "minikafka serve" in findings_of(unnamed)["broker"][1]
+
+
+def _split(address: str) -> tuple[str, int]:
+    host, port = address.split(":")
+    return host, int(port)
+
+
+def test_a_port_that_never_responds_is_bad(
+    minikafka: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("minikafka.cli.inspect.doctor.TIMEOUT_MS", 50)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        address = f"127.0.0.1:{silent.getsockname()[1]}"
+        outcome = minikafka("doctor", "-o", "json", "-b", address)
+    assert outcome.status == 1
+    assert f"from {address}" in findings_of(outcome)["broker"][1]
+
+
+def test_an_unusable_data_directory_is_bad(on_broker: Command, tmp_path: Path) -> None:
+    file = tmp_path / "file"
+    file.write_text("hello")
+    foreign = tmp_path / "foreign"
+    foreign.mkdir()
+    (foreign / checkpoints.META_PROPERTIES).write_text("version=7")
+    for path, reason in ((file, "is not a directory"), (foreign, "version '7'")):
+        outcome = on_broker("doctor", "-o", "json", "--data-dir", str(path))
+        assert outcome.status == 1
+        status, sentence = findings_of(outcome)["data directory"]
+        assert (status, reason in sentence) == ("bad", True)
+        assert str(path) in sentence
+
+
+def test_a_missing_data_directory_is_not_created(on_broker: Command, tmp_path: Path) -> None:
+    path = tmp_path / "not" / "yet"
+    outcome = on_broker("doctor", "-o", "json", "--data-dir", str(path))
+    assert findings_of(outcome)["data directory"] == ("ok", f"{path} will be created")
+    assert not path.parent.exists()
+
+
+@pytest.mark.usefixtures("on_broker")  # Another program may listen on the default port.
+def test_a_low_limit_of_open_files_is_reported() -> None:
+    """A node raises the soft limit itself, so only the hard limit counts."""
+    program = """
+import resource
+from minikafka.cli import main
+statuses = []
+for limits in ((256, 10500), (2000, 2000), (400, 400)):
+    resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+    statuses.append(main.run(["doctor", "-o", "json"]))
+print(statuses)
+"""
+    output = subprocess.check_output([sys.executable, "-c", program], text=True)
+    *rows, statuses = map(json.loads, output.splitlines())
+    found = [row["status"] for row in rows if row["check"] == "open files"]
+    assert (found, statuses) == (["ok", "warn", "bad"], [0, 0, 1])
+
+
+def test_the_file_system_is_that_of_the_innermost_mount(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    mounts = tmp_path / "mounts"
+    mounts.write_text(
+        "/dev/a / ext4 rw 0 0\n"
+        "server:/b /data nfs4 rw 0 0\n"
+        "none /data/node-1 tmpfs rw 0 0\n"
+        "/dev/c /data/node-1 xfs rw 0 0\n"
+    )
+    monkeypatch.setattr(doctor, "MOUNTS", str(mounts))
+    assert doctor.file_system_of("/data/node-1/orders-0") == "xfs"
+    assert doctor.file_system_of("/data/node-10") == "nfs4"
+    assert doctor.file_system_of("/database") == "ext4"

@@ -1,0 +1,148 @@
+"""Writing records to stdout, from a stand-in for the consumer."""
+
+import asyncio
+import os
+import threading
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from minikafka import ConsumerRecord, TopicPartition
+from minikafka.cli.records.consume import Membership, Task, write_records
+
+from ...waiting import DEADLINE_S
+
+PARTITION = TopicPartition("t", 0)
+RECORDS = 1000
+LINE = b"x" * 99 + b"\n"
+"""All lines together are larger than a pipe."""
+
+
+class Source:
+    """A consumer whose polls return 1000 records each."""
+
+    has_committed = False
+
+    async def getmany(self, *_limits: int) -> dict[TopicPartition, list[ConsumerRecord]]:
+        return {PARTITION: [_record(PARTITION)] * RECORDS}
+
+    async def close(self) -> None:
+        self.has_committed = True
+
+
+def _record(partition: TopicPartition) -> ConsumerRecord:
+    return ConsumerRecord(*partition, 0, -1, 0, None, LINE, (), -1)
+
+
+def _task(**options: Any) -> Task:
+    values = {"group": "g", "start": None, "max_records": RECORDS, "exit_at_end": False}
+    return Task(
+        ("t",),
+        isolation_level="read_uncommitted",
+        formatter=lambda record: record.value,
+        **(values | options),
+    )
+
+
+async def _write_to_pipe(
+    source: Source, monkeypatch: pytest.MonkeyPatch, read: Callable[[int], Any]
+) -> Any:
+    """Write to a pipe that `read` reads in a thread; return its result."""
+    reader, writer = os.pipe()
+    reading = asyncio.get_running_loop().run_in_executor(None, read, reader)
+    with open(writer, "w") as stdout:
+        monkeypatch.setattr("sys.stdout", stdout)
+        await write_records(source, _task(), Membership())
+    return await reading
+
+
+async def test_a_slow_reader_of_the_pipe_does_not_delay_heartbeats(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    loop, heartbeat = asyncio.get_running_loop(), threading.Event()
+
+    def read_after_a_heartbeat(reader: int) -> tuple[bool, int]:
+        with open(reader, "rb", buffering=0) as pipe:
+            size = len(pipe.read(1))
+            loop.call_soon_threadsafe(heartbeat.set)
+            has_arrived = heartbeat.wait(DEADLINE_S)
+            return has_arrived, size + len(pipe.readall())
+
+    result = await _write_to_pipe(Source(), monkeypatch, read_after_a_heartbeat)
+    assert result == (True, RECORDS * len(LINE))
+
+
+async def test_ctrl_c_does_not_commit_records_that_the_pipe_did_not_take(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    source, loop, task = Source(), asyncio.get_running_loop(), asyncio.current_task()
+    assert task is not None
+    is_cancelled = threading.Event()
+
+    def cancel_and_close(reader: int) -> None:
+        os.read(reader, 1)
+        loop.call_soon_threadsafe(task.cancel)
+        loop.call_soon_threadsafe(is_cancelled.set)
+        is_cancelled.wait(DEADLINE_S)
+        os.close(reader)
+
+    with pytest.raises(BrokenPipeError):
+        await _write_to_pipe(source, monkeypatch, cancel_and_close)
+    assert not source.has_committed
+
+
+async def test_ctrl_c_commits_while_end_offsets_are_requested() -> None:
+    class Interrupted(Source):
+        def assignment(self) -> set[TopicPartition]:
+            return {PARTITION}
+
+        async def end_offsets(self, _names: list[TopicPartition]) -> None:
+            raise asyncio.CancelledError
+
+    source, membership = Interrupted(), Membership()
+    membership.on_partitions_assigned({PARTITION})
+    with pytest.raises(asyncio.CancelledError):
+        await write_records(source, _task(exit_at_end=True), membership)
+    assert source.has_committed
+
+
+class Rebalancing(Source):
+    """A consumer with another assignment after each poll; every partition contains one record."""
+
+    def __init__(self, *assignments: set[TopicPartition]) -> None:
+        self.assignments = list(assignments)
+        self.membership = Membership()
+        self.membership.on_partitions_assigned(assignments[0])
+
+    async def getmany(self, *_limits: int) -> dict[TopicPartition, list[ConsumerRecord]]:
+        if gives_up := self.assignments.pop(0):
+            self.membership.on_partitions_revoked(gives_up)
+        if self.assignment():
+            self.membership.on_partitions_assigned(self.assignment())
+        return {name: [_record(name)] for name in self.assignment()}
+
+    def assignment(self) -> set[TopicPartition]:
+        return self.assignments[0]
+
+    async def end_offsets(self, names: list[TopicPartition]) -> dict[TopicPartition, int]:
+        return dict.fromkeys(names, 1)
+
+    async def position(self, _name: TopicPartition) -> int:
+        return int(len(self.assignments) == 1)
+
+
+async def test_exit_at_end_waits_for_the_end_of_a_rebalance(
+    capfd: pytest.CaptureFixture[str],
+) -> None:
+    source = Rebalancing({PARTITION}, set(), {PARTITION})
+    await write_records(source, _task(exit_at_end=True), source.membership)
+    assert capfd.readouterr().out.encode() == LINE
+
+
+async def test_exit_at_end_reads_a_partition_that_is_added_during_a_poll(
+    capfd: pytest.CaptureFixture[str],
+) -> None:
+    source = Rebalancing({PARTITION}, {PARTITION, TopicPartition("t", 1)})
+    await write_records(source, _task(exit_at_end=True, group=None), source.membership)
+    assert capfd.readouterr().out.encode() == 2 * LINE

@@ -1,0 +1,137 @@
+"""Reading lines of bytes from pipes and files."""
+
+import asyncio
+import os
+from pathlib import Path
+
+import pytest
+
+from minikafka.cli import command
+from minikafka.cli.failure import Failure
+from minikafka.cli.records.input_lines import READ_BYTES, byte_lines
+
+
+async def _read(path: Path, **options) -> list[bytes]:
+    with path.open("rb") as file:
+        return [line async for line in byte_lines(file.fileno(), **options)]
+
+
+@pytest.mark.parametrize(
+    ("text", "lines"),
+    [
+        (b"", []),
+        (b"a\nb\n", [b"a", b"b"]),
+        (b"a\nb", [b"a", b"b"]),
+        (b"\n\na\r\n", [b"", b"", b"a"]),
+        (b"x" * 300_000 + b"\ny", [b"x" * 300_000, b"y"]),
+    ],
+    ids=["empty", "lines", "no last newline", "empty lines", "longer than a read"],
+)
+async def test_a_file_is_split_at_its_newlines(
+    tmp_path: Path, text: bytes, lines: list[bytes]
+) -> None:
+    path = tmp_path / "lines"
+    path.write_bytes(text)
+    assert await _read(path) == lines
+
+
+async def test_a_line_from_a_pipe_arrives_before_its_end_without_blocking_the_loop() -> None:
+    reader, writer = os.pipe()
+    try:
+        lines = byte_lines(reader)
+        os.write(writer, b"first\nsec")
+        assert await anext(lines) == b"first"
+        second = asyncio.ensure_future(anext(lines))
+        await asyncio.sleep(0)
+        assert not second.done()
+        os.write(writer, b"ond\n")
+        assert await second == b"second"
+        await lines.aclose()
+    finally:
+        os.close(reader)
+        os.close(writer)
+
+
+def test_a_terminal_or_pipe_blocks_again_after_reading() -> None:
+    """Other programs of a script share it, and most cannot read without blocking."""
+
+    async def read_lines() -> list[bytes]:
+        return [line async for line in byte_lines(reader)]
+
+    reader, writer = os.pipe()
+    try:
+        os.write(writer, b"line\n")
+        os.close(writer)
+        assert command.run(read_lines()) == [b"line"]
+        assert os.get_blocking(reader)
+    finally:
+        os.close(reader)
+
+
+async def test_a_line_above_the_limit_is_rejected(tmp_path: Path) -> None:
+    path = tmp_path / "lines"
+    path.write_bytes(b"x" * 11)
+    with pytest.raises(Failure, match="longer than 10 bytes"):
+        await _read(path, max_bytes=10)
+
+
+@pytest.mark.parametrize(
+    ("text", "lines"),
+    [
+        (b"a\r\rb\r", [b"a", b"", b"b"]),
+        ("a\rb".encode("utf-16"), [b"a", b"b"]),
+        (b"abc\r" * 100_000, [b"abc"] * 100_000),
+        (b"a\rb\nc\rd", [b"a\rb", b"c\rd"]),
+        (b"\x08\r\x01", [b"\x08\r\x01"]),
+        (b"x" * (READ_BYTES - 1) + b"\r\ny", [b"x" * (READ_BYTES - 1), b"y"]),
+    ],
+    ids=["CR", "UTF-16", "longer than a line may be", "CR as data", "binary", "CR LF in two reads"],
+)
+async def test_cr_ends_a_line_in_a_file_without_lf(
+    tmp_path: Path, text: bytes, lines: list[bytes]
+) -> None:
+    path = tmp_path / "lines"
+    path.write_bytes(text)
+    assert await _read(path, max_bytes=200_000) == lines
+    assert await _read(path, is_raw=True) == text.split(b"\n")
+
+
+@pytest.mark.parametrize(
+    ("text", "lines"),
+    [
+        ("\ufeffé\r\n\r\nb".encode(), ["é", "", "b"]),
+        ("é\r\nb\r\n".encode("utf-16"), ["é", "b"]),
+        (b"\xfe\xff" + "é\nb\n".encode("utf-16be"), ["é", "b"]),
+        (("é" * 200_000 + "\n").encode("utf-16"), ["é" * 200_000]),
+    ],
+    ids=["UTF-8 with a byte order mark", "UTF-16", "big-endian UTF-16", "in several reads"],
+)
+async def test_all_encodings_and_line_ends_give_the_same_lines(
+    tmp_path: Path, text: bytes, lines: list[str]
+) -> None:
+    path = tmp_path / "lines"
+    path.write_bytes(text)
+    assert [line.decode() for line in await _read(path)] == lines
+
+
+async def test_raw_lines_keep_every_byte(tmp_path: Path) -> None:
+    path = tmp_path / "lines"
+    path.write_bytes(b"\xef\xbb\xbfa\r\n\xff\xfe\n")
+    assert await _read(path, is_raw=True) == [b"\xef\xbb\xbfa\r", b"\xff\xfe"]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("text\n".encode("utf-16le"), "iconv -f utf-16le -t utf-8"),
+        (b"\xff\xfea\n\x00", "is not valid UTF-16"),
+    ],
+)
+async def test_text_that_cannot_be_decoded_is_rejected_with_a_remedy(
+    tmp_path: Path, text: bytes, message: str
+) -> None:
+    path = tmp_path / "lines"
+    path.write_bytes(text)
+    with pytest.raises(Failure, match=message) as refused:
+        await _read(path)
+    assert "--raw" in str(refused.value)

@@ -1,0 +1,364 @@
+"""`minikafka produce` and `minikafka consume` against a real broker."""
+
+import json
+import signal
+import subprocess
+import sys
+from collections.abc import Generator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from minikafka import ConfigChange, ConfigResource, Consumer, sync
+from minikafka.client.errors import KafkaTimeout
+from minikafka.sync import AdminClient
+from minikafka.testing.broker import Broker
+
+from ...waiting import DEADLINE_S, block_until
+from ..conftest import Command, run_process
+
+FORMAT = r"%t [%p] %o %k %v %K %S %h\n"
+
+
+def _file(tmp_path: Path, text: bytes) -> str:
+    path = tmp_path / "lines"
+    path.write_bytes(text)
+    return str(path)
+
+
+def test_lines_of_stdin_are_consumed_in_order(on_broker: Command) -> None:
+    lines = b"".join(b"line %d\n" % number for number in range(20_000))
+    produced = run_process("produce", "stdin", stdin=lines)
+    assert (produced.status, produced.out) == (0, "")
+    assert produced.err == "20000 records acknowledged\n"
+    assert on_broker("consume", "stdin", "--exit-at-end").out.encode() == lines
+
+
+def test_options_set_key_headers_and_partition(on_broker: Command, tmp_path: Path) -> None:
+    on_broker("topic", "create", "options", "--partitions", "3")
+    file = _file(tmp_path, b"k:v\nno key\n:empty key\n")
+    options = ["--key-delimiter", ":", "--header", "a=1", "--partition", "2", "--acks", "1"]
+    on_broker("produce", "options", "--file", file, *options, "--compression", "gzip")
+    assert on_broker(
+        "consume", "options", "--exit-at-end", "--format", FORMAT
+    ).out.splitlines() == [
+        "options [2] 0 k v 1 1 a=1",
+        "options [2] 1  no key -1 6 a=1",
+        "options [2] 2  empty key 0 9 a=1",
+    ]
+
+
+def test_a_tab_separates_key_and_value_and_lines_without_one_are_counted(
+    on_broker: Command, tmp_path: Path
+) -> None:
+    file = _file(tmp_path, b"\xef\xbb\xbfk\tv\r\nno key\r\nl\tw\r\n")
+    outcome = on_broker("produce", "tabs", "--file", file, "--key-delimiter", r"\t")
+    assert outcome.err == (
+        "1 line without the key delimiter: written as records without a key\n"
+        "3 records acknowledged\n"
+    )
+    read = ("consume", "tabs", "--exit-at-end", "--format", r"%k=%v\n")
+    assert on_broker(*read).out == "k=v\n=no key\nl=w\n"
+
+
+def test_text_that_is_not_utf_8_is_written_unchanged_with_a_warning(
+    on_broker: Command, tmp_path: Path
+) -> None:
+    file = _file(tmp_path, "süß\n".encode("latin1"))
+    assert "UTF-8" in on_broker("produce", "l1", "--file", file).err
+    assert "UTF-8" not in on_broker("produce", "l1", "--file", file, "--raw").err
+
+
+def test_a_fixed_key_is_the_key_of_every_record(on_broker: Command, tmp_path: Path) -> None:
+    file = _file(tmp_path, b"1\n2\n")
+    assert on_broker("produce", "fixed", "--file", file, "-k", "x").status == 0
+    out = on_broker("consume", "fixed", "--exit-at-end", "--format", r"%k=%v\n").out
+    assert out == "x=1\nx=2\n"
+    refused = on_broker("produce", "fixed", "--file", file, "-k", "x", "--key-delimiter", ":")
+    assert refused.status == 2
+
+
+def test_from_and_max_select_records(on_broker: Command, tmp_path: Path) -> None:
+    on_broker("produce", "choose", "--file", _file(tmp_path, b"0\n1\n2\n3\n4\n"))
+
+    def values(*options: str) -> list[str]:
+        return on_broker("consume", "choose", *options).out.split()
+
+    assert values("--exit-at-end") == ["0", "1", "2", "3", "4"]
+    assert values("--exit-at-end", "--from", "3") == ["3", "4"]
+    assert values("--exit-at-end", "--from", "-1") == ["4"]
+    assert values("--exit-at-end", "--from", "end") == []
+    assert values("--exit-at-end", "--from", "@0", "--max", "2") == ["0", "1"]
+    assert values("--exit-at-end", "--from", "@4102444800000") == []
+    assert values("--max", "0") == []
+
+
+def test_json_has_one_object_per_record(on_broker: Command, tmp_path: Path) -> None:
+    on_broker("produce", "json", "--file", _file(tmp_path, b"\xff\nb\n"))
+    out = on_broker("consume", "json", "--exit-at-end", "-o", "json").out
+    values = [json.loads(line)["value"] for line in out.splitlines()]
+    assert values == [{"base64": "/w=="}, "b"]
+
+
+def test_several_topics_are_read_at_once(on_broker: Command, tmp_path: Path) -> None:
+    for topic in ("first", "second"):
+        on_broker("produce", topic, "--file", _file(tmp_path, topic.encode()))
+    out = on_broker("consume", "first", "second", "--exit-at-end").out
+    assert sorted(out.split()) == ["first", "second"]
+
+
+def test_a_group_continues_at_its_committed_offsets(on_broker: Command, tmp_path: Path) -> None:
+    on_broker("topic", "create", "shared", "--partitions", "3")
+    read = ("consume", "shared", "--group", "billing", "--exit-at-end")
+    for values in ("0\n1\n2\n", "3\n4\n"):
+        on_broker("produce", "shared", "--file", _file(tmp_path, values.encode()))
+        assert "".join(sorted(on_broker(*read).out.splitlines(True))) == values
+    assert on_broker(*read).out == ""
+    assert len(on_broker("consume", "shared", "--exit-at-end").out.splitlines()) == 5
+
+
+def test_the_consumer_protocol_exits_only_when_it_has_read_its_partitions(
+    on_broker: Command, shared_broker: Broker, tmp_path: Path
+) -> None:
+    on_broker("topic", "create", "gradual", "--partitions", "2")
+    config = _file(tmp_path, b"group.protocol=CONSUMER")
+    options = {"bootstrap_servers": shared_broker.bootstrap_servers, "group_id": "gradual"}
+    with sync.Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        for partition in range(2):
+            producer.send("gradual", b"v", partition=partition)
+    read = ("consume", "gradual", "--group", "gradual", "--exit-at-end")
+    with sync.Consumer(
+        "gradual", **options, group_protocol="consumer", enable_auto_commit=False
+    ) as other:
+        block_until(lambda: not other.getmany(10) and len(other.assignment()) == 2)
+        with ThreadPoolExecutor() as threads:
+            polling = threads.submit(
+                block_until, lambda: not other.getmany(10) and len(other.assignment()) == 1
+            )
+            assert on_broker(*read, "--client-config", config).out == "v\n"
+            polling.result()
+    assert on_broker(*read, "--group-protocol", "consumer").out == "v\n"
+    assert on_broker("consume", "gradual", "--group-protocol", "consumer").status == 2
+    assert on_broker(*read, "--client-config", _file(tmp_path, b"group.protocol=new")).status == 2
+
+
+def test_max_commits_only_the_records_written_to_stdout(on_broker: Command, tmp_path: Path) -> None:
+    on_broker("produce", "counted", "--file", _file(tmp_path, b"0\n1\n2\n3\n"))
+    read = ("consume", "counted", "--group", "counting", "--max", "2")
+    assert on_broker(*read).out == "0\n1\n"
+    assert on_broker(*read).out == "2\n3\n"
+
+
+def test_a_share_group_accepts_the_records_written_to_stdout(
+    on_broker: Command, shared_broker: Broker
+) -> None:
+    for value in (b"0", b"1", b"2"):
+        shared_broker.produce("parcels", value)
+    start = ConfigChange("share.auto.offset.reset", "earliest")
+    with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
+        admin.incremental_alter_configs({ConfigResource.group("packing"): [start]})
+    read = ("consume", "parcels", "--group", "packing", "--share")
+    assert on_broker(*read, "--max", "2").out == "0\n1\n"
+    assert on_broker(*read, "--max", "1").out == "2\n"
+    assert on_broker(*read, "--exit-at-end").status == 2
+    assert on_broker("consume", "parcels", "--share").status == 2
+
+
+def test_a_group_rejects_a_start_position(on_broker: Command) -> None:
+    refused = on_broker("consume", "shared", "--group", "billing", "--from", "7")
+    assert refused.status == 2
+    assert "minikafka group reset-offsets" in refused.err
+    refused = on_broker("consume", "shared", "--from", "stored")
+    assert refused.status == 2
+    assert "needs --group" in refused.err
+
+
+def test_a_record_above_the_limit_fails_and_the_others_are_written(
+    on_broker: Command, tmp_path: Path
+) -> None:
+    file = _file(tmp_path, b"before\n" + b"x" * 2_000_000 + b"\nafter\n")
+    outcome = on_broker("produce", "large", "--file", file)
+    assert outcome.status == 1
+    assert "2 records acknowledged\n" in outcome.err
+    assert "2000000 bytes" in outcome.err
+    assert on_broker("consume", "large", "--exit-at-end").out == "before\nafter\n"
+
+
+def test_a_larger_record_is_written_where_the_topic_and_the_command_allow_it(
+    on_broker: Command, tmp_path: Path
+) -> None:
+    on_broker("topic", "create", "roomy", "-c", "max.message.bytes=3000000")
+    file = _file(tmp_path, b"x" * 2_000_000 + b"\n")
+    assert "see --max-request-bytes" in on_broker("produce", "roomy", "--file", file).err
+    produce = ("produce", "roomy", "--file", file, "--max-request-bytes", "3000000")
+    assert on_broker(*produce).err == "1 record acknowledged\n"
+
+
+def test_without_acknowledgements_records_are_only_sent(on_broker: Command, tmp_path: Path) -> None:
+    outcome = on_broker("produce", "unchecked", "--acks", "0", "--file", _file(tmp_path, b"a\n"))
+    assert outcome.err == "1 record sent\n"
+
+
+def test_an_unknown_partition_fails(on_broker: Command, tmp_path: Path) -> None:
+    file = _file(tmp_path, b"a\n")
+    outcome = on_broker("produce", "narrow", "--file", file, "--partition", "9")
+    assert outcome.status == 1
+    assert "partition 9" in outcome.err
+
+
+def test_exit_at_end_reports_a_missing_topic_without_retries(on_broker: Command) -> None:
+    missing = on_broker("consume", "mistyped", "--exit-at-end")
+    assert missing.status == 1
+    assert missing.err == (
+        "minikafka: topic 'mistyped' does not exist; create it with "
+        "`minikafka topic create mistyped`\n"
+    )
+    assert "mistyped" not in on_broker("topic", "list").out
+
+
+def test_consume_creates_a_missing_topic_and_says_so(
+    on_broker: Command, shared_broker: Broker
+) -> None:
+    with _started("consume", "awaited", "--max", "1") as consume:
+        assert consume.stderr is not None
+        assert consume.stderr.readline() == b"created topic awaited; waiting for records\n"
+        assert "awaited" in on_broker("topic", "list").out
+        shared_broker.produce("awaited", b"first")
+        assert consume.communicate(timeout=DEADLINE_S) == (b"first\n", b"")
+
+
+def test_consume_reports_a_missing_topic_that_the_broker_does_not_create(
+    minikafka: Command, tmp_path: Path
+) -> None:
+    options = ("-c", "auto.create.topics.enable=false")
+    with Broker(*options, data_dir=tmp_path / "node-1") as broker:
+        outcome = minikafka("consume", "mistyped", "-b", broker.bootstrap_servers)
+    assert outcome.status == 1
+    assert "`minikafka topic create mistyped`" in outcome.err
+
+
+def test_a_partition_without_a_leader_is_not_a_missing_broker(
+    on_broker: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def find_no_leader(_consumer: Consumer) -> None:
+        raise KafkaTimeout("no leader of orders-1 answered within 10000 ms")
+
+    monkeypatch.setattr(Consumer, "start", find_no_leader)
+    outcome = on_broker("consume", "orders")
+    assert outcome.status == 1
+    assert outcome.err == "minikafka: no leader of orders-1 answered within 10000 ms\n"
+
+
+def test_an_invalid_topic_name_is_reported(on_broker: Command) -> None:
+    for options in ([], ["--exit-at-end"]):
+        outcome = on_broker("consume", "my topic", *options)
+        assert outcome.status == 1
+        assert "'my topic'" in outcome.err
+
+
+@pytest.mark.usefixtures("on_broker")
+def test_a_full_disk_is_reported_in_one_sentence(shared_broker: Broker) -> None:
+    shared_broker.produce("full", b"line")
+    arguments = [sys.executable, "-m", "minikafka.cli.main", "consume", "full", "--exit-at-end"]
+    with open("/dev/full", "wb") as full:
+        process = subprocess.run(arguments, stdout=full, stderr=subprocess.PIPE, check=False)
+    assert process.returncode == 1
+    assert process.stderr == b"minikafka: cannot write to stdout: No space left on device\n"
+
+
+@pytest.mark.usefixtures("on_broker")
+def test_consume_exits_quietly_when_the_reader_of_the_pipe_exits(shared_broker: Broker) -> None:
+    for _ in range(3):
+        shared_broker.produce("head", b"line")
+    with _started("consume", "head") as consume:
+        assert consume.stdout is not None
+        assert consume.stdout.readline() == b"line\n"
+        consume.stdout.close()
+        assert consume.wait(DEADLINE_S) == 0
+        assert consume.stderr is not None
+        assert consume.stderr.read() == b""
+
+
+@pytest.mark.usefixtures("on_broker")
+def test_ctrl_c_stops_consume_with_status_130(shared_broker: Broker) -> None:
+    shared_broker.produce("ctrl-c", b"line")
+    with _started("consume", "ctrl-c") as consume:
+        assert consume.stdout is not None
+        assert consume.stdout.readline() == b"line\n"
+        consume.send_signal(signal.SIGINT)
+        out, err = consume.communicate(timeout=DEADLINE_S)
+        assert (consume.returncode, out, err) == (130, b"", b"")
+
+
+@pytest.mark.usefixtures("sighup")
+@pytest.mark.parametrize(
+    ("number", "status"),
+    [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM), (signal.SIGHUP, -signal.SIGHUP)],
+)
+def test_a_signal_commits_the_records_written_to_stdout(
+    on_broker: Command, shared_broker: Broker, number: signal.Signals, status: int
+) -> None:
+    shared_broker.produce(number.name, b"line")
+    with _started("consume", number.name, "--group", number.name) as consume:
+        assert consume.stdout is not None
+        assert consume.stdout.readline() == b"line\n"
+        consume.send_signal(number)
+        assert consume.wait(DEADLINE_S) == status
+    described = on_broker("group", "describe", number.name, "-o", "json")
+    assert json.loads(described.out)["lag"] == 0
+
+
+@pytest.mark.usefixtures("on_broker")
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_a_signal_stops_consume_while_its_pipe_is_not_read(
+    shared_broker: Broker, number: signal.Signals
+) -> None:
+    shared_broker.produce(f"unread-{number.name}", b"x" * 200_000)  # More than a pipe holds
+    program = "from minikafka.cli import consume, main; consume.LAST_WRITE_S = 0; main.main()"
+    arguments = [sys.executable, "-c", program, "consume", f"unread-{number.name}"]
+    with subprocess.Popen(arguments, stdout=subprocess.PIPE) as consume:
+        try:
+            assert consume.stdout is not None
+            assert consume.stdout.read(1) == b"x"
+            consume.send_signal(number)
+            assert consume.wait(DEADLINE_S) == 130
+        finally:
+            consume.kill()
+
+
+def test_ctrl_c_stops_produce_after_delivering_the_lines_it_has_read(on_broker: Command) -> None:
+    on_broker("topic", "create", "ctrl-c-2")
+    with _started("consume", "ctrl-c-2") as consume, _started("produce", "ctrl-c-2") as produce:
+        assert produce.stdin is not None
+        produce.stdin.write(b"one\n")
+        produce.stdin.flush()
+        assert consume.stdout is not None
+        assert consume.stdout.readline() == b"one\n"
+        produce.send_signal(signal.SIGINT)
+        assert produce.wait(DEADLINE_S) == 130
+        assert produce.stderr is not None
+        assert produce.stderr.read() == b"1 record acknowledged\n"
+
+
+@contextmanager
+def _started(*arguments: str) -> Generator[subprocess.Popen[bytes]]:
+    """Run a command as a process; kill it at the end if it still runs."""
+    process = subprocess.Popen(
+        [sys.executable, "-m", "minikafka.cli.main", *arguments],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
+    with process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def test_a_carriage_return_inside_a_line_is_reported(on_broker: Command, tmp_path: Path) -> None:
+    outcome = on_broker("produce", "returns", "--file", _file(tmp_path, b"a\rb\r\n"))
+    assert (outcome.status, outcome.err.count("\n")) == (0, 2)
+    assert on_broker("consume", "returns", "--exit-at-end", "--format", "%S").out == "3"

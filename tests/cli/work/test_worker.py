@@ -1,0 +1,254 @@
+"""`minikafka worker`, as a process beside a real broker."""
+
+import json
+import re
+import signal
+import socket
+import subprocess
+import sys
+import urllib.request
+import uuid
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+
+from minikafka.testing.broker import Broker
+
+from ...waiting import DEADLINE_S, block_until
+from ..conftest import Command
+
+JOBS = """
+import functools, logging, os, sys, threading, time
+from minikafka import ProducerRecord
+
+number = 3
+
+async def awaiting(record):
+    if record.value == b"bad":
+        raise ValueError("a bad job")
+    print("handled", record.value.decode())
+
+def waiting(record):
+    print("waiting in", threading.current_thread().name)
+    while not os.path.exists("go"):
+        time.sleep(0.01)
+
+def exiting(record):
+    sys.exit(0)
+
+def locked(lock, record):
+    logging.info("process %d", os.getpid())
+    return ProducerRecord(record.topic + ".out", record.value)
+
+unpicklable = functools.partial(locked, threading.Lock())
+
+def generator(record):
+    yield
+
+def two(record, other):
+    pass
+"""
+WHERE = ("--topic", "orders", "--group", "billing")
+
+
+class Running:
+    """A worker's process, whose stdout and stderr go to a file."""
+
+    def __init__(self, *arguments: str) -> None:
+        self._output = Path(f"{uuid.uuid4()}.log")
+        # With -P, Python does not add the working directory to the path, as in the script.
+        command = [sys.executable, "-P", "-m", "minikafka.cli.main", "worker", *arguments]
+        with self._output.open("w") as file:
+            self.process = subprocess.Popen(command, stdout=file, stderr=file)
+
+    @property
+    def output(self) -> str:
+        return self._output.read_text()
+
+    def wait_for(self, pattern: str) -> re.Match[str]:
+        block_until(
+            lambda: self.process.poll() is not None or bool(re.search(pattern, self.output))
+        )
+        found = re.search(pattern, self.output)
+        assert found, self.output
+        return found
+
+    def stop(self, number: int = signal.SIGTERM) -> int:
+        self.process.send_signal(number)
+        return self.process.wait(DEADLINE_S)
+
+
+Start = Callable[..., Running]
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Work in a directory with the module `jobs`, and forget it afterwards."""
+    (tmp_path / "jobs.py").write_text(JOBS)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", sys.path[:])
+    yield
+    sys.modules.pop("jobs", None)
+
+
+@pytest.fixture
+def topic(shared_broker: Broker) -> str:
+    """A topic with two partitions; also the name of the group."""
+    name = f"jobs-{uuid.uuid4().hex}"
+    shared_broker.create_topic(name, partitions=2)
+    return name
+
+
+@pytest.fixture
+def start(shared_broker: Broker, topic: str) -> Iterator[Start]:
+    workers: list[Running] = []
+
+    def start(*arguments: str) -> Running:
+        where = "--topic", topic, "--group", topic, "-b", shared_broker.bootstrap_servers
+        workers.append(Running(*arguments, *where))
+        return workers[-1]
+
+    yield start
+    for each in workers:
+        each.stop(signal.SIGKILL)
+
+
+def described(on_broker: Command, group: str) -> list[dict]:
+    lines = on_broker("group", "describe", group, "-o", "json").out.splitlines()
+    return [json.loads(line) for line in lines]
+
+
+def test_it_handles_old_records_retries_and_serves_its_statistics(
+    start: Start, shared_broker: Broker, topic: str, on_broker: Command
+):
+    for value in (b"bad", b"good"):
+        shared_broker.produce(topic, value, key=b"alice")
+    failures = "--max-attempts", "4", "--retry-backoff", "0.001", "--dead-letter-topic", f"{topic}."
+    worker = start("jobs:awaiting", *failures, "--metrics", "127.0.0.1:0")
+    worker.wait_for("handled good")
+    with urllib.request.urlopen(worker.wait_for(r"http://\S+")[0], timeout=DEADLINE_S) as response:
+        families = text_string_to_metric_families(response.read().decode())
+    samples = {
+        sample.name.removeprefix("minikafka_worker_"): sample.value
+        for family in families
+        for sample in family.samples
+        if sample.labels == {"group": topic}
+    }
+    counts = {"done_total": 1, "retried_total": 3, "failed_total": 1, "work_seconds_count": 5}
+    assert counts.items() <= samples.items()
+    assert samples["paused"] == 0
+    assert worker.stop(signal.SIGINT) == 0
+    assert re.search(r"(?s)started.*Tasks.*assigned.*stopped: 1 done, 3 retried", worker.output)
+    assert [each.value for each in shared_broker.records(f"{topic}.")] == [b"bad"]
+    assert sum(each["committed_offset"] or 0 for each in described(on_broker, topic)) == 2
+
+
+def test_with_share_it_handles_old_records_and_has_a_dead_letter_topic(
+    start: Start, shared_broker: Broker, topic: str, on_broker: Command
+):
+    for value in (b"bad", b"good"):
+        shared_broker.produce(topic, value, key=b"alice")
+    worker = start("jobs:awaiting", "--share", "--max-attempts", "1")
+    worker.wait_for("handled good")
+    worker.wait_for("sent to the dead-letter topic")
+    assert worker.stop() == 0
+    assert re.search(r"(?s)started.*share group.*stopped: 1 done, 0 retried, 1 f", worker.output)
+    assert "a bad job" in on_broker("dead-letters", "list", f"dlq.{topic}").out
+
+
+@pytest.mark.parametrize("option", ["--inline", "--exactly-once", "--group-protocol=consumer"])
+def test_share_refuses_the_options_of_consumer_groups(minikafka: Command, option: str):
+    outcome = minikafka("worker", "jobs:awaiting", *WHERE, "--share", option)
+    assert outcome.status == 2
+    assert option.partition("=")[0] in outcome.err
+
+
+def test_workers_have_their_own_names_and_finish_their_calls_after_sigterm(
+    start: Start, shared_broker: Broker, topic: str, on_broker: Command
+):
+    first = start("jobs:waiting")
+    first.wait_for(f"assigned: {topic}-0, {topic}-1")
+    second = start("jobs:waiting")
+    moved = int(second.wait_for(rf"assigned: {topic}-(\d)")[1])
+    assert re.findall("revoked: (.*)", first.output) == [f"{topic}-{moved}"]
+    names = {f"{socket.gethostname()}-{each.process.pid}" for each in (first, second)}
+    assert {each["client_id"] for each in described(on_broker, topic)} == names
+    shared_broker.produce(topic, b"long", partition=moved)
+    second.wait_for("waiting in minikafka-worker")
+    second.process.terminate()
+    second.wait_for("stopping")
+    Path("go").touch()
+    assert (second.process.wait(DEADLINE_S), first.stop()) == (0, 0)
+    assert "stopped: 1 done" in second.output
+    assert "stopped: 0 done" in first.output
+
+
+def test_child_processes_import_the_handler_and_log_like_the_worker(
+    start: Start, shared_broker: Broker, topic: str
+):
+    shared_broker.create_topic(f"{topic}.out")
+    shared_broker.produce(topic, b"job")
+    worker = start("jobs:unpicklable", "--processes", "1", "--exactly-once", "--log-format", "json")
+    assert int(worker.wait_for(r'"message": "process (\d+)"')[1]) != worker.process.pid
+    assert worker.stop() == 0
+    [result] = shared_broker.records(f"{topic}.out", isolation_level="read_committed")
+    assert result.value == b"job"
+
+
+def test_a_record_that_stops_the_worker_is_a_failure_even_with_status_0(
+    on_broker: Command, shared_broker: Broker, topic: str
+):
+    shared_broker.produce(topic, b"job", partition=1)
+    where = "--topic", topic, "--group", topic
+    status, _, err = on_broker("worker", "jobs:exiting", *where, "--inline", "--max-attempts", "1")
+    assert status == 1
+    assert re.fullmatch(f"minikafka: .*{topic}.*SystemExit.*", err.splitlines()[-1])
+    assert not any(each["committed_offset"] for each in described(on_broker, topic))
+
+
+@pytest.mark.parametrize(
+    ("arguments", "named"),
+    [
+        ("jobs", "MODULE:FUNCTION"),
+        ("./shop/jobs.py:charge", "shop.jobs:charge"),
+        ("absent.jobs:charge", "absent"),
+        ("jobs.absent:charge", "jobs.absent"),
+        ("jobs:absent", "jobs.py"),
+        ("jobs:number", "int"),
+        ("jobs:generator", "yield"),
+        ("jobs:two", "other"),
+        ("jobs:waiting --tasks 2", "--threads"),
+        ("jobs:waiting --threads 2 --inline", "--inline"),
+        ("jobs:waiting --threads 20 --max-in-flight 19", "20"),
+        ("jobs:waiting --stop-timeout nan", "nan"),
+        ("jobs:waiting --dead-letter-topic orders", "orders"),
+        ("jobs:waiting --dead-letter-topic orders/dead", "orders/dead"),
+        ("jobs:waiting --metrics 9404", "HOST:PORT"),
+        ("jobs:waiting --metrics 0.0.0.0:0", "--insecure-listen"),
+    ],
+)
+def test_wrong_usage_is_one_line(on_broker: Command, arguments: str, named: str):
+    status, out, err = on_broker("worker", *arguments.split(), *WHERE)
+    assert (status, out, err.count("\n")) == (2, "", 1)
+    assert named in err
+
+
+@pytest.mark.parametrize("source", ["import absent", "raise SystemExit(0)", "def broken(:"])
+def test_a_module_that_fails_gets_a_traceback_of_its_own_code(on_broker: Command, source: str):
+    Path("jobs.py").write_text(source)
+    status, _, err = on_broker("worker", "jobs:charge", *WHERE)
+    assert status == 1
+    assert [Path(each).name for each in re.findall(r'File "(.*)"', err)] == ["jobs.py"]
+
+
+def test_without_a_broker_or_a_port_for_metrics_it_does_not_start(minikafka: Command):
+    with socket.socket() as taken:
+        taken.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        arguments = "worker", "jobs:waiting", *WHERE, "-b", address
+        assert minikafka(*arguments).status == 3
+        taken.listen()
+        status, _, err = minikafka(*arguments, "--metrics", address)
+    assert (status, err.count("\n")) == (1, 1)
