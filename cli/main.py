@@ -1,6 +1,6 @@
 """The command `minikafka`: imports the module of a command, runs it, and prints errors.
 
-    minikafka serve ...   ->  COMMANDS["serve"]  ->  import cli/node/serve.py  ->  its command `serve`
+    minikafka serve ...   ->  COMMANDS["serve"]  ->  cli/node/serve.py  ->  its command `serve`
 
 The module of a command is imported only when the command runs, because imports take most of the
 start-up time: a node must not load the client, and this file imports nothing large but click.

@@ -9,8 +9,8 @@
     log.segment.bytes=1048576              in a file whose name ends with .properties: Kafka's
                                            properties, see kafka_properties.py
 
-All sources use Kafka's names and give values as text; broker/config/broker.py declares the types, ranges
-and meanings. The error for a wrong name or value names its source.
+All sources use Kafka's names and give values as text; broker/config/broker.py declares the types,
+ranges and meanings. The error for a wrong name or value names its source.
 """
 
 import logging

@@ -1,7 +1,7 @@
 """`minikafka recover-quorum`: continues a cluster whose voters have lost their majority.
 
-broker/node/quorum_recovery.py changes the metadata log. The command takes the node's lock, so the node
-must not be running.
+broker/node/quorum_recovery.py changes the metadata log. The command takes the node's lock, so the
+node must not be running.
 """
 
 import asyncio
