@@ -299,6 +299,16 @@ def outermost(module: ast.Module) -> ast.Module:
     return ast.Module(body, type_ignores=[])
 
 
+def test_tests_reach_the_parts_of_a_node_through_one_accessor():
+    private = re.compile(r"\b(?:node|nodes\[\w+\])\._[a-z]")
+    none_of(
+        f"{name(path)}:{number}: use `parts_of` in tests/parts.py"
+        for path in (ROOT / "tests").rglob("*.py")
+        for number, line in enumerate(path.read_text().splitlines(), 1)
+        if private.search(line)
+    )
+
+
 def test_every_package_is_installed():
     found = {"minikafka"} | {
         dotted(path.parent)

@@ -13,6 +13,7 @@ from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.node.node import Node
 from minikafka.testing.ports import ReservedPorts
 
+from ..parts import parts_of
 from ..waiting import DEADLINE_S, until
 from .in_process import RawClient
 
@@ -64,7 +65,7 @@ class Cluster:
             for node in nodes.values():
                 starting.create_task(node.start())
         self.nodes |= nodes
-        images = [each._controller.image for each in self.nodes.values()]
+        images = [parts_of(each).controller.image for each in self.nodes.values()]
         await until(lambda: all(image.is_alive(each) for image in images for each in nodes))
 
     async def stop(self, *node_ids: int) -> None:
@@ -83,5 +84,7 @@ class Cluster:
 
     async def leader(self) -> Node:
         """Return the node of the active controller, when there is one."""
-        await until(lambda: any(each._controller.is_active for each in self.nodes.values()))
-        return next(each for each in self.nodes.values() if each._controller.is_active)
+        await until(
+            lambda: any(parts_of(each).controller.is_active for each in self.nodes.values())
+        )
+        return next(each for each in self.nodes.values() if parts_of(each).controller.is_active)

@@ -59,6 +59,7 @@ from minikafka.protocol.primitives import Buffer
 from minikafka.protocol.records import BatchBuilder, Record, iterate, iterate_batches
 from minikafka.protocol.schema import schema_of
 
+from ..parts import parts_of
 from ..waiting import DEADLINE_S
 
 LONG_WAIT_MS = 600_000
@@ -211,7 +212,7 @@ class ServedNode:
 
     def partition(self, topic: str, index: int = 0) -> Partition:
         """Return the partition itself, for details that no API reports."""
-        found = self.node._replicas.find(topic, index)
+        found = parts_of(self.node).replicas.find(topic, index)
         assert found is not None
         return found
 

@@ -20,6 +20,7 @@ from minikafka.protocol.errors import ErrorCode
 
 from ..broker.handlers.with_acls import with_acls
 from ..broker.in_process import CLIENT_ID, batch_of
+from ..parts import parts_of
 from ..waiting import DEADLINE_S
 
 READING = {"group_id": "billing", "auto_offset_reset": "earliest"}
@@ -42,7 +43,7 @@ async def node(tmp_path):
     async with with_acls(tmp_path, **options) as node:
         await node.served.create("orders")
         await node.served.produce("orders", batch_of(b"order"))
-        node.served.node._server.dispatcher.before.insert(0, authenticate)
+        parts_of(node.served.node).server.dispatcher.before.insert(0, authenticate)
         address = format_address(*node.served.address)
         node.alice = {"bootstrap_servers": address}
         yield node
@@ -115,7 +116,7 @@ async def test_a_role_is_enough(node, program, commands):
     await grant(node, *commands)
     async with asyncio.timeout(DEADLINE_S):
         await program(node)
-    assert not node.served.node._server.context.denials
+    assert not parts_of(node.served.node).server.context.denials
 
 
 @pytest.mark.parametrize(("given", "of_broker"), [(None, "dlq.billing"), ("dead", "dlq.dead")])
@@ -129,7 +130,7 @@ async def test_the_role_of_a_worker_in_a_share_group_is_enough(node, given, of_b
     async with asyncio.timeout(DEADLINE_S), worker:
         await worker.run(until=lambda statistics: statistics.failed > 0)
     assert len(await node.served.records(given or of_broker)) == 1
-    context = node.served.node._server.context
+    context = parts_of(node.served.node).server.context
     assert context.live.of_group("billing").errors_deadletterqueue_topic_name == of_broker
     # The worker may not read the broker's prefix for this topic, and assumes the default.
     assert set(context.denials) == {("describe-configs", "cluster")}

@@ -5,6 +5,7 @@ from contextlib import AsyncExitStack
 from typing import Any
 
 from ..broker.in_process import batch_of, serving
+from ..parts import parts_of
 from ..waiting import DEADLINE_MS
 from .kafka_python_client import kafka
 
@@ -36,6 +37,6 @@ async def test_kafka_python_goes_on_with_one_session(tmp_path):
                 index = number * 7 % PARTITIONS
                 await node.produce("orders", batch_of(b"%d" % number), index=index)
                 assert await asyncio.to_thread(poll_value, consumer) == (index, b"%d" % number)
-            (session,) = node.node._server.context.fetch_sessions._sessions.values()
+            (session,) = parts_of(node.node).server.context.fetch_sessions._sessions.values()
             assert len(session) == PARTITIONS
             assert session.epoch > ROUNDS / 2

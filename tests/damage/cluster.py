@@ -13,6 +13,7 @@ from minikafka.broker.log.reserve import STEP_BYTES
 from minikafka.client.errors import KafkaError
 from minikafka.protocol.topic_partition import TopicPartition
 
+from ..parts import parts_of
 from ..sim.loop import SimulatedLoop
 from ..sim.machine import EPOCH_MS, Machine
 from ..sim.world import CLIENT_PORT, CONTROL_PORT, DATA_DIR, node_host
@@ -95,7 +96,7 @@ class Cluster(logging.Handler):
     def controller(self) -> Machine | None:
         """The machine with the active controller."""
         running = (each for each in self.machines if each.is_ready and not each.process.is_paused)
-        return next((each for each in running if each.node._controller.is_active), None)
+        return next((each for each in running if parts_of(each.node).controller.is_active), None)
 
     def others(self, machine: Machine) -> list[Machine]:
         """Return all machines but one."""
@@ -107,8 +108,13 @@ class Cluster(logging.Handler):
             return away
         faults = [] if self.controller else ["there is no controller"]
         for machine in self.machines:
-            controller, served = machine.node._controller, machine.node._replicas.partitions
-            for voter in (each.node._controller.quorum.me for each in self.others(machine)):
+            controller, served = (
+                parts_of(machine.node).controller,
+                parts_of(machine.node).replicas.partitions,
+            )
+            for voter in (
+                parts_of(each.node).controller.quorum.me for each in self.others(machine)
+            ):
                 if controller.image.voters.get(voter.node_id) != voter.directory_id:
                     faults.append(f"node-{voter.node_id} does not vote")
             for name, partition in partitions_of(machine).items():
@@ -196,7 +202,7 @@ def partitions_of(machine: Machine) -> dict[TopicPartition, Any]:
     """Return all partitions in the metadata of a node."""
     return {
         TopicPartition(topic.name, index): partition
-        for topic in machine.node._controller.image.topics.values()
+        for topic in parts_of(machine.node).controller.image.topics.values()
         for index, partition in topic.partitions.items()
     }
 

@@ -19,6 +19,7 @@ from minikafka.protocol.control_frame import (
 )
 from minikafka.protocol.primitives import ProtocolError
 
+from ..parts import parts_of
 from .choices import Choices
 from .conversation import TOPIC, Host, host
 
@@ -158,7 +159,7 @@ def control(data: bytes) -> None:
     choices = Choices(data)
     served = host("control")
     served.make_topic()
-    own_id = served.node._control._context.cluster_id
+    own_id = parts_of(served.node).control._context.cluster_id
     payload = _payload(choices, own_id)
     with suppress(ProtocolError):
         cluster_id, message = decode(payload, _ALL)
@@ -174,7 +175,7 @@ def control(data: bytes) -> None:
 def ask(served: Host, payload: bytes) -> Any:
     """What its node answers to a stranger; raises ProtocolError."""
     access = PeerAccess(None, Random(0).randbytes)
-    answering = handle_frame(payload, served.node._control._context, access)
+    answering = handle_frame(payload, parts_of(served.node).control._context, access)
     return served.loop.run_until_complete(answering)
 
 

@@ -28,6 +28,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.header import RequestStart, encode_request
 from minikafka.protocol.records import Record, build_batch
 
+from ..parts import parts_of
 from .choices import Choices
 from .grammar import Whim, Writer
 from .memory_files import MemoryFiles
@@ -87,7 +88,7 @@ class Host:
 
         What was said before may have its effect only while this is done.
         """
-        image = self.node._controller.image
+        image = parts_of(self.node).controller.image
         for name, topic in list(image.topics.items()):
             if name != TOPIC:
                 self._submit(lambda image, gone=topic.topic_id: delete_topic(image, gone))
@@ -98,18 +99,18 @@ class Host:
     @property
     def topic_id(self) -> bytes:
         """The id of that topic."""
-        return self.node._controller.image.topics[TOPIC].topic_id
+        return parts_of(self.node).controller.image.topics[TOPIC].topic_id
 
     def _create(self, image: Image) -> CommandResult:
         return create_topic(image, self.node.config, NewTopic(TOPIC, 2), Random(2))
 
     def _submit(self, command: Any) -> Any:
-        return self.loop.run_until_complete(self.node._controller.submit(command))
+        return self.loop.run_until_complete(parts_of(self.node).controller.submit(command))
 
     def speak(self, frames: list[bytes]) -> Wire:
         """Hand over frames on a new connection; what was answered by the time it is quiet."""
         wire = Wire()
-        connection = self.node._server.connect()
+        connection = parts_of(self.node).server.connect()
         connection.connection_made(wire)
         stream = memoryview(b"".join(frames))
         for _ in range(_TURNS):

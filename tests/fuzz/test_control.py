@@ -5,6 +5,7 @@ import pytest
 
 from minikafka.broker.network.control_port import KNOWN
 
+from ..parts import parts_of
 from .control import SOUND, ask
 from .conversation import host
 
@@ -21,6 +22,6 @@ def test_there_is_one_of_each_kind():
 def test_a_question_is_understood(question):
     served = host("control")
     served.make_topic()
-    cluster_id = served.node._control._context.cluster_id
+    cluster_id = parts_of(served.node).control._context.cluster_id
     answer = ask(served, msgpack.packb({**question, "cluster_id": cluster_id}))
     assert getattr(answer, "error", "") != "UNSUPPORTED_VERSION"

@@ -8,6 +8,7 @@ import os
 from collections import Counter
 
 from ..broker.in_process import ServedNode, batch_of, serving
+from ..parts import parts_of
 from .session_fuzz import BEFORE, LAST, run_session
 
 SESSIONS = int(float(os.environ.get("MINIKAFKA_HOSTILE_SECONDS", "3")) * 30)
@@ -25,7 +26,7 @@ async def test_a_good_client_is_served_after_every_session(tmp_path):
                 await _is_served(node, number)
             except Exception as error:
                 raise AssertionError(f"session {number}") from error
-        server = node.node._server
+        server = parts_of(node.node).server
         assert server.buffers.taken_bytes == 0
         assert server._memory_bytes == 0
     assert set(steps) == {step.__name__ for step in (*BEFORE, *LAST)}

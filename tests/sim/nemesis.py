@@ -18,6 +18,7 @@ from posixpath import dirname, relpath
 from random import Random
 from typing import Any
 
+from ..parts import parts_of
 from .clients import TOPIC, Client
 from .crash import Way
 from .damage import damage_file, draw_damage
@@ -441,7 +442,9 @@ class Nemesis:
 def is_ending_transaction(machine: Machine) -> bool:
     """Whether a transaction coordinator on this machine is writing the end of a transaction."""
     coordinator = (
-        machine.node._coordinators.find("__transaction_state") if machine.is_ready else None
+        parts_of(machine.node).coordinators.find("__transaction_state")
+        if machine.is_ready
+        else None
     )
     states = coordinator.transactions() if coordinator else ()
     return not isinstance(states, int) and any(each.is_ending for each in states)

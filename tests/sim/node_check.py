@@ -14,6 +14,7 @@ from minikafka.broker.log.deletion import DELETED_ENDING
 from minikafka.protocol.records import iterate, iterate_batches
 
 from ..broker.in_process import ServedNode, batch_of
+from ..parts import parts_of
 from .crash import Way, crash
 from .disk import SimulatedDisk
 from .files import SimulatedFiles
@@ -61,12 +62,13 @@ async def _look(image: SimulatedDisk, promise: NodePromise | None, flush: str) -
                     _check_records(_records(served, topic.name, index), sent)
                     await _check_new_appends(served, topic, index, sent)
     return {
-        key: _records(served, *key) for key, _ in sorted(served.node._replicas.partitions.items())
+        key: _records(served, *key)
+        for key, _ in sorted(parts_of(served.node).replicas.partitions.items())
     }
 
 
 def _check_topics(served: ServedNode, image: SimulatedDisk, promise: NodePromise) -> None:
-    topics = served.node._controller.image.topics
+    topics = parts_of(served.node).controller.image.topics
     expected = set(promise.topics) - promise.doubtful
     assert expected <= set(topics) <= expected | promise.doubtful, (
         f"unexpected topics: {sorted(topics)}"

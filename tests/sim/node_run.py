@@ -16,6 +16,7 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
 from ..broker.in_process import RawClient, ServedNode, SetClock, batch_of, produce_request
+from ..parts import parts_of
 from .disk import SimulatedDisk
 from .files import SimulatedFiles
 from .loop import run_simulated
@@ -217,4 +218,4 @@ class NodeRun:
         self.promise.topics[topic.name] = replace(topic, sent=partitions)
 
     async def _checkpoint(self) -> None:
-        await self._served.node._checkpointer.checkpoint()
+        await parts_of(self._served.node).checkpointer.checkpoint()

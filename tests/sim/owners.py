@@ -16,6 +16,7 @@ from minikafka.broker.group.consumer.group import ConsumerGroup
 from minikafka.broker.group.shard import GroupState
 from minikafka.protocol.api.consumer_group_heartbeat import STATIC_LEAVE_EPOCH
 
+from ..parts import parts_of
 from .machine import Machine
 
 
@@ -90,7 +91,9 @@ class Owners:
 
     def _group_on(self, machine: Machine) -> Any:
         """Return the group on a node, unless a later coordinator has taken it over."""
-        coordinator = machine.node._coordinators.find(OFFSETS_TOPIC) if machine.is_ready else None
+        coordinator = (
+            parts_of(machine.node).coordinators.find(OFFSETS_TOPIC) if machine.is_ready else None
+        )
         shards = () if coordinator is None else coordinator._shards.values()
         for shard in shards:
             state: GroupState | None = shard.groups.get(self._group_id)

@@ -14,6 +14,7 @@ from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.metadata.records import ProducerIdsReserved, decode
 
+from ..parts import parts_of
 from .loop import SimulatedLoop
 from .machine import Machine
 from .nemesis import Nemesis
@@ -131,13 +132,16 @@ class QuorumWorld:
         record = ProducerIdsReserved(broker_id=1, next_producer_id=number)
         submitted = Submitted(number, self.loop.now_s)
         self.submitted.append(submitted)
-        decision = await node._controller.submit(lambda image: CommandResult([record]))
+        decision = await parts_of(node).controller.submit(lambda image: CommandResult([record]))
         if not decision.error_code:
             submitted.is_done, submitted.ended_s = True, self.loop.now_s
 
     def _agree(self) -> bool:
         ends = {
-            (machine.node._controller.committed_offset, machine.node._controller.end_offset)
+            (
+                parts_of(machine.node).controller.committed_offset,
+                parts_of(machine.node).controller.end_offset,
+            )
             for machine in self.machines
             if machine.is_ready
         }
@@ -145,7 +149,7 @@ class QuorumWorld:
 
     def _check(self) -> None:
         for machine in self.machines:
-            controller, at = machine.node._controller, dict[int, int]()
+            controller, at = parts_of(machine.node).controller, dict[int, int]()
             for _, record in controller.committed(0):
                 change = decode(record.value)
                 if isinstance(change, ProducerIdsReserved):

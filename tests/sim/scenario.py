@@ -11,6 +11,7 @@ from typing import Any
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.producer import Producer
 
+from ..parts import parts_of
 from .machine import EPOCH_MS, Machine
 from .setup import Setup
 from .world import CHECK_EVERY_S, START_S, World
@@ -55,7 +56,7 @@ class Scenario(World):
     @property
     def controller(self) -> Machine:
         """The machine of the active controller."""
-        return next(each for each in self.machines if each.node._controller.is_active)
+        return next(each for each in self.machines if parts_of(each.node).controller.is_active)
 
     @property
     def follower(self) -> Machine:
@@ -73,7 +74,7 @@ class Scenario(World):
     async def create(self, topic: NewTopic) -> None:
         """Create a topic, and wait until all running nodes know it."""
         await self._prepare(lambda admin: admin.create_topics([topic]))
-        images = [each.node._controller.image for each in self.machines if each.is_ready]
+        images = [parts_of(each.node).controller.image for each in self.machines if each.is_ready]
         while not all(topic.name in each.topics for each in images):
             await _pause()
 

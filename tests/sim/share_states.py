@@ -13,6 +13,7 @@ from minikafka.broker.share.state import DeliveryState, SharePartitionKey, Share
 
 from ..broker.handlers.share_member import GROUP, ShareMember
 from ..broker.in_process import ServedNode
+from ..parts import parts_of
 from .crash import crash
 from .disk import SimulatedDisk
 from .files import SimulatedFiles
@@ -86,7 +87,7 @@ async def _lead(
     """Join the group, and read the state of the assigned partition as its leader does."""
     (partition,) = (await ShareMember(served).join(TOPIC)).partitions
     persister, key = (
-        Persister(served.node._coordinators.parts),
+        Persister(parts_of(served.node).coordinators.parts),
         SharePartitionKey(GROUP, *partition),
     )
     state = await persister.read(key, leader_epoch)

@@ -8,6 +8,7 @@ import pytest
 from minikafka.client.admin import NewTopic
 from minikafka.client.errors import KafkaError
 
+from ..parts import parts_of
 from .machine import EPOCH_MS
 from .scenario import DATA_DIR, Scenario
 
@@ -38,7 +39,7 @@ async def fill(world: Scenario) -> None:
 
 
 def leaders(world: Scenario) -> dict[str, tuple[int, int]]:
-    topics = world.machines[0].node._controller.image.topics
+    topics = parts_of(world.machines[0].node).controller.image.topics
     return {
         name: (each.partitions[0].leader, each.partitions[0].leader_epoch)
         for name, each in topics.items()
@@ -66,7 +67,7 @@ def test_full_nodes_start_serve_reads_and_make_room(nodes, end, deleted):
         await world.write("small", 1, bytes(50_000))
         await world.heal()
         for machine in world.machines:
-            await world.until(lambda each=machine: not each.node._files.reserve.is_short)
+            await world.until(lambda each=machine: not parts_of(each.node).files.reserve.is_short)
             assert machine.disk.lexists(f"{DATA_DIR}/reserved-space")
 
     small_cluster(nodes).play(story)
@@ -76,11 +77,11 @@ def test_leadership_stays_if_all_volumes_are_full():
     async def story(world):
         await fill(world)
         await asyncio.sleep(10)
-        before, epoch = leaders(world), world.controller.node._controller.epoch
+        before, epoch = leaders(world), parts_of(world.controller.node).controller.epoch
         async with world.producer(delivery_timeout_ms=int(LONG_S * 1000)) as producer:
             with pytest.raises(KafkaError):
                 await producer.send_and_wait("large", bytes(50_000), timestamp_ms=EPOCH_MS)
-        assert (leaders(world), world.controller.node._controller.epoch) == (before, epoch)
+        assert (leaders(world), parts_of(world.controller.node).controller.epoch) == (before, epoch)
         assert await world.read("small", 1) == [b"kept"]
 
     small_cluster(3).play(story)
@@ -96,12 +97,12 @@ def test_reads_go_on_if_no_node_can_store_metadata():
         first.fill_disk(is_full=True)
         async with world.admin() as admin:
             await admin.create_topics([NewTopic("late", 1, 1)])
-        await world.until(lambda: first.node._controller.lacks_space)
+        await world.until(lambda: parts_of(first.node).controller.lacks_space)
         for machine in world.machines:
             machine.fill_disk(is_full=True)
         await asyncio.sleep(10)
         for _ in range(int(LONG_S)):
-            assert not any(each.node._replicas.is_suspended for each in world.machines)
+            assert not any(parts_of(each.node).replicas.is_suspended for each in world.machines)
             await asyncio.sleep(1)
         assert await world.read("orders", 3) == [b"kept"] * 3
 
@@ -110,14 +111,14 @@ def test_reads_go_on_if_no_node_can_store_metadata():
 
 def test_a_single_node_that_cannot_store_metadata_is_fenced():
     async def story(world):
-        first, image = world.follower, world.controller.node._controller.image
+        first, image = world.follower, parts_of(world.controller.node).controller.image
         first.fill_disk(is_full=True)
         async with world.admin() as admin:
             await admin.create_topics([NewTopic("late", 1, 1)])
         await world.until(lambda: not image.is_alive(first.config.node_id))
         await asyncio.sleep(LONG_S)
         assert not image.is_alive(first.config.node_id)
-        assert first.node._replicas.is_suspended
+        assert parts_of(first.node).replicas.is_suspended
         first.fill_disk(is_full=False)
         await world.until(lambda: image.is_alive(first.config.node_id))
 

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from ..parts import parts_of
 from .three_nodes import ThreeNodes
 
 
@@ -24,7 +25,7 @@ def test_a_follower_deletes_nothing_that_its_leader_keeps():
 def test_idle_followers_free_their_disks_after_the_leader():
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
-        sessions = nodes.machines[1].node._replicas.follower_sessions.by_follower
+        sessions = parts_of(nodes.machines[1].node).replicas.follower_sessions.by_follower
         await nodes.until(lambda: not any(each.moved for each in sessions.values()))
         expire_everything(nodes, 1)
         await nodes.until(lambda: nodes.first_stored() == [10, 10, 10])

@@ -13,6 +13,7 @@ from minikafka.client.admin import NewTopic
 from minikafka.protocol.batch import iterate_batches
 
 from .. import effort
+from ..parts import parts_of
 from .crash import Way, crash
 from .disk import FileNode, SimulatedDisk
 from .machine import Machine
@@ -60,7 +61,7 @@ DAMAGE: dict[str, Callable[[bytes], bytes | None]] = {
 
 
 def disk_id(machine: Machine) -> str:
-    return machine.node._controller.quorum.me.directory_id
+    return parts_of(machine.node).controller.quorum.me.directory_id
 
 
 def set_aside(machine: Machine) -> list[str]:
@@ -129,10 +130,10 @@ def test_a_voter_that_lost_a_committed_record_elects_no_controller_without_it():
         voter.start()
         behind.start()
         await asyncio.sleep(10)  # Simulated time, for several elections.
-        assert not any(each.node._controller.quorum.is_leader for each in (voter, behind))
+        assert not any(parts_of(each.node).controller.quorum.is_leader for each in (voter, behind))
         leader.resume()
         await world.heal()
-        assert all("late" in each.node._controller.image.topics for each in world.machines)
+        assert all("late" in parts_of(each.node).controller.image.topics for each in world.machines)
 
     Scenario(3).play(story)
 
@@ -156,7 +157,7 @@ def test_a_controller_that_reads_damage_resigns_and_repairs_itself(position):
 
 def verify(machine: Machine) -> asyncio.Task[None]:
     """Begin a background pass."""
-    return machine.process.create_task(machine.node._housekeeping.verifier.verify_all())
+    return machine.process.create_task(parts_of(machine.node).housekeeping.verifier.verify_all())
 
 
 @pytest.mark.parametrize("role", ["controller", "follower"])
@@ -170,7 +171,7 @@ def test_the_background_pass_finds_damage_in_the_metadata_log(damage, role):
         verify(machine)
         await check_repaired(world, machine, old_id)
         assert machine.lives == lives
-        assert machine.node._replicas.faults.replaced_replicas == 1
+        assert parts_of(machine.node).replicas.faults.replaced_replicas == 1
 
     Scenario(3).play(story)
 
@@ -187,7 +188,7 @@ def test_the_background_pass_restores_the_small_files(data):
         await verify(machine)
         assert {path: content(machine, path) for path in paths} == before
         with pytest.raises(StorageError, match="is locked"):
-            machine.node._files.lock(lock)
+            parts_of(machine.node).files.lock(lock)
 
     Scenario(3).play(story)
 
@@ -252,15 +253,15 @@ def test_a_voter_remembers_its_vote_if_one_of_two_files_does(path, damage):
         older = content(machine, path)
         await world.stop(world.controller)
         await world.heal()
-        vote, old_id = machine.node._controller.quorum._raft.vote, disk_id(machine)
+        vote, old_id = parts_of(machine.node).controller.quorum._raft.vote, disk_id(machine)
         machine.kill()
         data = content(machine, path)
         lower = data.replace(b'"leaderEpoch":%d' % vote.epoch, b'"leaderEpoch":0')
         put(machine, path, {"a bit": lower, "cut short": data[:-3], "older": older}.get(damage))
         for other in world.machines:
             other.pause()
-        await world.until(lambda: machine.is_on and machine.node._controller.quorum._raft)
-        assert machine.node._controller.quorum._raft.vote == vote
+        await world.until(lambda: machine.is_on and parts_of(machine.node).controller.quorum._raft)
+        assert parts_of(machine.node).controller.quorum._raft.vote == vote
         assert (disk_id(machine), content(machine, path)) == (old_id, data)
 
     Scenario(3).play(story)

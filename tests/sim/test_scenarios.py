@@ -13,6 +13,7 @@ import pytest
 from minikafka.broker.metadata.image import PartitionImage
 
 from .. import effort
+from ..parts import parts_of
 from .crash import Way, crash
 from .machine import Machine
 from .nemesis import Nemesis
@@ -50,7 +51,7 @@ class PartitionAndPowerLoss(Nemesis):
 
     def _partition(self, machine: Machine) -> PartitionImage:
         """Return what a machine knows of the partition."""
-        return machine.node._controller.image.topics["orders"].partitions[0]
+        return parts_of(machine.node).controller.image.topics["orders"].partitions[0]
 
 
 def _cut_power(machine: Machine) -> None:

@@ -8,6 +8,7 @@ import pytest
 from minikafka.protocol.batch import assign_offset
 from minikafka.protocol.records import BatchBuilder
 
+from ..parts import parts_of
 from .watch import Watch
 
 NAME = ("orders", 0)
@@ -199,7 +200,7 @@ def test_a_broker_that_may_have_lost_records_outside_the_isr_or_alone_in_it(clus
 
 def test_a_broker_is_not_checked_before_it_has_registered(cluster):
     cluster.nodes[2].machine.may_have_lost = True
-    cluster.nodes[2].machine.node._member._session._registration.incarnation = "life-4"
+    parts_of(cluster.nodes[2].machine.node).member._session._registration.incarnation = "life-4"
     assert cluster.check() == []
     assert cluster.nodes[2].machine.may_have_lost
 

@@ -10,6 +10,7 @@ from minikafka.broker.replica.partition import Partition
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.producer import Producer
 
+from ..parts import parts_of
 from .loop import SimulatedLoop
 from .machine import EPOCH_MS, Machine
 
@@ -72,7 +73,9 @@ class ThreeNodes:
     def controller_id(self) -> int:
         """The id of the active controller."""
         running = {number: each.node for number, each in self.machines.items() if each.is_ready}
-        return next(number for number, node in running.items() if node._controller.is_active)
+        return next(
+            number for number, node in running.items() if parts_of(node).controller.is_active
+        )
 
     async def until(self, condition: Callable[[], object]) -> None:
         """Let simulated time pass until the condition holds."""
@@ -109,7 +112,7 @@ class ThreeNodes:
 
     def replica(self, node_id: int) -> Partition:
         """Return the replica of `orders` on a node."""
-        return self.machines[node_id].node._replicas.find("orders", 0)
+        return parts_of(self.machines[node_id].node).replicas.find("orders", 0)
 
     def first_stored(self) -> list[int]:
         """Return the offset at which the files of `orders` begin, for each node."""

@@ -32,6 +32,7 @@ from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import iterate_batches
 
+from ..parts import parts_of
 from .machine import Machine
 from .owners import Owners
 
@@ -85,7 +86,7 @@ class Damage(NamedTuple):
         """Whether a whole background pass has followed, and no replica waits for its repair."""
         if not self.machine.is_ready:
             return False
-        replicas = self.machine.node._replicas
+        replicas = parts_of(self.machine.node).replicas
         passes = self.passes + 2 if self.machine.lives == self.lives else 1
         is_waiting = replicas.unserved or any(each.damage for each in replicas.partitions.values())
         return replicas.faults.passes >= passes and not is_waiting
@@ -139,7 +140,9 @@ class Watch:
 
     def note_damage(self, machine: Machine, folder: str) -> None:
         """Note that a file of a running node is about to be damaged."""
-        self.damage = Damage(machine, folder, machine.lives, machine.node._replicas.faults.passes)
+        self.damage = Damage(
+            machine, folder, machine.lives, parts_of(machine.node).replicas.faults.passes
+        )
 
     def can_lose_data_of(self, machine: Machine) -> bool:
         """Whether each partition has two other running replicas that are in sync."""
@@ -167,7 +170,7 @@ class Watch:
         """Whether a node is in sync in all its partitions, and votes with its disk if it should."""
         if not machine.is_ready:
             return False
-        me = machine.node._controller.quorum.me
+        me = parts_of(machine.node).controller.quorum.me
         votes = self._newest_image().voters.get(me.node_id) == me.directory_id
         held = [each for each in self._partitions() if me.node_id in each.replicas]
         return (votes or not machine.config.voters) and all(me.node_id in each.isr for each in held)
@@ -305,7 +308,7 @@ class Watch:
 
     def _check_new_broker(self, machine: Machine) -> None:
         """Check the ISRs after a broker that may have lost records has registered again."""
-        session = getattr(getattr(machine.node, "_member", None), "_session", None)
+        session = getattr(getattr(parts_of(machine.node), "member", None), "_session", None)
         image, node_id = self._newest_image(), machine.config.node_id
         if session is None or image is None or node_id not in image.brokers:
             return
@@ -335,7 +338,7 @@ class Watch:
         return self._newest[1]
 
     def _update_image(self, node: Any) -> None:
-        controller = getattr(node, "_controller", None)
+        controller = getattr(parts_of(node), "controller", None)
         if controller is not None and controller.committed_offset >= self._newest[0]:
             self._newest = controller.committed_offset, controller.image
 
@@ -350,12 +353,12 @@ def states_of(node: Any) -> dict[Name, tuple[Any, ...]]:
     This runs after each iteration, and plain tuples are much faster.
     """
     states: dict[Name, tuple[Any, ...]] = {}
-    controller = getattr(node, "_controller", None)
+    controller = getattr(parts_of(node), "controller", None)
     if controller is not None and (committed := controller.committed_offset) is not None:
         log = getattr(controller._log, "_log", controller._log)
         leads = getattr(controller, "is_active", True)
         states[METADATA_LOG] = log, log.log_end_offset, committed, leads, controller.epoch
-    if (manager := getattr(node, "_replicas", None)) is not None:
+    if (manager := getattr(parts_of(node), "replicas", None)) is not None:
         for name, each in manager.partitions.items():
             log, epoch = each.log, each.leader_epoch
             states[name] = log, log.log_end_offset, each.high_watermark, each.is_leader, epoch, each

@@ -31,6 +31,7 @@ from minikafka.history.evidence import Promises
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
+from ..parts import parts_of
 from .as_events import events_of
 from .clients import (
     API_TIMEOUT_MS,
@@ -420,7 +421,7 @@ class World:
             partition.last_stable_offset == partition.log.log_end_offset
             for machine in self.machines
             if machine.node is not None
-            for partition in machine.node._replicas.partitions.values()
+            for partition in parts_of(machine.node).replicas.partitions.values()
         )
 
     async def _until(self, condition: Any, what: str, seconds: float = LIVENESS_S) -> None:
@@ -441,11 +442,11 @@ class World:
         for machine in self.machines:
             if not machine.is_ready or machine.node is None:
                 return False
-            for topic in machine.node._controller.image.topics.values():
+            for topic in parts_of(machine.node).controller.image.topics.values():
                 for image in topic.partitions.values():
                     if sorted(image.isr) != sorted(image.replicas) or image.leader < 0:
                         return False
-            for partition in machine.node._replicas.partitions.values():
+            for partition in parts_of(machine.node).replicas.partitions.values():
                 if partition.high_watermark != partition.log.log_end_offset:
                     return False
         return True
@@ -469,7 +470,7 @@ class World:
             name[1]: partition.log.log_end_offset
             for machine in self.machines
             if machine.node is not None
-            for name, partition in machine.node._replicas.partitions.items()
+            for name, partition in parts_of(machine.node).replicas.partitions.items()
             if name[0] == topic
         }
 
@@ -479,7 +480,7 @@ class World:
         logs = {
             machine.name: {
                 f"{name[0]}-{name[1]}": (partition.high_watermark, partition.log.log_end_offset)
-                for name, partition in machine.node._replicas.partitions.items()
+                for name, partition in parts_of(machine.node).replicas.partitions.items()
             }
             for machine in self.machines
             if machine.is_ready and machine.node is not None
@@ -548,7 +549,7 @@ class World:
     def _read_disks(self) -> None:
         for machine in self.machines:
             assert machine.node is not None
-            for (topic, index), partition in machine.node._replicas.partitions.items():
+            for (topic, index), partition in parts_of(machine.node).replicas.partitions.items():
                 if topic == TOPIC:
                     records = read_log(partition.log, partition.log.log_end_offset)
                     self.history.replicas.append(

@@ -18,6 +18,7 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import ServedNode, batch_of, serving
 
@@ -79,11 +80,13 @@ async def find_coordinator(node: ServedNode) -> tuple[int, int]:
 async def test_the_first_request_creates_an_internal_topic(tmp_path: Path, monkeypatch) -> None:
     register(monkeypatch)
     async with serving(tmp_path) as node:
-        assert node.node._coordinators.find(TOPIC) is None
+        assert parts_of(node.node).coordinators.find(TOPIC) is None
         assert await find_coordinator(node) == (ErrorCode.NONE, 1)
         [topic] = (await node.call(MetadataRequest(topics=None), 9)).topics
         assert (topic.name, topic.is_internal, len(topic.partitions)) == (TOPIC, True, 3)
-        assert node.node._controller.image.topics[TOPIC].configs["cleanup.policy"] == "delete"
+        assert (
+            parts_of(node.node).controller.image.topics[TOPIC].configs["cleanup.policy"] == "delete"
+        )
         refused = await node.produce(TOPIC, batch_of())
         assert refused.error_code == ErrorCode.INVALID_TOPIC_EXCEPTION
 
@@ -92,14 +95,14 @@ async def test_snapshots_and_updates_are_replayed_in_order(tmp_path: Path, monke
     register(monkeypatch)
     async with serving(tmp_path) as node:
         await find_coordinator(node)
-        counters: CounterCoordinator = node.node._coordinators.find(TOPIC)
+        counters: CounterCoordinator = parts_of(node.node).coordinators.find(TOPIC)
         for value in (b"=1", b"+1", b"=5", b"+2", b"+3"):
             await counters.change("apples", value)
         for value in (b"=4", None):
             await counters.change("pears", value)
     assert counters.read("apples") is ErrorCode.NOT_COORDINATOR
     async with serving(tmp_path) as node:
-        counters = node.node._coordinators.find(TOPIC)
+        counters = parts_of(node.node).coordinators.find(TOPIC)
         loading = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         await until(lambda: all(counters.read(each) is not loading for each in ("apples", "pears")))
         assert (counters.read("apples"), counters.read("pears")) == (10, None)
@@ -110,4 +113,4 @@ async def test_a_coordinator_waits_for_its_feature(tmp_path: Path, monkeypatch) 
     register(monkeypatch, NeededFeature("counter.version", "counters", error))
     async with serving(tmp_path) as node:
         assert await find_coordinator(node) == (error, -1)
-        assert TOPIC not in node.node._controller.image.topics
+        assert TOPIC not in parts_of(node.node).controller.image.topics

@@ -20,6 +20,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..handlers.group_member import GROUP, RawMember, committed
 from ..in_process import ServedNode, SetClock, SteppedLoop, run_stepped, serving
@@ -36,7 +37,7 @@ def test_the_partition_of_a_group_is_that_of_javas_hash() -> None:
 
 async def test_a_group_keeps_its_partition_while_others_are_missing(node: ServedNode) -> None:
     await RawMember.of(node)
-    coordinator = GroupCoordinator(node.node._coordinators.parts)
+    coordinator = GroupCoordinator(parts_of(node.node).coordinators.parts)
     coordinator.lead(node.partition("__consumer_offsets", 0), 8)
     assert partition_of("hello", 8) != 0
     assert coordinator.find("hello") == ErrorCode.NOT_COORDINATOR
@@ -58,7 +59,7 @@ async def test_offsets_of_subscribed_topics_do_not_expire(tmp_path: Path) -> Non
     clock = SetClock()
     async with serving(tmp_path / "node", clock=clock) as node:
         await group_with_old_offset(node, clock)
-        node.node._server.context.groups.expire()
+        parts_of(node.node).server.context.groups.expire()
         assert await committed(node) == 7
 
 
@@ -68,18 +69,19 @@ async def test_an_empty_group_expires_after_the_retention_time(tmp_path: Path) -
         member = await group_with_old_offset(node, clock)
         await node.call(LeaveGroupRequest(group_id=GROUP, member_id=member.member_id), 2)
         clock.advance(6 * DAY_MS)
-        node.node._server.context.groups.expire()
+        parts_of(node.node).server.context.groups.expire()
         assert await committed(node) == 7
         clock.advance(2 * DAY_MS)
-        node.node._server.context.groups.expire()
-        await until(lambda: node.node._server.context.groups.find(GROUP) is None)
+        parts_of(node.node).server.context.groups.expire()
+        await until(lambda: parts_of(node.node).server.context.groups.find(GROUP) is None)
         assert await committed(node) == -1
     async with serving(tmp_path / "node", clock=clock) as node:
         while (
-            node.node._server.context.groups.find(GROUP) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+            parts_of(node.node).server.context.groups.find(GROUP)
+            == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         ):
             await asyncio.sleep(0)
-        assert node.node._server.context.groups.find(GROUP) is None
+        assert parts_of(node.node).server.context.groups.find(GROUP) is None
 
 
 async def test_offsets_of_a_group_without_members_expire_by_age(tmp_path: Path) -> None:
@@ -89,11 +91,11 @@ async def test_offsets_of_a_group_without_members_expire_by_age(tmp_path: Path) 
         outsider = await RawMember.of(node)
         assert await outsider.commit(7) == ErrorCode.NONE
         clock.now += 8 * DAY_MS  # A jump
-        node.node._server.context.groups.expire()
-        assert not node.node._server.context.groups.find(GROUP).writes
+        parts_of(node.node).server.context.groups.expire()
+        assert not parts_of(node.node).server.context.groups.find(GROUP).writes
         clock.advance(8 * DAY_MS)
-        node.node._server.context.groups.expire()
-        await until(lambda: node.node._server.context.groups.find(GROUP) is None)
+        parts_of(node.node).server.context.groups.expire()
+        await until(lambda: parts_of(node.node).server.context.groups.find(GROUP) is None)
 
 
 async def test_a_new_coordinator_knows_that_the_clock_has_jumped(tmp_path: Path) -> None:
@@ -103,8 +105,8 @@ async def test_a_new_coordinator_knows_that_the_clock_has_jumped(tmp_path: Path)
         outsider = await RawMember.of(node)
         assert await outsider.commit(7) == ErrorCode.NONE
         clock.now += 30 * DAY_MS
-        await node.node._checkpointer.checkpoint()
-        next_leader = GroupCoordinator(node.node._coordinators.parts)
+        await parts_of(node.node).checkpointer.checkpoint()
+        next_leader = GroupCoordinator(parts_of(node.node).coordinators.parts)
         next_leader.lead(node.partition("__consumer_offsets"), 1)
         await until(lambda: next_leader.find(GROUP) != ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         next_leader.expire()
@@ -125,7 +127,7 @@ class Writes:
         """Create the topic `orders` and return its group's changes."""
         await node.create("orders")
         await RawMember.of(node)
-        return Writes(node.node._server.context.groups)
+        return Writes(parts_of(node.node).server.context.groups)
 
     def commit(self, offset: int, now_ms: int, index: int = 0) -> None:
         """Commit an offset of a partition of `orders` without being a member."""
@@ -154,7 +156,8 @@ async def committed_after_restart(data_dir: Path, clock: SetClock) -> int:
     """Return the committed offset after a restart."""
     async with serving(data_dir, clock=clock) as node:
         while (
-            node.node._server.context.groups.find(GROUP) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+            parts_of(node.node).server.context.groups.find(GROUP)
+            == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         ):
             await asyncio.sleep(0)
         return await committed(node)
@@ -297,7 +300,7 @@ async def test_a_group_does_not_expire_between_the_two_joins_of_a_member(node: S
     member = await RawMember.of(node)
     answer = await member.client.call(member.join_request())
     assert answer.error_code == ErrorCode.MEMBER_ID_REQUIRED
-    node.node._server.context.groups.expire()
+    parts_of(node.node).server.context.groups.expire()
     member.member_id = answer.member_id
     assert (await member.join()).error_code == ErrorCode.NONE
 
@@ -306,7 +309,7 @@ async def test_a_group_without_members_and_offsets_ends_at_the_next_check(node: 
     member = await RawMember.of(node)
     await member.settle()
     await node.call(LeaveGroupRequest(group_id=GROUP, member_id=member.member_id), 2)
-    groups = node.node._server.context.groups
+    groups = parts_of(node.node).server.context.groups
     assert groups.find(GROUP) is not None
     groups.expire()
     await until(lambda: groups.find(GROUP) is None)
@@ -342,7 +345,7 @@ def test_a_session_expires_by_the_monotonic_clock(tmp_path: Path) -> None:
             clock.advance(DAY_MS)
             assert await member.heartbeat() == ErrorCode.NONE
             loop.advance(11)
-            group = node.node._server.context.groups.find(GROUP).group
+            group = parts_of(node.node).server.context.groups.find(GROUP).group
             await until(lambda: not group.roster.members)
             assert await member.heartbeat() == ErrorCode.UNKNOWN_MEMBER_ID
 
@@ -361,7 +364,7 @@ def test_a_member_survives_a_standstill_of_the_broker(tmp_path: Path) -> None:
             await asyncio.sleep(0)
             assert await member.heartbeat() == ErrorCode.NONE
             loop.advance(11)
-            group = node.node._server.context.groups.find(GROUP).group
+            group = parts_of(node.node).server.context.groups.find(GROUP).group
             await until(lambda: not group.roster.members)
 
     run_stepped(test)

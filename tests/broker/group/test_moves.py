@@ -24,6 +24,7 @@ from minikafka.protocol.batch import HEADER_BYTES
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
+from ...parts import parts_of
 from ...waiting import until
 from ..handlers.group_member import GROUP, RawMember, committed
 from ..handlers.other_brokers import OTHER, change, register
@@ -38,7 +39,7 @@ PRODUCER = ProducerEpoch(7, 0)
 
 
 def groups_of(node: ServedNode) -> GroupCoordinator:
-    coordinator = node.node._server.context.groups
+    coordinator = parts_of(node.node).server.context.groups
     assert coordinator is not None
     return coordinator
 
@@ -61,8 +62,8 @@ def take_over(node: ServedNode, isr: list[int]) -> None:
 
 def replicate(node: ServedNode) -> None:
     """Let the other broker fetch all records."""
-    partition, replicas = offsets_partition(node), node.node._replicas
-    epoch = node.node._controller.image.brokers[OTHER].epoch
+    partition, replicas = offsets_partition(node), parts_of(node.node).replicas
+    epoch = parts_of(node.node).controller.image.brokers[OTHER].epoch
     end_offset = partition.log.log_end_offset
     assert not leading.follower_fetched(partition, OTHER, epoch, end_offset, replicas.now_ms())
     replicas._advance(partition)
@@ -240,9 +241,9 @@ async def test_a_coordinator_reloads_its_groups_after_losing_the_controller(
     change(node, OFFSETS_TOPIC, INDEX, replicas=[1, OTHER], isr=[1, OTHER])
     answers = commit(node, 7)
     await until(lambda: offsets_partition(node).log.flushed_offset == 1)
-    node.node._replicas.suspend(True)
+    parts_of(node.node).replicas.suspend(True)
     assert (answers, offset_of(node)) == ([NOT_COORDINATOR], NOT_COORDINATOR)
-    node.node._replicas.suspend(False)
+    parts_of(node.node).replicas.suspend(False)
     assert offset_of(node) == LOADING
     replicate(node)
     await until(lambda: offset_of(node) == 7)
@@ -314,7 +315,7 @@ def write_marker(node: ServedNode) -> list[Results]:
     results: list[Results] = []
     end = TransactionEnd(PRODUCER, Marker(is_commit=True, coordinator_epoch=0))
     partition = offsets_partition(node).log_name
-    append_markers(end, [partition], node.node._replicas, 0, results.append)
+    append_markers(end, [partition], parts_of(node.node).replicas, 0, results.append)
     return results
 
 

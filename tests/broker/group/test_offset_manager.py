@@ -8,6 +8,7 @@ from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode
 
@@ -29,7 +30,7 @@ async def test_another_kind_of_group_checks_commits_its_own_way(node: ServedNode
     await node.create("orders", partitions=2)
     outsider = await RawMember.of(node)
     assert await outsider.commit(1) == ErrorCode.NONE
-    groups = node.node._server.context.groups
+    groups = parts_of(node.node).server.context.groups
     state = groups.find(GROUP)
     state.group = OwnerOfPartitionZero()
 

@@ -24,6 +24,7 @@ from minikafka.protocol.api.offset_fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode, SetClock, serving
@@ -58,7 +59,7 @@ class Transactions:
     @property
     def groups(self) -> GroupCoordinator:
         """The coordinator of the node."""
-        return self.node.node._server.context.groups
+        return parts_of(self.node.node).server.context.groups
 
     @property
     def log(self) -> Partition:
@@ -93,7 +94,7 @@ class Transactions:
     async def end(self, producer: int, *, is_commit: bool, epoch: int = 0) -> None:
         """Write the marker of a producer's transaction."""
         end = TransactionEnd(ProducerEpoch(producer, epoch), Marker(is_commit, coordinator_epoch=0))
-        partition, replicas = self.log.log_name, self.node.node._replicas
+        partition, replicas = self.log.log_name, parts_of(self.node.node).replicas
         done: asyncio.Future[Results] = asyncio.get_running_loop().create_future()
         append_markers(end, [partition], replicas, self.clock.now_ms(), done.set_result)
         assert await done == {partition: ErrorCode.NONE}

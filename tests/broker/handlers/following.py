@@ -19,6 +19,7 @@ from minikafka.broker.requests.forwarding import answer_forwarded
 from minikafka.protocol.control import Forward
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 
 
@@ -45,9 +46,11 @@ class Link:
         if self.leader is None or self.lost:
             self.lost -= 1
             raise ControllerUnavailable
-        context = self.leader.node._server.context
+        context = parts_of(self.leader.node).server.context
         if isinstance(question, Forward):
-            return await answer_forwarded(question, self.leader.node._server.dispatcher, context)
+            return await answer_forwarded(
+                question, parts_of(self.leader.node).server.dispatcher, context
+            )
         return await context.controller.send_request(question, timeout_ms)
 
     async def wait_until_applied(self, offset: int) -> None:
@@ -60,7 +63,7 @@ class Link:
 
 def follow(node: ServedNode, leader: ServedNode | None) -> Link:
     """Let this node's handlers use the other node as their controller, or none."""
-    server = node.node._server
+    server = parts_of(node.node).server
     link = Link(server.context.controller.image, leader)
     server.context = replace(server.context, controller=link)
     return link

@@ -12,6 +12,7 @@ from minikafka.broker.controller.features import SUPPORTED_FEATURES
 from minikafka.broker.metadata.records import BrokerRegistered, BrokerState, PartitionChanged
 from minikafka.broker.raft.records import MetadataRecord
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 
 OTHER = 2
@@ -36,12 +37,12 @@ def register(
         standing=BrokerState(state),
         features=dict(features),
     )
-    node.node._controller.image.apply(record)
+    parts_of(node.node).controller.image.apply(record)
 
 
 def change(node: ServedNode, topic: str, index: int = 0, **changes: Any) -> None:
     """Change a partition's metadata, and let the node apply it; a new leader gets a new epoch."""
-    controller = node.node._controller
+    controller = parts_of(node.node).controller
     record = changed(node, topic, index, **changes)
     controller.image.apply(record)
     for listen in controller.listeners:
@@ -50,12 +51,12 @@ def change(node: ServedNode, topic: str, index: int = 0, **changes: Any) -> None
 
 async def commit(node: ServedNode, *records: MetadataRecord) -> None:
     """Commit records together; unlike `change`, this prepares the node for them."""
-    await node.node._controller.submit(lambda _: CommandResult([*records]))
+    await parts_of(node.node).controller.submit(lambda _: CommandResult([*records]))
 
 
 def changed(node: ServedNode, topic: str, index: int = 0, **changes: Any) -> MetadataRecord:
     """Return the record of a change of a partition."""
-    found = node.node._controller.image.topics[topic]
+    found = parts_of(node.node).controller.image.topics[topic]
     partition = found.partitions[index]
     changes = {
         name: tuple(each) if isinstance(each, list) else each for name, each in changes.items()

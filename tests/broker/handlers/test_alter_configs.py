@@ -11,6 +11,7 @@ from minikafka.protocol.api.alter_configs import (
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 
 TOPIC, BROKER = ConfigResourceType.TOPIC, ConfigResourceType.BROKER
@@ -41,14 +42,14 @@ async def test_options_outside_the_request_are_reset(node: ServedNode, version: 
     assert answer.error_code == ErrorCode.NONE
     config = node.partition("orders").config
     assert (config.segment_bytes, config.retention_ms) == (1 << 30, 8)
-    assert node.node._controller.image.topics["orders"].configs == dict(pairs)
+    assert parts_of(node.node).controller.image.topics["orders"].configs == dict(pairs)
 
 
 async def test_the_options_of_all_brokers_are_replaced_too(node: ServedNode) -> None:
     await altered(node, BROKER, "", ("max.connections", "7"))
     await altered(node, BROKER, "", ("log.retention.ms", "8"))
-    assert node.node._controller.image.broker_configs[""] == {"log.retention.ms": "8"}
-    assert node.node._live.config.max_connections == 10_000
+    assert parts_of(node.node).controller.image.broker_configs[""] == {"log.retention.ms": "8"}
+    assert parts_of(node.node).live.config.max_connections == 10_000
 
 
 async def test_validate_only_changes_nothing(node: ServedNode) -> None:

@@ -9,6 +9,7 @@ from minikafka.protocol.api.api_versions import ApiVersionsRequest, ApiVersionsR
 from minikafka.protocol.codec import decode, encode
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode, correlation_id_of, frame_of
 from .other_brokers import OTHER, register
 
@@ -105,7 +106,9 @@ async def test_a_malformed_software_name_is_an_invalid_request(
 async def test_a_client_of_another_cluster_or_node_must_bootstrap_again(
     node: ServedNode, cluster_id: str | None, node_id: int, error: ErrorCode
 ) -> None:
-    cluster_id = node.node._controller.image.cluster_id if cluster_id == "ours" else cluster_id
+    cluster_id = (
+        parts_of(node.node).controller.image.cluster_id if cluster_id == "ours" else cluster_id
+    )
     request = replace(SOFTWARE, cluster_id=cluster_id, node_id=node_id)
     answer = await node.call(request, 5)
     assert answer.error_code == error

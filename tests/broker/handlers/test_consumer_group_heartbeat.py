@@ -34,13 +34,14 @@ from minikafka.protocol.consumer_protocol import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.topic_partition import TopicPartition
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import ServedNode, serving
 from .group_member import GROUP, Consumer, RawMember, committed
 
 
 def groups_of(node: ServedNode) -> Any:
-    return node.node._server.context.groups
+    return parts_of(node.node).server.context.groups
 
 
 async def loaded(node: ServedNode) -> None:
@@ -121,7 +122,7 @@ async def test_an_invalid_heartbeat_is_refused_and_creates_no_group(node: Served
 
 
 async def test_a_cluster_with_an_older_broker_has_no_consumer_groups(node: ServedNode) -> None:
-    brokers = node.node._server.context.controller.image.brokers
+    brokers = parts_of(node.node).server.context.controller.image.brokers
     brokers[2] = BrokerImage(2, 0, state=BrokerState.FENCED)
     assert (await Consumer(node, "a").join()).error_code == ErrorCode.UNSUPPORTED_VERSION
     assert (await described(node)).error_code == ErrorCode.UNSUPPORTED_VERSION
@@ -165,7 +166,7 @@ async def test_a_new_topic_that_matches_is_assigned(node: ServedNode) -> None:
 
 
 async def test_the_config_of_a_group_sets_its_session_timeout(node: ServedNode) -> None:
-    image = node.node._server.context.controller.image
+    image = parts_of(node.node).server.context.controller.image
     image.group_configs[GROUP] = {"consumer.session.timeout.ms": "50000"}
     await Consumer(node, "a").join()
     assert groups_of(node).consumer.find(GROUP).members["a"].session_timeout_ms == 50_000

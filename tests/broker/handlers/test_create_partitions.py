@@ -12,6 +12,7 @@ from minikafka.protocol.api.create_partitions import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS
 from ..in_process import ServedNode, batch_of, serving
 
@@ -85,13 +86,13 @@ async def test_each_topic_is_refused_for_its_own_reason(
         "unknown": ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
         "manual": ErrorCode.INVALID_REPLICA_ASSIGNMENT,
     }
-    assert len(node.node._controller.image.topics["twice"].partitions) == 1
+    assert len(parts_of(node.node).controller.image.topics["twice"].partitions) == 1
 
 
 async def test_validate_only_changes_nothing(node: ServedNode) -> None:
     await node.create("orders")
-    before = node.node._controller.end_offset
+    before = parts_of(node.node).controller.end_offset
     (answer,) = await added(node, topic_of("orders", 2), validate_only=True)
     assert answer.error_code == ErrorCode.NONE
-    assert node.node._controller.end_offset == before
-    assert len(node.node._controller.image.topics["orders"].partitions) == 1
+    assert parts_of(node.node).controller.end_offset == before
+    assert len(parts_of(node.node).controller.image.topics["orders"].partitions) == 1

@@ -15,6 +15,7 @@ from minikafka.protocol.api.create_topics import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode, batch_of, serving
 
 
@@ -62,7 +63,7 @@ async def test_the_response_has_counts_and_options_from_v5_and_the_id_from_v7(
     options = {each.name: (each.value, each.config_source) for each in answer.configs}
     assert options["retention.ms"] == ("1000", 1)
     assert options["segment.bytes"] == (str(1 << 30), 5)
-    assert answer.topic_id == node.node._controller.image.topics["orders"].topic_id
+    assert answer.topic_id == parts_of(node.node).controller.image.topics["orders"].topic_id
     topic_id = answer.topic_id
     assert (topic_id[6] >> 4, topic_id[8] >> 6) == (4, 2)  # A random UUID.
 
@@ -119,7 +120,7 @@ async def test_each_invalid_topic_has_its_own_error(
         assert ErrorCode(answer.error_code) is error_code
         assert answer.error_message
         assert answer.configs == []
-    assert node.node._controller.image.topics == {}
+    assert parts_of(node.node).controller.image.topics == {}
 
 
 async def test_assigned_partitions_are_created_as_assigned(node: ServedNode) -> None:
@@ -164,7 +165,7 @@ async def test_an_existing_topic_is_not_created_again(node: ServedNode) -> None:
     topic_id = await node.create("orders")
     (answer,) = await created(node, topic_of())
     assert answer.error_code == ErrorCode.TOPIC_ALREADY_EXISTS
-    assert node.node._controller.image.topics["orders"].topic_id == topic_id
+    assert parts_of(node.node).controller.image.topics["orders"].topic_id == topic_id
 
 
 async def test_dots_and_underscores_count_as_the_same(node: ServedNode) -> None:
@@ -182,17 +183,17 @@ async def test_a_topic_named_twice_is_an_invalid_request_and_the_others_are_crea
         "a": ErrorCode.INVALID_REQUEST,
         "b": ErrorCode.NONE,
     }
-    assert set(node.node._controller.image.topics) == {"b"}
+    assert set(parts_of(node.node).controller.image.topics) == {"b"}
 
 
 async def test_validate_only_describes_the_topic_and_changes_nothing(tmp_path: Path) -> None:
     async with serving(tmp_path, num_partitions=3) as node:
-        before = node.node._controller.end_offset
+        before = parts_of(node.node).controller.end_offset
         (answer,) = await created(node, topic_of(partitions=-1, factor=-1), validate_only=True)
         assert (answer.error_code, answer.num_partitions, answer.replication_factor) == (0, 3, 1)
         assert answer.configs
-        assert node.node._controller.end_offset == before
-        assert node.node._controller.image.topics == {}
+        assert parts_of(node.node).controller.end_offset == before
+        assert parts_of(node.node).controller.image.topics == {}
 
 
 @pytest.mark.parametrize("version", [2, 4, 7])

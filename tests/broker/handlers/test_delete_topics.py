@@ -13,6 +13,7 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..in_process import ServedNode, as_after_kill, batch_of, serving
 from .group_member import GROUP, RawMember, committed
@@ -59,7 +60,7 @@ async def test_a_topic_is_deleted_by_id(node: ServedNode) -> None:
     topic_id = await node.create("orders")
     (answer,) = await deleted(node, topic_id)
     assert (answer.name, answer.topic_id, answer.error_code) == ("orders", topic_id, 0)
-    assert node.node._controller.image.topics == {}
+    assert parts_of(node.node).controller.image.topics == {}
 
 
 async def test_an_unknown_topic_cannot_be_deleted(node: ServedNode) -> None:
@@ -76,7 +77,7 @@ async def test_a_topic_cannot_be_given_by_both_name_and_id(node: ServedNode) -> 
     )
     (answer,) = (await node.call(request, 6)).responses
     assert answer.error_code == ErrorCode.INVALID_REQUEST
-    assert "orders" in node.node._controller.image.topics
+    assert "orders" in parts_of(node.node).controller.image.topics
 
 
 async def test_a_topic_that_is_named_twice_is_not_deleted(node: ServedNode) -> None:
@@ -89,7 +90,7 @@ async def test_a_topic_that_is_named_twice_is_not_deleted(node: ServedNode) -> N
         assert answer.topic_id == (topic_id if topic_id in twice else ZERO_UUID)
     answers = await deleted(node, "orders", "bills", "orders")
     assert [each.error_code for each in answers] == [ErrorCode.INVALID_REQUEST, ErrorCode.NONE]
-    assert [*node.node._controller.image.topics] == ["orders"]
+    assert [*parts_of(node.node).controller.image.topics] == ["orders"]
 
 
 async def test_a_topic_needs_a_name_or_an_id(node: ServedNode) -> None:
@@ -134,7 +135,7 @@ async def test_offsets_are_deleted_with_a_topic_that_has_no_replica_on_their_coo
     register(node)
     change(node, "orders", replicas=[OTHER], isr=[OTHER], leader=OTHER)
     await deleted(node, "orders")
-    groups = node.node._server.context.groups
+    groups = parts_of(node.node).server.context.groups
     await until(lambda: not groups.find(GROUP).writes)
     assert await committed(node) == -1
 
@@ -158,4 +159,4 @@ async def test_delete_topic_enable_can_forbid_deletion(
         await node.create("orders")
         (answer,) = await deleted(node, "orders", version=version)
         assert (answer.name, answer.error_code) == ("orders", error_code)
-        assert "orders" in node.node._controller.image.topics
+        assert "orders" in parts_of(node.node).controller.image.topics

@@ -9,6 +9,7 @@ from minikafka.protocol.api.describe_cluster import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 from .other_brokers import OTHER, OTHER_ADDRESS, register
 
@@ -20,7 +21,10 @@ async def test_every_version_returns_the_node_with_the_clients_address(
     answer = await node.call(DescribeClusterRequest(), version)
     host, port = node.address
     assert answer.error_code == ErrorCode.NONE
-    assert (answer.cluster_id, answer.controller_id) == (node.node._controller.image.cluster_id, 1)
+    assert (answer.cluster_id, answer.controller_id) == (
+        parts_of(node.node).controller.image.cluster_id,
+        1,
+    )
     assert [(each.broker_id, each.host, each.port) for each in answer.brokers] == [(1, host, port)]
     assert answer.cluster_authorized_operations == OPERATIONS_NOT_REQUESTED
 

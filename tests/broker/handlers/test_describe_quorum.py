@@ -17,6 +17,7 @@ from minikafka.protocol.api.describe_quorum import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode, SetClock
 from .following import follow
 
@@ -37,7 +38,7 @@ async def quorum_of(
 @pytest.mark.parametrize("version", [0, 1, 2])
 async def test_a_lone_node_is_a_quorum_of_one(node: ServedNode, version: int) -> None:
     (partition,) = (await quorum_of(node, version=version)).topics[0].partitions
-    controller = node.node._controller
+    controller = parts_of(node.node).controller
     assert (partition.error_code, partition.leader_id) == (ErrorCode.NONE, 1)
     assert partition.leader_epoch == controller.epoch
     assert partition.high_watermark == controller.committed_offset
@@ -71,7 +72,7 @@ async def test_voters_and_observers_are_returned_with_their_progress(node: Serve
     )
     voters = {2: ("b.example", 65535), 1: ("a.example", 19092)}
     controller = SimpleNamespace(is_active=True, quorum=quorum, voters=voters)
-    server = node.node._server
+    server = parts_of(node.node).server
     server.context = replace(server.context, controller=controller, clock=SetClock(1000))
     answer = await quorum_of(node)
     (partition,) = answer.topics[0].partitions

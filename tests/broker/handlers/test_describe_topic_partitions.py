@@ -9,6 +9,7 @@ from minikafka.protocol.api.describe_topic_partitions import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 from .other_brokers import OTHER, change
 
@@ -84,7 +85,7 @@ async def test_an_unknown_topic_has_an_error(node: ServedNode) -> None:
         "gone": ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
         "a b": ErrorCode.INVALID_TOPIC_EXCEPTION,
     }
-    assert node.node._controller.image.topics == {}
+    assert parts_of(node.node).controller.image.topics == {}
 
 
 async def test_each_partition_has_its_leader_and_replicas(node: ServedNode) -> None:

@@ -3,6 +3,7 @@
 from minikafka.protocol.api.describe_transactions import DescribeTransactionsRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 from ..transaction.raw_producer import PRODUCER, RawProducer
 
@@ -26,4 +27,4 @@ async def test_an_open_transaction_has_a_producer_and_partitions(node: ServedNod
     assert (found.producer_id, found.producer_epoch) == (producer.producer_id, producer.epoch)
     assert [(each.topic, each.partitions) for each in found.topics] == [("orders", [0, 2])]
     assert found.transaction_timeout_ms == 60_000
-    assert found.transaction_start_time_ms == node.node._clock.now
+    assert found.transaction_start_time_ms == parts_of(node.node).clock.now

@@ -11,6 +11,7 @@ from minikafka.protocol.api.elect_leaders import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 from .other_brokers import OTHER, change, register
 
@@ -35,7 +36,7 @@ async def elected(
 
 def leaders(node: ServedNode) -> list[int]:
     """Return the leaders of the partitions of "orders"."""
-    partitions = node.node._controller.image.topics["orders"].partitions
+    partitions = parts_of(node.node).controller.image.topics["orders"].partitions
     return [partition.leader for _, partition in sorted(partitions.items())]
 
 

@@ -14,6 +14,7 @@ from minikafka.protocol.api.fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..in_process import (
     LONG_WAIT_MS,
@@ -53,7 +54,7 @@ def request_of(
 async def parked(node: ServedNode, request: FetchRequest, version: int = 12) -> RawClient:
     """Return a client whose fetch is waiting."""
     client = await node.connect()
-    purgatory = node.node._replicas._purgatory
+    purgatory = parts_of(node.node).replicas._purgatory
     before = len(purgatory)
     client.send(request, version)
     await until(lambda: len(purgatory) > before)
@@ -142,7 +143,7 @@ async def test_a_waiting_fetch_waits_until_min_bytes_are_available(node: ServedN
     request = fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS, min_bytes=BATCH_BYTES * 2)
     client = await parked(node, request)
     await node.produce("orders", batch_of())
-    assert len(node.node._replicas._purgatory) == 1
+    assert len(parts_of(node.node).replicas._purgatory) == 1
     await node.produce("orders", batch_of())
     answer = (await client.receive(FetchRequest, 12)).responses[0].partitions[0]
     assert len(answer.records) == 2 * BATCH_BYTES
@@ -321,7 +322,7 @@ async def test_a_waiting_fetch_survives_the_loss_of_its_client(node: ServedNode)
     await node.create("orders")
     client = await parked(node, fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS))
     client.abort()
-    await until(lambda: len(node.node._server._connections) == 1)
+    await until(lambda: len(parts_of(node.node).server._connections) == 1)
     assert (await node.produce("orders", batch_of())).base_offset == 0
     assert len(await node.records("orders")) == 1
 
@@ -344,8 +345,8 @@ async def test_a_closed_connection_removes_its_waiting_fetch(node: ServedNode) -
     await node.create("orders")
     client = await parked(node, fetch_request("orders", 0, max_wait_ms=3_600_000))
     client.abort()
-    await until(lambda: len(node.node._server._connections) == 1)
-    assert len(node.node._replicas._purgatory) == 0
+    await until(lambda: len(parts_of(node.node).server._connections) == 1)
+    assert len(parts_of(node.node).replicas._purgatory) == 0
 
 
 @pytest.mark.parametrize("partition_max_bytes", [2 * BATCH_BYTES + 10, 1 << 20])
@@ -380,7 +381,7 @@ async def test_a_batch_that_exceeds_the_limit_ends_the_wait(node: ServedNode) ->
 async def test_a_broker_without_a_lease_refuses_fetches(node: ServedNode) -> None:
     await node.create("leased")
     await node.produce("leased", batch_of(b"a"))
-    replicas = node.node._replicas
+    replicas = parts_of(node.node).replicas
     replicas.lead_until(0)
     try:
         answer = await node.fetch("leased", 0)

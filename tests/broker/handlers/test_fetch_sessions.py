@@ -18,6 +18,7 @@ from minikafka.protocol.api.fetch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of, records_of, serving
 
@@ -117,7 +118,7 @@ def values(answers: Answers) -> dict[tuple[str, int], list[bytes | None]]:
 
 def kept_by(node: ServedNode, session: Session) -> FetchSession:
     """Return the node's side of the session."""
-    return node.node._server.context.fetch_sessions._sessions[session.id]
+    return parts_of(node.node).server.context.fetch_sessions._sessions[session.id]
 
 
 async def opened(
@@ -133,9 +134,9 @@ async def opened(
 
 async def parked(node: ServedNode, session: Session, **limits: int) -> None:
     """Send the session's next fetch, which waits."""
-    before = len(node.node._replicas._purgatory)
+    before = len(parts_of(node.node).replicas._purgatory)
     session.send(max_wait_ms=LONG_WAIT_MS, **limits)
-    await until(lambda: len(node.node._replicas._purgatory) > before)
+    await until(lambda: len(parts_of(node.node).replicas._purgatory) > before)
 
 
 async def test_a_full_fetch_opens_a_session_and_returns_all_partitions(node: ServedNode) -> None:
@@ -285,7 +286,7 @@ async def test_min_bytes_applies_to_all_partitions_of_a_session(node: ServedNode
     await parked(node, session, min_bytes=4 * BATCH_BYTES)
     for index in (0, 1):
         await node.produce("orders", batch_of(b"b"), index=index)
-        assert len(node.node._replicas._purgatory) == 1
+        assert len(parts_of(node.node).replicas._purgatory) == 1
     await node.produce("orders", batch_of(b"c" * 50), index=1)
     assert values(await session.receive()) == {
         ("orders", 0): [b"a", b"b"],
@@ -297,9 +298,9 @@ async def test_an_idle_fetch_reads_nothing_and_waits_once(node: ServedNode) -> N
     session, _ = await opened(node, MANY)
     for _ in range(2):
         await parked(node, session)
-        assert len(node.node._replicas._purgatory._watched) == 1
+        assert len(parts_of(node.node).replicas._purgatory._watched) == 1
         assert not kept_by(node, session).moved
-        node.node._replicas.stop()
+        parts_of(node.node).replicas.stop()
         assert await session.receive() == {}
     await node.produce("orders", batch_of(), index=7)
     assert len(kept_by(node, session).moved) == 1
@@ -405,7 +406,7 @@ async def test_a_new_log_start_is_news(node: ServedNode) -> None:
     await session.poll({("orders", 0): 3})
     await parked(node, session)
     node.partition("orders").log.advance_start(2)
-    node.node._replicas.moved(node.partition("orders"))
+    parts_of(node.node).replicas.moved(node.partition("orders"))
     answers = await session.receive()
     assert {key: each.log_start_offset for key, each in answers.items()} == {("orders", 0): 2}
 
@@ -416,7 +417,7 @@ async def test_a_reader_below_the_new_log_start_gets_an_error(node: ServedNode) 
         await node.produce("orders", batch_of())
     await parked(node, session, min_bytes=10_000)
     node.partition("orders").log.advance_start(2)
-    node.node._replicas.moved(node.partition("orders"))
+    parts_of(node.node).replicas.moved(node.partition("orders"))
     answers = await session.receive()
     assert answers["orders", 0].error_code == ErrorCode.OFFSET_OUT_OF_RANGE
 
@@ -425,7 +426,7 @@ async def test_a_session_survives_its_connection(node: ServedNode) -> None:
     session, _ = await opened(node)
     await parked(node, session)
     session.client.abort()
-    await until(lambda: len(node.node._replicas._purgatory) == 0)
+    await until(lambda: len(parts_of(node.node).replicas._purgatory) == 0)
     await node.produce("orders", batch_of(b"meanwhile"))
     session.client = await node.connect()
     assert values(await session.poll()) == {("orders", 0): [b"meanwhile"]}
@@ -467,7 +468,7 @@ async def test_a_waiting_fetch_without_a_session_leaves_no_watcher(node: ServedN
         if is_lost:
             session.client.abort()
         else:
-            node.node._replicas.stop()
+            parts_of(node.node).replicas.stop()
         await until(lambda: not node.partition("orders", 1).watchers)
         assert not node.partition("orders", 0).watchers
 

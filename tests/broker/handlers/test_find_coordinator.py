@@ -13,6 +13,7 @@ from minikafka.protocol.api.find_coordinator import (
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 from .following import follow
 from .other_brokers import OTHER, OTHER_ADDRESS, change, register
@@ -56,7 +57,7 @@ async def test_a_broker_of_an_earlier_release_prevents_transactions(node: Served
     assert answer.error_code == ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
     assert "broker 2" in answer.error_message
     assert answer.node_id == -1
-    assert "__transaction_state" not in node.node._controller.image.topics
+    assert "__transaction_state" not in parts_of(node.node).controller.image.topics
 
 
 async def test_the_first_request_creates_the_topic_for_share_partitions(node: ServedNode) -> None:

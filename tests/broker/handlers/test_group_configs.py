@@ -10,6 +10,7 @@ from minikafka.protocol.api.incremental_alter_configs import AlterConfigOperatio
 from minikafka.protocol.api.list_config_resources import ListConfigResourcesRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode, serving
 from .other_brokers import OTHER, register
 from .test_describe_configs import described
@@ -60,7 +61,7 @@ async def test_alter_configs_replaces_all_options_and_synonyms_show_defaults(nod
 
 
 async def test_only_a_stored_option_enters_storage_format_4(node: ServedNode) -> None:
-    image = node.node._controller.image
+    image = parts_of(node.node).controller.image
     invalid = [(LIMIT, "11"), (RESET, "none"), ("errors.deadletterqueue.topic.name", "__a")]
     for change in [*invalid, ("retention.ms", "1"), ("streams.session.timeout.ms", "1")]:
         assert await error_of(node, *change) == ErrorCode.INVALID_CONFIG

@@ -26,6 +26,7 @@ from minikafka.protocol.api.incremental_alter_configs import (
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS
 from ..in_process import ServedNode, as_after_kill, batch_of, produce_request, serving
 from .other_brokers import OTHER, change, register
@@ -121,7 +122,7 @@ async def test_changes_survive_a_kill(tmp_path: Path) -> None:
     async with serving(killed) as node:
         config = node.partition("orders").config
         assert (config.max_message_bytes, config.retention_ms) == (1000, 7)
-        assert node.node._live.config.max_connections == 77
+        assert parts_of(node.node).live.config.max_connections == 77
 
 
 async def test_later_partitions_have_the_changed_options(node: ServedNode) -> None:
@@ -137,7 +138,7 @@ async def test_a_topic_created_again_has_no_options(node: ServedNode) -> None:
     await node.configure("orders", max_message_bytes="100")
     await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
     await node.create("orders")
-    assert node.node._controller.image.topics["orders"].configs == {}
+    assert parts_of(node.node).controller.image.topics["orders"].configs == {}
     assert (await node.produce("orders", batch_of(b"x" * 100))).error_code == ErrorCode.NONE
 
 
@@ -178,12 +179,12 @@ async def test_a_change_that_empties_elrs_gets_a_response(node: ServedNode) -> N
     change(node, "orders", replicas=[1, OTHER], isr=[1], elr=[OTHER])
     alteration = resource_of(TOPIC, "orders", "min.insync.replicas", "1")
     assert (await altered(node, alteration))[0].error_code == ErrorCode.NONE
-    assert node.node._controller.image.topics["orders"].partitions[0].elr == ()
+    assert parts_of(node.node).controller.image.topics["orders"].partitions[0].elr == ()
 
 
 async def test_validate_only_reports_errors_and_changes_nothing(node: ServedNode) -> None:
     await node.create("orders")
-    before = node.node._controller.end_offset
+    before = parts_of(node.node).controller.end_offset
     answers = await altered(
         node,
         resource_of(TOPIC, "orders", "segment.bytes", "100"),
@@ -191,7 +192,7 @@ async def test_validate_only_reports_errors_and_changes_nothing(node: ServedNode
         validate_only=True,
     )
     assert [each.error_code for each in answers] == [0, ErrorCode.INVALID_CONFIG]
-    assert node.node._controller.end_offset == before
+    assert parts_of(node.node).controller.end_offset == before
     assert node.partition("orders").config.segment_bytes == 1 << 30
 
 
@@ -238,10 +239,10 @@ async def test_an_option_that_this_version_refuses_does_not_stop_the_start(
 ) -> None:
     async with serving(tmp_path) as node:
         await node.create("orders", retention_ms="7")
-        topic_id = node.node._controller.image.topics["orders"].topic_id
+        topic_id = parts_of(node.node).controller.image.topics["orders"].topic_id
         changes = {"segment.bytes": "1", "colour": "red"}
         newer = TopicConfigsChanged(topic_id=topic_id, changes=changes)
-        await node.node._controller.submit(lambda image: CommandResult([newer]))
+        await parts_of(node.node).controller.submit(lambda image: CommandResult([newer]))
     with caplog.at_level(logging.WARNING):
         async with serving(tmp_path) as node:
             config = node.partition("orders").config

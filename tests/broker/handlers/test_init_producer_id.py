@@ -8,6 +8,7 @@ from minikafka.broker.controller.producer_ids import PRODUCER_IDS_PER_BLOCK
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode, as_after_kill, serving
 from .other_brokers import OTHER, register
 
@@ -36,9 +37,9 @@ async def test_no_id_is_returned_twice(node: ServedNode) -> None:
 
 
 async def test_concurrent_requests_share_a_block(node: ServedNode) -> None:
-    before = node.node._controller.end_offset
+    before = parts_of(node.node).controller.end_offset
     await ids_of(node, 50)
-    assert node.node._controller.end_offset == before + 1
+    assert parts_of(node.node).controller.end_offset == before + 1
 
 
 @pytest.mark.parametrize("end", ["clean stop", "kill"])

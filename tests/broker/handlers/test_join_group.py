@@ -12,6 +12,7 @@ from minikafka.protocol.consumer_protocol import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
@@ -77,7 +78,7 @@ async def test_a_member_that_disconnects_while_joining_is_removed(
     second.client.send(second.join_request(), 3)
     while await first.heartbeat() == ErrorCode.NONE:
         await asyncio.sleep(0)
-    found = node.node._server.context.groups.find(GROUP)
+    found = parts_of(node.node).server.context.groups.find(GROUP)
     (joining,) = [each for each in found.group.roster.members.values() if each.is_new]
     late_ms = joining.expires_ms
     second.client.abort()

@@ -28,6 +28,7 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..in_process import (
     LONG_WAIT_MS,
@@ -102,7 +103,7 @@ async def test_a_fenced_leader_has_no_address(node: ServedNode) -> None:
 async def test_a_partition_without_a_replica_here_has_another_leader(node: ServedNode) -> None:
     await node.create("orders")
     register(node)
-    image = node.node._controller.image
+    image = parts_of(node.node).controller.image
     record = PartitionCreated(
         topic_id=image.topics["orders"].topic_id,
         index=1,
@@ -165,10 +166,12 @@ async def test_a_producer_gets_its_response_after_replication(
     await led_with_another(node, [1, OTHER])
     client = await waiting_produce(node, is_short=is_short)
     partition = node.partition("orders")
-    epoch = node.node._controller.image.brokers[OTHER].epoch
+    epoch = parts_of(node.node).controller.image.brokers[OTHER].epoch
     end = partition.log.log_end_offset
-    assert not leading.follower_fetched(partition, OTHER, epoch, end, node.node._replicas.now_ms())
-    node.node._replicas._advance(partition)
+    assert not leading.follower_fetched(
+        partition, OTHER, epoch, end, parts_of(node.node).replicas.now_ms()
+    )
+    parts_of(node.node).replicas._advance(partition)
     answer = await client.receive(ProduceRequest, 10)
     (told,) = answer.responses[0].partition_responses
     assert (told.error_code, told.base_offset) == (ErrorCode.NONE, end - 1)
@@ -212,7 +215,7 @@ async def test_a_new_leader_does_not_return_an_uncertain_end_offset(node: Served
     assert await list_offset(node, 1_700_000_000_000) == (0, 0)
     change(node, "orders", isr=[1])
     partition = node.partition("orders")
-    node.node._replicas._advance(partition)
+    parts_of(node.node).replicas._advance(partition)
     await until(lambda: partition.high_watermark == 2)  # The second record may not be flushed yet.
     assert await list_offset(node, LATEST_TIMESTAMP) == (0, 2)
 

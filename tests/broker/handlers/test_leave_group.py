@@ -7,6 +7,7 @@ import pytest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest, LeaveGroupRequestMember
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
@@ -63,10 +64,10 @@ async def test_a_member_can_leave_and_disconnect_while_its_join_waits(node: Serv
     while await first.heartbeat() == ErrorCode.NONE:
         await asyncio.sleep(0)
     await second.client.close()
-    members = node.node._server.context.groups.find(GROUP).group.roster.members
+    members = parts_of(node.node).server.context.groups.find(GROUP).group.roster.members
 
     def has_left() -> bool:
-        node.node._server._sweep_connections()
+        parts_of(node.node).server._sweep_connections()
         return second.member_id not in members
 
     assert second.member_id in members

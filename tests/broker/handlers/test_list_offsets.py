@@ -16,6 +16,7 @@ from minikafka.protocol.compression import CompressionType
 from minikafka.protocol.crc32c import crc32c
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import Rebooted, ServedNode, as_after_kill, batch_of, serving
 
 LATEST, EARLIEST, MAX, EARLIEST_LOCAL, TIERED, PENDING_UPLOAD = -1, -2, -3, -4, -5, -6
@@ -112,7 +113,7 @@ async def test_the_maximum_timestamp_is_that_of_a_record(
 async def test_log_append_time_is_used_for_the_search(node: ServedNode) -> None:
     await node.create("orders", message_timestamp_type="LogAppendTime")
     await node.produce("orders", batch_of(b"a", b"b", timestamps=(1, 2)))
-    now_ms = node.node._clock.now_ms()
+    now_ms = parts_of(node.node).clock.now_ms()
     assert await found(node, 1) == (0, now_ms)
     assert await found(node, now_ms + 1) == (-1, -1)
 

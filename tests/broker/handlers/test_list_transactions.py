@@ -7,6 +7,7 @@ import pytest
 from minikafka.protocol.api.list_transactions import ListTransactionsRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 from ..transaction.raw_producer import RawProducer
 
@@ -36,7 +37,7 @@ async def test_filters_select_transactional_ids(
     for producer in producers.values():
         await producer.initialize()
     await producers["open"].add("orders", 0)
-    node.node._clock.now += 5000
+    parts_of(node.node).clock.now += 5000
 
     async def listed(**filters: Any) -> set[str]:
         answer = await node.call(ListTransactionsRequest(**filters))

@@ -13,6 +13,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..in_process import ServedNode, batch_of, serving
 from .following import follow
@@ -72,7 +73,7 @@ async def test_one_request_creates_a_limited_number_of_topics(
 async def test_a_client_can_forbid_the_creation_of_topics(node: ServedNode) -> None:
     topic = (await node.call(asking("orders", allow_auto_topic_creation=False), 4)).topics[0]
     assert topic.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    assert node.node._controller.image.topics == {}
+    assert parts_of(node.node).controller.image.topics == {}
 
 
 async def test_auto_create_topics_enable_can_forbid_creation(tmp_path: Path) -> None:
@@ -92,7 +93,7 @@ async def test_an_invalid_name_is_refused(node: ServedNode, name: str) -> None:
     topic = (await node.call(asking(name), 9)).topics[0]
     assert topic.error_code == ErrorCode.INVALID_TOPIC_EXCEPTION
     assert topic.name == name
-    assert node.node._controller.image.topics == {}
+    assert parts_of(node.node).controller.image.topics == {}
 
 
 async def test_a_topic_can_have_the_longest_name(node: ServedNode) -> None:
@@ -185,7 +186,7 @@ async def test_known_and_unknown_topics_are_answered_in_the_order_asked(node: Se
 
 async def test_a_repeated_topic_is_created_and_returned_once(node: ServedNode) -> None:
     assert await names_of(node, asking("orders", "orders"), 9) == ["orders"]
-    assert len(node.node._controller.image.topics) == 1
+    assert len(parts_of(node.node).controller.image.topics) == 1
 
 
 async def test_concurrent_requests_create_one_topic(node: ServedNode) -> None:
@@ -217,10 +218,10 @@ async def test_a_request_with_too_many_topics_is_refused(
 async def test_creation_stops_when_the_client_disconnects(node: ServedNode) -> None:
     client = await node.connect()
     client.send(asking(*(f"t{number}" for number in range(MAX_CREATED))), 12)
-    image = node.node._controller.image
+    image = parts_of(node.node).controller.image
     await until(lambda: image.topics)
     client.abort()
-    await until(lambda: not node.node._server.scheduler._tasks)
+    await until(lambda: not parts_of(node.node).server.scheduler._tasks)
     assert len(image.topics) < MAX_CREATED
 
 
@@ -239,14 +240,14 @@ async def test_unfenced_brokers_are_returned_with_their_addresses(node: ServedNo
 async def test_another_broker_is_named_while_the_controller_is_away(
     node: ServedNode,
 ) -> None:
-    image = node.node._controller.image
+    image = parts_of(node.node).controller.image
     register(node, OTHER, state="fenced")
     image.apply(ControllerElected(controller_id=OTHER))
     assert (await node.call(MetadataRequest(topics=[]), 9)).controller_id == 1
     register(node, OTHER)
     assert (await node.call(MetadataRequest(topics=[]), 9)).controller_id == OTHER
     # The other broker has just lost contact with the controller.
-    node.node._controller.quorum._raft.state = State.UNATTACHED
+    parts_of(node.node).controller.quorum._raft.state = State.UNATTACHED
     assert (await node.call(MetadataRequest(topics=[]), 9)).controller_id == 1
 
 
@@ -286,5 +287,5 @@ async def test_a_topic_is_created_by_the_active_controller(
     async with serving(tmp_path / "leader") as leader:
         link = follow(node, leader)
         await node.call(asking("orders"), 12)
-        assert list(leader.node._controller.image.topics) == ["orders"]
-        assert link.awaited == [leader.node._controller.committed_offset]
+        assert list(parts_of(leader.node).controller.image.topics) == ["orders"]
+        assert link.awaited == [parts_of(leader.node).controller.committed_offset]

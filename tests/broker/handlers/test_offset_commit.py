@@ -8,6 +8,7 @@ import pytest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
+from ...parts import parts_of
 from ..in_process import ServedNode, as_after_kill, serving
 from .group_member import GROUP, RawMember, committed
 
@@ -51,7 +52,7 @@ async def test_the_empty_group_id_is_for_commits_without_members(node: ServedNod
     request.group_id = ""
     (topic,) = (await node.call(request, 9)).topics
     assert topic.partitions[0].error_code == ErrorCode.NONE
-    assert node.node._server.context.groups.find("").offsets.find("orders", 0).offset == 5
+    assert parts_of(node.node).server.context.groups.find("").offsets.find("orders", 0).offset == 5
 
 
 async def test_an_empty_commit_creates_no_group(node: ServedNode) -> None:
@@ -60,7 +61,7 @@ async def test_an_empty_commit_creates_no_group(node: ServedNode) -> None:
     request = outsider.commit_request(5)
     request.topics[0].partitions = []
     assert (await node.call(request, 9)).topics == []
-    assert node.node._server.context.groups.find(GROUP) is None
+    assert parts_of(node.node).server.context.groups.find(GROUP) is None
 
 
 async def test_an_unknown_generation_is_refused(node: ServedNode) -> None:

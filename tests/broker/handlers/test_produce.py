@@ -18,6 +18,7 @@ from minikafka.protocol.crc32c import crc32c
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, crc_matches, iterate_batches, read_header
 
+from ...parts import parts_of
 from ..in_process import (
     ServedNode,
     SetClock,
@@ -86,7 +87,7 @@ async def test_acks_other_than_minus_1_0_1_are_refused(node: ServedNode, acks: i
 async def test_an_unknown_topic_is_refused_and_not_created(node: ServedNode) -> None:
     answer = await node.produce("orders", batch_of())
     assert answer.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    assert node.node._controller.image.topics == {}
+    assert parts_of(node.node).controller.image.topics == {}
 
 
 @pytest.mark.parametrize("index", [1, -1, 2**31 - 1])
@@ -406,11 +407,11 @@ async def test_a_producer_expires_after_a_day_but_not_when_the_clock_jumps(
     node: ServedNode,
 ) -> None:
     await node.create("orders")
-    clock: Any = node.node._clock
+    clock: Any = parts_of(node.node).clock
     offsets: list[int] = []
     for elapsed_s in (0, 0, 2 * DAY_S):
         clock.elapsed_s += elapsed_s
-        await node.node._checkpointer.checkpoint()
+        await parts_of(node.node).checkpointer.checkpoint()
         offsets.append((await node.produce("orders", batch_of(producer=(7, 0, 0)))).base_offset)
         clock.now += 2 * DAY_S * 1000
     assert offsets == [0, 0, 1]

@@ -10,6 +10,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS
 from ..in_process import RawClient, ServedNode, SetClock, batch_of, produce_request, serving
 
@@ -35,7 +36,7 @@ async def answers_to(
     async with serving(data_dir, clock=SetClock()) as node:
         await node.create("orders", **options)
         client = await node.connect()
-        topic_id = node.node._controller.image.topics["orders"].topic_id
+        topic_id = parts_of(node.node).controller.image.topics["orders"].topic_id
         answers: list[bytes] = []
         for batch in BATCHES:
             request = produce_request("orders", batch, acks=acks, topic_id=topic_id)
@@ -184,6 +185,6 @@ async def produced(client: RawClient, topic: str, value: bytes) -> int:
 
 def shortcuts_of(node: ServedNode) -> Shortcuts:
     """Return the shortcuts of the only connection that has any."""
-    found = [each._shortcuts for each in node.node._server._connections]
+    found = [each._shortcuts for each in parts_of(node.node).server._connections]
     (shortcuts,) = [each for each in found if each is not None]
     return shortcuts

@@ -16,6 +16,7 @@ from minikafka.protocol.api.produce import ProduceRequest, ProduceResponsePartit
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import RawClient, ServedNode, batch_of, produce_request, serving
 
@@ -98,7 +99,7 @@ async def end(node: ServedNode, epoch: int, version: int = 2) -> None:
     """Commit the transaction."""
     results: list[Results] = []
     marker = TransactionEnd(ProducerEpoch(PRODUCER_ID, epoch), Marker(True, 0), version)
-    append_markers(marker, [("orders", 0)], node.node._replicas, 0, results.append)
+    append_markers(marker, [("orders", 0)], parts_of(node.node).replicas, 0, results.append)
     await until(lambda: results)
     assert results == [{("orders", 0): ErrorCode.NONE}]
 

@@ -25,6 +25,7 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from .. import permission_table as table
 from ..clusters import Cluster
@@ -54,11 +55,11 @@ async def node(tmp_path):
 
 
 def persister_of(node: ServedNode) -> Persister:
-    return Persister(node.node._coordinators.parts)
+    return Persister(parts_of(node.node).coordinators.parts)
 
 
 def stored_states(node: ServedNode) -> list[SharePartitionKey]:
-    (shard,) = node.node._coordinators.find(SHARE_STATE_TOPIC)._shards.values()
+    (shard,) = parts_of(node.node).coordinators.find(SHARE_STATE_TOPIC)._shards.values()
     assert shard.is_loaded
     return list(shard.states)
 
@@ -182,7 +183,7 @@ async def test_offsets_are_altered_and_deleted_only_without_members(node: Served
         assert (await refused).error_code == ErrorCode.NON_EMPTY_GROUP
     assert await delete_group(node) == ErrorCode.NON_EMPTY_GROUP
     await member.leave()
-    node.node._coordinators.find(OFFSETS_TOPIC).expire()
+    parts_of(node.node).coordinators.find(OFFSETS_TOPIC).expire()
 
     answer = await alter_offsets(node, jobs={0: 1, 1: -2, 2: 0}, missing={0: 0})
     errors = [each.error_code for topic in answer.responses for each in topic.partitions]
@@ -246,7 +247,7 @@ async def test_the_next_coordinator_completes_a_deletion(node: ServedNode, tmp_p
         answer = await ShareMember(node).heartbeat("jobs")
         assert answer.error_code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         killed = as_after_kill(tmp_path / "node")
-        node.node._coordinators.resign_partition(OFFSETS_TOPIC, 0)
+        parts_of(node.node).coordinators.resign_partition(OFFSETS_TOPIC, 0)
         assert await deletion == ErrorCode.NOT_COORDINATOR
     async with serving(killed) as restarted:
         await ShareMember(restarted).join("jobs")
@@ -306,7 +307,7 @@ async def test_a_state_that_a_new_share_coordinator_lacks_is_initialized_again(
         is_lost.set()
         return error
 
-    controller, is_lost = node.node._controller, asyncio.Event()
+    controller, is_lost = parts_of(node.node).controller, asyncio.Event()
     key = SharePartitionKey(GROUP, await node.create("jobs"), 0)
     member = await ShareMember(node).join("jobs")
     if is_checking:
@@ -332,7 +333,7 @@ async def test_the_coordinators_and_the_leader_may_be_on_other_nodes(tmp_path) -
         node = served[found.node_id]
         await (await ShareMember(node).join("jobs", count=6)).leave()
         for each in served.values():
-            await until(lambda each=each: "jobs" in each.node._controller.image.topics)
+            await until(lambda each=each: "jobs" in parts_of(each.node).controller.image.topics)
             for index in range(6):  # Only the leader accepts the batch.
                 await each.produce("jobs", batch_of(b"1", b"2", b"3"), index=index)
         await alter_offsets(node, jobs=dict.fromkeys(range(6), 1))

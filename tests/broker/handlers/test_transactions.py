@@ -20,6 +20,7 @@ from minikafka.protocol.api.list_offsets import (
 )
 from minikafka.protocol.records import iterate, iterate_batches, read_header
 
+from ...parts import parts_of
 from ..in_process import LONG_WAIT_MS, ServedNode, as_after_kill, batch_of, fetch_request, serving
 from ..transactions import EXPECTED, TOPIC, install, marker_batch, stage, transactional_batch
 
@@ -100,7 +101,7 @@ async def test_a_response_ends_after_many_aborted_transactions(
             stage(partition, transactional_batch(2 * number, number))
             stage(partition, marker_batch(2 * number + 1, number, commit=number % 4 == 3))
         partition.write()
-        await node.node._replicas.flush(partition)
+        await parts_of(node.node).replicas.flush(partition)
     request = fetch_request(TOPIC, 0, isolation_level=READ_COMMITTED, max_wait_ms=LONG_WAIT_MS)
     (topic,) = request.topics
     topic.partitions.append(replace(topic.partitions[0], partition=1))
@@ -176,7 +177,7 @@ async def test_a_killed_node_finds_its_transactions_again(tmp_path: Path) -> Non
 
 def end_transaction(node: ServedNode, producer_id: int, *, commit: bool) -> None:
     """Write a marker, like a transaction coordinator."""
-    partition, replicas = node.partition(TOPIC), node.node._replicas
+    partition, replicas = node.partition(TOPIC), parts_of(node.node).replicas
     offset, epoch = partition.log.log_end_offset, partition.leader_epoch
     stage(partition, marker_batch(offset, producer_id, commit=commit, leader_epoch=epoch))
     replicas._write(partition)

@@ -22,6 +22,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 from minikafka.protocol.primitives import ZERO_UUID
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import ServedNode
 from ..transaction.raw_producer import RawProducer
@@ -119,13 +120,15 @@ async def test_a_transaction_can_begin_before_the_last_one_has_its_marker(
     assert await commit(producer, 7) == ErrorCode.NONE
     waiting: list[Callable[[Results], None]] = []
     monkeypatch.setattr(Participation, "ensure", lambda *question: waiting.append(question[-1]))
-    server = node.node._server
+    server = parts_of(node.node).server
     producer.epoch += 1
     answer = asyncio.create_task(commit(producer, 8))
     await until(lambda: waiting)
     name = server.context.groups.log_of(GROUP).log_name
     last = TransactionEnd(ProducerEpoch(producer.producer_id, producer.epoch), Marker(True, 0), 2)
-    append_markers(last, [name], node.node._replicas, 0, waiting[0])  # Then the answer: NONE.
+    append_markers(
+        last, [name], parts_of(node.node).replicas, 0, waiting[0]
+    )  # Then the answer: NONE.
     assert await answer == ErrorCode.NONE
 
 

@@ -27,6 +27,7 @@ from minikafka.protocol.control import ReadEvents
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.scram import credential_of, salt_password
 
+from ...parts import parts_of
 from ..clusters import Cluster
 from ..in_process import ServedNode, serving
 from ..network.peer import Peer
@@ -84,7 +85,7 @@ CHECKED_CODES = {
 async def test_each_user_is_checked_and_only_a_valid_one_raises_the_format(
     node: ServedNode,
 ) -> None:
-    image = node.node._controller.image
+    image = parts_of(node.node).controller.image
     await node.call(altering(upsertion("")))
     assert image.format == 1
     answer = await node.call(CHECKED)
@@ -102,7 +103,7 @@ async def test_unknown_is_refused_in_acls_and_filters(tmp_path: Path) -> None:
             filters = [DeleteAclsRequestFilter(**EVERY_ACL | {name: 0})]
             (deleted,) = (await node.call(DeleteAclsRequest(filters=filters))).filter_results
             assert described.error_code == deleted.error_code == ErrorCode.INVALID_REQUEST
-        assert [*node.node._controller.image.acls] == [READ]
+        assert [*parts_of(node.node).controller.image.acls] == [READ]
 
 
 async def test_a_request_changes_a_limited_number_of_acls(tmp_path: Path, monkeypatch) -> None:
@@ -115,7 +116,7 @@ async def test_a_request_changes_a_limited_number_of_acls(tmp_path: Path, monkey
         await node.call(creating(*three))
         deleted = await node.call(DeleteAclsRequest(filters=[DeleteAclsRequestFilter(**EVERY_ACL)]))
         assert deleted.filter_results[0].error_code == ErrorCode.INVALID_REQUEST
-        assert sorted(node.node._controller.image.acls) == three
+        assert sorted(parts_of(node.node).controller.image.acls) == three
 
 
 async def test_any_broker_changes_users_and_acls_and_then_knows_them(tmp_path: Path) -> None:
@@ -145,7 +146,7 @@ async def test_credentials_and_acls_stay_in_private_files(
         serving(data_dir, **WITH_ACLS) as node,
         AdminClient(bootstrap_servers=format_address(*node.address)) as admin,
     ):
-        controller, records = node.node._controller, []
+        controller, records = parts_of(node.node).controller, []
         controller.listeners.append(lambda record, _: records.append(record))
         await admin.set_user("alice", "pässword", mechanisms=["SCRAM-SHA-512"])
         await admin.create_acls([READ])

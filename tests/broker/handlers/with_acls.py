@@ -13,6 +13,7 @@ from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.create_acls import CreateAclsRequest, CreateAclsRequestCreation
 from minikafka.protocol.api.delete_acls import DeleteAclsRequest, DeleteAclsRequestFilter
 
+from ...parts import parts_of
 from ..in_process import RawClient, ServedNode, serving
 
 WITH_ACLS = {"authorizer_class_name": STANDARD_AUTHORIZER, "super_users": "User:ANONYMOUS"}
@@ -41,7 +42,7 @@ async def log_in(client: RawClient, node: Node, principal: str, *, is_node: bool
             exchange.session.principal, exchange.session.is_node = principal, is_node
         return False
 
-    hooks = node._server.dispatcher.before
+    hooks = parts_of(node).server.dispatcher.before
     hooks.append(authenticate)
     await client.call(
         ApiVersionsRequest(client_software_name="login", client_software_version="1"), 3

@@ -13,6 +13,7 @@ from minikafka.protocol.api.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
 )
 
+from ...parts import parts_of
 from ..clusters import Cluster
 
 STATIC = BrokerConfig(node_id=1, log_segment_bytes=1000)
@@ -121,5 +122,5 @@ async def test_a_node_applies_the_options_that_changed_while_it_was_away(tmp_pat
     await nodes.start(away)
     await nodes.start(4, join=nodes.control(here))
     for node_id in (away, 4):
-        assert nodes.nodes[node_id]._live.config.log_retention_ms == -1
+        assert parts_of(nodes.nodes[node_id]).live.config.log_retention_ms == -1
     await nodes.stop()

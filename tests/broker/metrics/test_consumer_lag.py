@@ -10,6 +10,7 @@ from minikafka.broker.replica import deleting
 from minikafka.protocol.records import iterate, read_header
 from minikafka.protocol.rewrite import rewrite
 
+from ...parts import parts_of
 from ...waiting import until
 from ..clusters import Cluster
 from ..in_process import ServedNode, SetClock, batch_of, serving
@@ -77,7 +78,7 @@ async def test_a_group_behind_deleted_records_continues_at_the_log_start(tmp_pat
             await node.produce("orders", batch_of(timestamps=(clock.now - age_s * 1000,)))
         await commit(node, "kitchen", "orders", 0)
         assert (await samples_of(node.node)).value(SECONDS, **labels) == 40
-        partition = node.node._replicas.partitions["orders", 0]
+        partition = parts_of(node.node).replicas.partitions["orders", 0]
         deleting.delete_records(partition, 1)
         assert (await samples_of(node.node)).value(SECONDS, **labels) == 30
 

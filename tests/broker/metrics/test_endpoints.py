@@ -12,6 +12,7 @@ from minikafka.broker.node.node import Node, NodeError
 from minikafka.testing.ports import ReservedPorts
 
 from ...agreement import Cluster
+from ...parts import parts_of
 from ...waiting import DEADLINE_S
 from ..in_process import busy_port, serving
 from .pages import Samples, get
@@ -30,7 +31,7 @@ async def test_a_running_node_is_alive_and_ready(tmp_path):
 
 async def test_a_fenced_node_is_alive_but_not_ready(tmp_path):
     async with serving(tmp_path / "node", metrics="127.0.0.1:0") as node:
-        node.node._replicas.suspend(is_suspended=True)
+        parts_of(node.node).replicas.suspend(is_suspended=True)
         status, text = await get(node.node.metrics_address, "/health/ready")
         assert (status, "fenced" in text) == (503, True)
         assert (await get(node.node.metrics_address, "/health/live"))[0] == 200

@@ -8,6 +8,7 @@ from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.protocol.control import ANSWERS, NODE_ANSWERS, DescribeSegments, Segments
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode, payload_size
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_S
 from ..in_process import Connection, ServedNode
 
@@ -25,7 +26,7 @@ class Peer(Connection):
     async def connect(served: ServedNode) -> "Peer":
         """Connect, with the cluster id of the node."""
         streams = await asyncio.open_connection(*served.node.control_address)
-        return Peer(*streams, served.node._controller.image.cluster_id)
+        return Peer(*streams, parts_of(served.node).controller.image.cluster_id)
 
     def send(self, message: Any) -> None:
         """Send a request."""
@@ -54,4 +55,4 @@ class Peer(Connection):
 async def happen(node: ServedNode, count: int, size_bytes: int = 0) -> None:
     """Write `count` events to the metadata log with one command, each of at least this size."""
     reserved = ProducerIdsReserved(broker_id=1, next_producer_id=5, note="x" * size_bytes)
-    await node.node._controller.submit(lambda image: CommandResult([reserved] * count))
+    await parts_of(node.node).controller.submit(lambda image: CommandResult([reserved] * count))

@@ -38,6 +38,7 @@ from minikafka.protocol.control import (
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 
+from ...parts import parts_of
 from ...waiting import until
 from ..controller.quorum_cluster import cluster
 from ..in_process import ServedNode, serving
@@ -77,7 +78,7 @@ async def challenged(node: ServedNode) -> tuple[Peer, Handshake]:
 
 @pytest.mark.parametrize("question", WRITING, ids=lambda each: type(each).__name__)
 async def test_only_requests_of_nodes_need_a_proof(guarded: ServedNode, question: Any) -> None:
-    end_offset = guarded.node._controller.end_offset
+    end_offset = parts_of(guarded.node).controller.end_offset
     peer = await Peer.connect(guarded)
     for _ in range(2):
         answer = await peer.ask(question)
@@ -88,7 +89,7 @@ async def test_only_requests_of_nodes_need_a_proof(guarded: ServedNode, question
         assert isinstance(
             await peer.ask(Hello(NONCE)), Challenge
         )  # A challenge alone does not give access.
-    assert guarded.node._controller.end_offset == end_offset
+    assert parts_of(guarded.node).controller.end_offset == end_offset
     peer.abort()
 
 
@@ -233,7 +234,7 @@ def test_the_secret_is_not_printed() -> None:
 async def test_a_standalone_node_refuses_the_requests_of_nodes(
     node: ServedNode, peer: Peer
 ) -> None:
-    end_offset = node.node._controller.end_offset
+    end_offset = parts_of(node.node).controller.end_offset
     for question in WRITING[1:]:
         answer = await peer.ask(question)
         assert isinstance(answer, Refused)
@@ -241,4 +242,4 @@ async def test_a_standalone_node_refuses_the_requests_of_nodes(
             answer.message
             == "node 1 runs standalone and does not accept other nodes; restart it with --voters"
         )
-    assert node.node._controller.end_offset == end_offset
+    assert parts_of(node.node).controller.end_offset == end_offset

@@ -52,6 +52,7 @@ from minikafka.protocol.schema import schema_of
 from minikafka.transport.framing import SHARED_BUFFER_BYTES
 
 from ... import effort
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import (
     LONG_WAIT_MS,
@@ -145,7 +146,7 @@ def lines_of(caplog: pytest.LogCaptureFixture) -> list[str]:
 
 def connection_of(node: ServedNode, client: RawClient) -> Connection:
     """Return the broker's side of the connection."""
-    return next(one for one in node.node._server._connections if one.name == client.name)
+    return next(one for one in parts_of(node.node).server._connections if one.name == client.name)
 
 
 @pytest_asyncio.fixture
@@ -441,10 +442,11 @@ async def test_a_large_request_waits_for_memory(tmp_path: Path) -> None:
             client.send_bytes(frame[:300_000])
             await until(
                 lambda: any(
-                    each._receiver.has_started_frame for each in node.node._server._connections
+                    each._receiver.has_started_frame
+                    for each in parts_of(node.node).server._connections
                 )
             )
-        buffers = node.node._server.buffers
+        buffers = parts_of(node.node).server.buffers
         connections = [connection_of(node, client) for client in clients]
         await until(lambda: sum(each._receiver.is_stalled for each in connections) == 2)
         assert buffers.taken_bytes == 1 << 20
@@ -461,7 +463,7 @@ async def test_a_large_request_waits_for_memory(tmp_path: Path) -> None:
 async def test_a_closed_connection_releases_its_buffer(node: ServedNode) -> None:
     client = await node.connect()
     client.send_bytes((1 << 20).to_bytes(4, "big") + bytes(100_000))
-    buffers = node.node._server.buffers
+    buffers = parts_of(node.node).server.buffers
     await until(lambda: buffers.taken_bytes)
     client.abort()
     await until(lambda: not buffers.taken_bytes)
@@ -509,7 +511,7 @@ def test_an_idle_connection_is_closed(tmp_path: Path, caplog: pytest.LogCaptureF
             waiting, silent = await node.connect(), await node.connect()
             await silent.call(PING)
             waiting.send(fetch_request("orders", 0, max_wait_ms=3_600_000), 12)
-            await until(lambda: len(node.node._replicas._purgatory))
+            await until(lambda: len(parts_of(node.node).replicas._purgatory))
             loop.advance(66)
             assert await silent.closed_by_peer() == b""
             await (await node.connect()).call(produce_request("orders", batch_of()), 9)
@@ -552,7 +554,7 @@ async def test_an_exception_does_not_delay_other_connections(
         is_faulty = route is not None and api_key == schema_of(MetadataRequest).key
         return replace(route, **{step: raise_fault}) if route and is_faulty else route
 
-    with patch.object(node.node._server.dispatcher, "find_route", find_faulty_route):
+    with patch.object(parts_of(node.node).server.dispatcher, "find_route", find_faulty_route):
         client.send(produce_request("orders", batch_of(b"before")), 9)
         client.send(MetadataRequest(topics=[]))
         client.send(PING)
@@ -569,7 +571,7 @@ def test_a_request_does_not_time_out_while_the_broker_does_not_read(tmp_path: Pa
             holder, waiting = await node.connect(), await node.connect()
             head = (700_000).to_bytes(4, "big") + bytes(200_000)
             holder.send_bytes(head)
-            await until(lambda: node.node._server.buffers.taken_bytes)
+            await until(lambda: parts_of(node.node).server.buffers.taken_bytes)
             waiting.send_bytes(head)
             connection = connection_of(node, waiting)
             await until(lambda: connection._receiver.is_stalled)
@@ -600,7 +602,9 @@ def test_a_client_that_does_not_read_responses_is_idle(tmp_path: Path) -> None:
                 await slow.receive_frame()
                 loop.advance(5)
                 await node.call(PING)
-            assert len(node.node._server._connections) == 2  # `slow`, and the one of `node.call`
+            assert (
+                len(parts_of(node.node).server._connections) == 2
+            )  # `slow`, and the one of `node.call`
             await slow.call(PING)
 
     run_stepped(test)
@@ -617,7 +621,7 @@ def test_requests_behind_a_waiting_one_time_out(
             ahead.send_bytes(frame * 2)
             patient.send_bytes(frame)
             await until(lambda: connection_of(node, ahead)._receiver.has_held_frames)
-            await until(lambda: len(node.node._replicas._purgatory) == 2)
+            await until(lambda: len(parts_of(node.node).replicas._purgatory) == 2)
             loop.advance(HELD_TIMEOUT_S + 2)
             assert await ahead.closed_by_peer() == b""
             (line,) = lines_of(caplog)
@@ -643,8 +647,8 @@ def test_a_disconnected_client_is_detected_behind_a_waiting_request(tmp_path: Pa
             await gone.close()
             reset.abort()
             await sweep(loop, node, 5)
-            assert not node.node._replicas._purgatory
-            assert len(node.node._server._connections) == 1  # the one of `node.call`
+            assert not parts_of(node.node).replicas._purgatory
+            assert len(parts_of(node.node).server._connections) == 1  # the one of `node.call`
 
     run_stepped(test)
 

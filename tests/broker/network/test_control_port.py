@@ -30,6 +30,7 @@ from minikafka.protocol.control import (
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import ServedNode, SteppedLoop, batch_of, busy_port, run_stepped, serving
 from .peer import Peer, happen
@@ -127,9 +128,9 @@ async def test_a_peer_may_disconnect_within_a_frame(
     node: ServedNode, peer: Peer, caplog: pytest.LogCaptureFixture
 ) -> None:
     peer.send_bytes(SIZE.pack(100) + b"half")
-    await until(lambda: node.node._control._connections)
+    await until(lambda: parts_of(node.node).control._connections)
     await peer.close()
-    await until(lambda: not node.node._control._connections)
+    await until(lambda: not parts_of(node.node).control._connections)
     assert [each for each in caplog.records if each.levelname != "DEBUG"] == []
 
 
@@ -147,7 +148,7 @@ def test_an_idle_connection_is_closed(
             peer = await Peer.connect(node)
             assert isinstance(await peer.ask(ReadEvents()), Events)
             peer.send_bytes(sent)
-            (connection,) = node.node._control._connections
+            (connection,) = parts_of(node.node).control._connections
             await node.connect()  # By now the peer's bytes have arrived.
             loop.advance(timeout_s - 2)
             await node.connect()
@@ -186,7 +187,7 @@ def test_a_peer_that_does_not_read_responses_is_disconnected(
                 peer.send(ReadEvents())
             await until(lambda: writers and writers[0].transport.get_write_buffer_size())
             loop.advance(ANSWER_TIMEOUT_S + 1)
-            await until(lambda: not node.node._control._connections)
+            await until(lambda: not parts_of(node.node).control._connections)
             peer.abort()
 
     run_stepped(test)
@@ -209,7 +210,7 @@ async def test_above_the_limit_the_oldest_client_connection_is_closed(
     assert isinstance(await second.ask(ReadEvents()), Events)
     await second.close()
     await third.close()
-    await until(lambda: not node.node._control._connections)
+    await until(lambda: not parts_of(node.node).control._connections)
 
 
 async def test_connections_of_nodes_are_not_closed_for_new_ones(

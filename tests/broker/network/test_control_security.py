@@ -39,6 +39,7 @@ from minikafka.transport.errors import WrongCredentials
 from minikafka.transport.login import Login
 
 from ...certificates import HOST, authority_pem, identity
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..security.secured import MECHANISMS, PASSWORD, USER, SecuredNode, client_context, secured
 from .test_cluster_secret import NONCE, SECRET, WRITING
@@ -85,7 +86,7 @@ async def control(node: SecuredNode, connector: Connector) -> AsyncIterator[Cont
 
 
 async def ask(node: SecuredNode, connection: ControlConnection, request: Any) -> Any:
-    cluster_id = node.node._controller.cluster_id
+    cluster_id = parts_of(node.node).controller.cluster_id
     return (await connection.exchange(request, cluster_id, {**ANSWERS, **RESPONSES}))[1]
 
 
@@ -149,7 +150,7 @@ async def test_a_proof_that_is_not_bound_to_the_connection_is_refused(tmp_path):
         control(node, Connector(client_context())) as connection,
     ):
         challenge = await ask(node, connection, Hello(NONCE))
-        cluster_id = node.node._controller.cluster_id
+        cluster_id = parts_of(node.node).controller.cluster_id
         unbound = Handshake(NONCE, challenge.nonce, cluster_id, cluster_id)
         proof = Proof(ClusterSecret(SECRET).prove(CLIENT_ROLE, unbound))
         assert (await ask(node, connection, proof)).error == DENIED
@@ -170,10 +171,12 @@ async def test_a_certificate_makes_a_node_only_while_it_has_cluster_action(tmp_p
         assert not await is_node(node, Connector(client_context()))
         await admin.create_acls([Acl(*acl, "kafka-cluster")])
         assert (await ask(node, connection, WhoVotes())).node_id == 1
-        node.node._control_security.has_metadata = False  # As during a start, with old ACLs.
+        parts_of(
+            node.node
+        ).control_security.has_metadata = False  # As during a start, with old ACLs.
         assert not await is_node(node, peer)
         assert await errors(node, peer, OF_CLUSTER) == {"BROKER_NOT_AVAILABLE"}
-        node.node._control_security.has_metadata = True
+        parts_of(node.node).control_security.has_metadata = True
         await admin.delete_acls([AclFilter()])
         assert (await ask(node, connection, WhoVotes())).error == DENIED
 
@@ -268,7 +271,7 @@ async def test_a_session_ends_with_its_lifetime(tmp_path, monkeypatch):
     options = listeners("SASL_SSL") | {"connections.max.reauth.ms": "20"}
     async with secured(tmp_path, options) as node, control(node, sasl_ssl()) as connection:
         await until(lambda: connection.is_closed)
-        assert not node.node._control._connections
+        assert not parts_of(node.node).control._connections
 
 
 async def test_strangers_make_room_before_authenticated_clients(tmp_path, monkeypatch):

@@ -10,6 +10,7 @@ from minikafka.broker.log.files import CorruptLog, StorageError
 from minikafka.broker.network.control_port import describe_segments
 from minikafka.protocol.control import DescribeSegments, Refused
 
+from ...parts import parts_of
 from ..in_process import ServedNode, batch_of, serving
 from .peer import Peer
 
@@ -137,7 +138,7 @@ async def test_an_unreadable_file_returns_an_error(
     for segment in node.partition("orders").log.segments[:-1]:
         segment.rest()
         segment._size_bytes = None
-    monkeypatch.setattr(node.node._files, "file_size", fail)
+    monkeypatch.setattr(parts_of(node.node).files, "file_size", fail)
     answer = await peer.ask(DescribeSegments("orders", 0))
     assert isinstance(answer, Refused)
     assert answer.error == name
@@ -147,7 +148,7 @@ async def test_a_topic_deleted_during_the_request_returns_an_error(
     node: ServedNode,
 ) -> None:
     await fill(node)
-    partition, context = node.partition("orders"), node.node._control._context
+    partition, context = node.partition("orders"), parts_of(node.node).control._context
     describing = asyncio.ensure_future(describe_segments(DescribeSegments("orders", 0), context))
     await asyncio.sleep(0)
     partition.is_removed = True

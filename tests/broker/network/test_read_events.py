@@ -7,6 +7,7 @@ from minikafka.broker.metadata.image import Image
 from minikafka.broker.metadata.records import decode
 from minikafka.protocol.control import MAX_ELEMENTS, MAX_EVENT_BYTES, Events, ReadEvents, Refused
 
+from ...parts import parts_of
 from ..in_process import ServedNode
 from .peer import Peer, happen
 
@@ -23,7 +24,7 @@ async def test_the_events_reproduce_the_metadata_of_the_node(node: ServedNode, p
     image = Image()
     for event in answer.events:
         image.apply(decode(msgpack.packb(event.record)))
-    assert image == node.node._controller.image
+    assert image == parts_of(node.node).controller.image
 
 
 async def test_reading_can_be_continued(node: ServedNode, peer: Peer) -> None:

@@ -15,6 +15,7 @@ from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.fetch import FetchRequest
 from minikafka.protocol.api.produce import ProduceRequest
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import (
     LONG_WAIT_MS,
@@ -44,7 +45,7 @@ async def test_a_connection_above_the_limit_is_refused(
         assert third.name in line
         await first.call(PING)
         await second.close()
-        await until(lambda: len(node.node._server._connections) == 1)
+        await until(lambda: len(parts_of(node.node).server._connections) == 1)
         await (await node.connect()).call(PING)
 
 
@@ -54,7 +55,7 @@ async def test_an_append_completes_a_fetch_on_another_connection(tmp_path: Path)
         readers = [await node.connect() for _ in range(5)]
         for reader in readers:
             reader.send(fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS), 12)
-        await until(lambda: len(node.node._replicas._purgatory) == 5)
+        await until(lambda: len(parts_of(node.node).replicas._purgatory) == 5)
         await node.produce("orders", batch_of(b"news"))
         for reader in readers:
             answer = await reader.receive(FetchRequest, 12)
@@ -66,7 +67,7 @@ async def test_a_clean_shutdown_completes_waiting_requests(tmp_path: Path) -> No
         await node.create("orders")
         reader, writer = await node.connect(), await node.connect()
         reader.send(fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS, min_bytes=1 << 20), 12)
-        await until(lambda: len(node.node._replicas._purgatory) == 1)
+        await until(lambda: len(parts_of(node.node).replicas._purgatory) == 1)
         writer.send(produce_request("orders", batch_of()), 9)
         await until(lambda: node.partition("orders").log.log_end_offset == 1)
         stopping = asyncio.ensure_future(node.stop())
@@ -92,7 +93,7 @@ async def test_closed_connections_leave_no_state(tmp_path: Path) -> None:
             client.send(PING)
         for client in clients:
             client.abort()
-        server = node.node._server
+        server = parts_of(node.node).server
         await until(lambda: not server._connections)
         assert server.buffers.taken_bytes == 0
         assert not server.scheduler._ready
@@ -121,16 +122,16 @@ async def test_above_the_memory_limit_the_largest_connection_is_closed(
             client.send_bytes(client.frame(fetch_request("gone", 0, max_wait_ms=0), 12) * count)
         with patch.object(server_module, "MAX_MEMORY_BYTES", 20_000):
             big = greedy.frame(fetch_request("x" * 200, 0, max_wait_ms=0), 12)
-            while node.node._server._memory_bytes <= 20_000 and not lines_of(caplog):
+            while parts_of(node.node).server._memory_bytes <= 20_000 and not lines_of(caplog):
                 greedy.send_bytes(big * 100)
                 await asyncio.sleep(0)
-        await until(lambda: len(node.node._server._connections) == 1)
+        await until(lambda: len(parts_of(node.node).server._connections) == 1)
         (line,) = lines_of(caplog)
         assert greedy.name in line
         modest.resume_reading()
         for _ in range(10):
             await modest.receive_frame()
-        assert node.node._server._memory_bytes == 0
+        assert parts_of(node.node).server._memory_bytes == 0
 
 
 async def test_sockets_do_not_use_all_file_descriptors(
@@ -139,7 +140,7 @@ async def test_sockets_do_not_use_all_file_descriptors(
     async with serving(tmp_path) as node:
         first = await node.connect()
         await first.call(PING)
-        node.node._server.refused_from = 0
+        parts_of(node.node).server.refused_from = 0
         second = await node.connect()
         assert await second.closed_by_peer() == b""
         (line,) = lines_of(caplog)
@@ -152,14 +153,14 @@ async def test_a_closed_connection_leaves_no_reference_cycle(tmp_path: Path) -> 
     async with serving(tmp_path) as node:
         client = await node.connect()
         await client.call(PING)
-        (connection,) = node.node._server._connections
+        (connection,) = parts_of(node.node).server._connections
         is_gone = weakref.ref(connection)
         del connection
         gc.collect()
         gc.disable()
         try:
             client.abort()
-            await until(lambda: not node.node._server._connections)
+            await until(lambda: not parts_of(node.node).server._connections)
             await until(lambda: is_gone() is None)
         finally:
             gc.enable()
@@ -169,7 +170,7 @@ async def test_unused_memory_is_released_regularly(tmp_path: Path) -> None:
     async with serving(tmp_path) as node:
         with patch.object(process, "release_memory") as release_memory:
             for _ in range(3 * TRIM_EVERY_SWEEPS):
-                node.node._server._sweep_connections()
+                parts_of(node.node).server._sweep_connections()
             assert release_memory.mock_calls == [call(collect_garbage=False)] * 3
 
 
@@ -178,7 +179,7 @@ async def test_many_closed_connections_cause_a_garbage_collection(
 ) -> None:
     monkeypatch.setattr(server_module, "SWEEP_INTERVAL_S", 3600)  # Only this test sweeps.
     async with serving(tmp_path) as node:
-        server = node.node._server
+        server = parts_of(node.node).server
         with (
             patch.object(server_module, "CROWD", 5),
             patch.object(process, "release_memory") as release_memory,
@@ -200,7 +201,7 @@ async def test_many_closed_connections_cause_a_garbage_collection(
 async def test_a_large_waiting_request_counts_as_memory(tmp_path: Path) -> None:
     async with serving(tmp_path) as node:
         await node.create("orders")
-        server = node.node._server
+        server = parts_of(node.node).server
         client = await node.connect()
         request = fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS)
         request.rack_id = "r" * 10_000

@@ -7,6 +7,7 @@ from minikafka.broker.node.cluster_clock import MAX_SILENCE_S, ClusterClock
 from minikafka.broker.runtime.process import ExpirationClock
 from minikafka.protocol.records import iterate, iterate_batches
 
+from ...parts import parts_of
 from ...sim.three_nodes import ThreeNodes
 from ..in_process import SetClock
 
@@ -92,7 +93,9 @@ def test_a_controller_with_a_wrong_clock_does_not_stop_retention_on_the_others()
             [*(each for each in (1, 2, 3) if each != wrong), wrong], retention_ms="9000"
         )
         await nodes.until(lambda: nodes.first_stored() == [10, 10, 10])
-        trusted = {each for each, one in nodes.machines.items() if one.node._clock.is_trusted()}
+        trusted = {
+            each for each, one in nodes.machines.items() if parts_of(one.node).clock.is_trusted()
+        }
         assert trusted == {1, 2, 3} - {wrong}
 
     ThreeNodes().run(test)

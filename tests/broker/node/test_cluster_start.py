@@ -24,6 +24,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_S, block_until, until
 from ..clusters import Cluster
 from ..in_process import batch_of, fetch_request, records_of, serving
@@ -84,7 +85,7 @@ async def test_a_node_of_another_cluster_stops_and_the_cluster_continues(tmp_pat
     shutil.copytree(stopped / "node-3", tmp_path / "node-3")
     shutil.copytree(stopped / "node-4", tmp_path / "node-4")
     async with running(tmp_path, 1, 2) as nodes:
-        own = nodes.nodes[1]._controller.cluster_id
+        own = parts_of(nodes.nodes[1]).controller.cluster_id
         for config in (nodes.config(3), nodes.config(4, join=nodes.control(1))):
             sentence = await refused(config)
             assert f"{config.data_dir}: " in sentence
@@ -144,7 +145,7 @@ async def test_a_standalone_node_can_become_the_only_voter(tmp_path):
         await nodes.start(2, join=nodes.control(1))
         fetched = await nodes.call(1, fetch_request("orders", 0), 12)
         assert [each.value for each in records_of(fetched.responses[0].partitions[0])] == [b"a"]
-        assert set(nodes.nodes[2]._controller.image.brokers) == {1, 2}
+        assert set(parts_of(nodes.nodes[2]).controller.image.brokers) == {1, 2}
     finally:
         await nodes.stop(*sorted(nodes.nodes, reverse=True))
 
@@ -159,7 +160,7 @@ async def test_a_standalone_node_cannot_be_joined(tmp_path, caplog):
         await until(lambda: re.search(f"is still starting .* {reason}", caplog.text))
         starting.cancel()
         await asyncio.wait([starting])
-        assert set(alone.node._controller.image.brokers) == {1}
+        assert set(parts_of(alone.node).controller.image.brokers) == {1}
 
 
 async def test_a_broker_id_in_use_is_refused_and_its_broker_continues(tmp_path, caplog):
@@ -193,7 +194,7 @@ async def test_a_broker_id_in_use_is_refused_and_its_broker_continues(tmp_path, 
         async with asyncio.timeout(DEADLINE_S):
             with pytest.raises(NodeError, match=r"node 2 .*voter"):
                 await Node(voter).start()
-        assert nodes.nodes[4]._controller.image.is_alive(4)
+        assert parts_of(nodes.nodes[4]).controller.image.is_alive(4)
 
 
 async def test_a_cluster_that_stopped_cleanly_starts_without_waiting_for_its_sessions(
@@ -213,7 +214,7 @@ async def test_the_address_of_a_voter_can_change(tmp_path, stopped):
     try:
         await nodes.start(1, 2, voters=voters)
         await nodes.start(3, voters=voters, controller_listen=moved)
-        assert all(each._controller.image.is_alive(3) for each in nodes.nodes.values())
+        assert all(parts_of(each).controller.image.is_alive(3) for each in nodes.nodes.values())
     finally:
         await nodes.stop()
 
@@ -233,7 +234,7 @@ async def test_a_copy_of_a_cleanly_stopped_directory_is_refused(tmp_path, stoppe
         async with asyncio.timeout(DEADLINE_S):
             with pytest.raises(NodeError, match="broker id 4"):
                 await Node(copy).start()
-        assert nodes.nodes[4]._controller.image.is_alive(4)
+        assert parts_of(nodes.nodes[4]).controller.image.is_alive(4)
 
 
 @pytest.mark.usefixtures("log_interval")
@@ -306,7 +307,11 @@ async def test_a_disk_failure_ends_a_waiting_start(tmp_path):
         await nodes.stop(away)
         broken = Node(nodes.config(behind), files=files)
         starting = asyncio.ensure_future(broken.start())
-        await until(lambda: starting.done() or (broken._member and broken._member._session))
+        await until(
+            lambda: (
+                starting.done() or (parts_of(broken).member and parts_of(broken).member._session)
+            )
+        )
         files.flush_error = BROKEN  # For the record of this broker's registration.
         async with asyncio.timeout(DEADLINE_S):
             with pytest.raises(NodeError, match=f"node-{behind}: {BROKEN}"):

@@ -4,6 +4,7 @@ from random import Random
 
 from minikafka.client.consumer import Consumer
 
+from ...parts import parts_of
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
 from ...sim.three_nodes import ThreeNodes
@@ -13,7 +14,7 @@ VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 6 * 8
 
 
 def set_aside(nodes: ThreeNodes, node_id: int) -> list[str]:
-    return nodes.machines[node_id].node._store.damaged_directories()
+    return parts_of(nodes.machines[node_id].node).store.damaged_directories()
 
 
 async def read_keys(nodes: ThreeNodes, count: int, first: int = 0) -> list[int]:
@@ -46,7 +47,7 @@ def test_the_background_pass_repairs_a_follower() -> None:
         nodes.machines[2].disk.flip_bit(FIRST_LOG, VALUE_BIT)
         await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
         assert nodes.machines[2].disk.tree()[FIRST_LOG] == intact
-        (warning,) = nodes.machines[2].node._control_context().report_storage().warnings
+        (warning,) = parts_of(nodes.machines[2].node).control_context().report_storage().warnings
         assert set_aside(nodes, 2)[0] in warning
 
     ThreeNodes(log_verify_interval_ms=2000).run(test)

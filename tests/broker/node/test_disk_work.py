@@ -9,6 +9,7 @@ from minikafka.broker.log.files import Files, SystemCalls
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.primitives import Buffer
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import SetClock, as_after_kill, batch_of, serving
 
@@ -76,7 +77,7 @@ async def test_an_unchanged_partition_is_not_written_at_start_and_stop(tmp_path)
         await node.create("orders", 3)
         await node.produce("orders", batch_of(b"a", producer=(9, 0, 0)), index=1)
         await node.produce("orders", batch_of(b"b"), index=2)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
     for _ in range(2):
         calls.changed.clear()
         async with serving(tmp_path, files=Files(calls)) as node:
@@ -90,7 +91,7 @@ async def test_a_killed_node_starts_without_flushing_unchanged_partitions(tmp_pa
     async with serving(tmp_path / "data") as node:
         await node.create("orders", 2)
         await node.produce("orders", batch_of(b"a"), index=1)
-        await node.node._checkpointer.checkpoint()
+        await parts_of(node.node).checkpointer.checkpoint()
         as_after_kill(tmp_path / "data").rename(killed)
     calls = CountingCalls(killed)
     async with serving(killed, files=Files(calls)) as node:
@@ -117,7 +118,7 @@ async def test_removing_an_expired_segment_does_not_block_the_event_loop(tmp_pat
         await node.create("orders", retention_ms="1000")
         await node.produce("orders", batch_of(b"a", timestamps=(clock.now,)))
         clock.advance(5000)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert not (tmp_path / "orders-0" / LOG).exists()
         removed = ("remove", f"orders-0/{LOG}.deleted")
         await until(lambda: removed in calls.changed)

@@ -9,6 +9,7 @@ from minikafka.broker.metrics.page_server import PageServer
 from minikafka.protocol.control import WhoVotes
 from minikafka.protocol.control_frame import encode
 
+from ...parts import parts_of
 from ..in_process import batch_of, frame_of, produce_request, serving
 
 
@@ -27,7 +28,7 @@ async def response_to(request: bytes, listener: asyncio.Server) -> bytes:
 
 async def test_the_control_port_closes_it(tmp_path: Path) -> None:
     async with serving(tmp_path) as served:
-        control = served.node._control
+        control = parts_of(served.node).control
         await control.stop()
         listener = await asyncio.start_server(control._accept, "127.0.0.1", 0)
         assert await response_to(encode(WhoVotes(), ""), listener) == b""
@@ -44,7 +45,7 @@ async def test_the_http_server_closes_it() -> None:
 async def test_the_port_for_clients_closes_it(tmp_path: Path) -> None:
     async with serving(tmp_path) as served:
         await served.create("orders")
-        server = served.node._server
+        server = parts_of(served.node).server
         server.abort()
         listener = await asyncio.get_running_loop().create_server(server.connect, "127.0.0.1", 0)
         request = frame_of(produce_request("orders", batch_of()), 9, 1)

@@ -14,6 +14,7 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.share_acknowledge import ACCEPT
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from ..clusters import Cluster
 from ..handlers.share_member import ShareMember, describe_offsets
@@ -50,21 +51,21 @@ class Handover:
             [NewTopic("jobs", replica_assignments={0: [old_id, self.new_id]})]
         )
         ((self.topic_id, _),) = (await ShareMember(self.client).join("jobs")).partitions
-        await until(lambda: self.old._replicas.find(*JOBS))
+        await until(lambda: parts_of(self.old).replicas.find(*JOBS))
         for timestamp in (1000, 2000, 3000):
             await to_old.call(produce_request("jobs", batch_of(timestamps=(timestamp,))), 9)
         member = Member(to_old, "a", self.topic_id)
         assert await member.take(max_wait_ms=LONG_WAIT_MS) == [(0, 2, 1)]
         assert await member.ack((1, 1, ACCEPT)) is ErrorCode.NONE
-        self.replica = self.new._replicas.find(*JOBS)
-        self.new._replica_host.fetcher.forget(self.replica)
+        self.replica = parts_of(self.new).replicas.find(*JOBS)
+        parts_of(self.new).replica_host.fetcher.forget(self.replica)
         self.replica.high_watermark = 1
 
     async def elect(self) -> None:
         """Make the follower the leader; the other replica does not fetch before `catch_up`."""
-        fetcher = self.old._replica_host.fetcher
+        fetcher = parts_of(self.old).replica_host.fetcher
         fetcher.assign = lambda each: each.topic == "jobs" or type(fetcher).assign(fetcher, each)
-        controller = (await self.nodes.leader())._controller
+        controller = parts_of(await self.nodes.leader()).controller
         epoch = controller.image.topics["jobs"].partitions[0].partition_epoch + 1
         moved = PartitionChanged(
             topic_id=self.topic_id,
@@ -77,9 +78,9 @@ class Handover:
         await until(lambda: self.replica.is_leader)
 
     async def catch_up(self) -> None:
-        fetcher = self.old._replica_host.fetcher
+        fetcher = parts_of(self.old).replica_host.fetcher
         del fetcher.assign
-        fetcher.assign(self.old._replicas.find(*JOBS))
+        fetcher.assign(parts_of(self.old).replicas.find(*JOBS))
         await until(lambda: self.replica.high_watermark == 3)
 
     async def lag(self) -> int:
@@ -104,7 +105,11 @@ async def handover(tmp_path):
 
 async def test_the_lag_of_a_share_group_is_unknown_from_the_election_on(handover):
     """The node's metadata names it as leader before its replica takes the role."""
-    controller, is_elected, may_lead = handover.new._controller, asyncio.Event(), asyncio.Event()
+    controller, is_elected, may_lead = (
+        parts_of(handover.new).controller,
+        asyncio.Event(),
+        asyncio.Event(),
+    )
     prepare = controller.prepare
 
     async def prepare_slowly(records):

@@ -25,6 +25,7 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
+from ...parts import parts_of
 from ...waiting import until
 from ..controller.test_controller import VoterAdded
 from ..in_process import (
@@ -51,7 +52,7 @@ async def test_the_data_directory_may_be_a_symbolic_link(tmp_path):
     (tmp_path / "data").symlink_to(tmp_path / "disk")
     for _ in range(2):
         async with serving(tmp_path / "data") as served:
-            if served.node._controller.image.topics:
+            if parts_of(served.node).controller.image.topics:
                 assert (await served.produce("orders", batch_of(b"again"))).base_offset == 1
             else:
                 await served.create("orders")
@@ -156,7 +157,7 @@ async def test_a_metadata_log_of_a_newer_version_is_reported(tmp_path):
     data_dir = tmp_path / "node"
     async with serving(data_dir) as node:
         with pytest.raises(UnknownRecord):
-            await node.node._controller.submit(lambda image: CommandResult([VoterAdded()]))
+            await parts_of(node.node).controller.submit(lambda image: CommandResult([VoterAdded()]))
     message = await refused(BrokerConfig(listen="127.0.0.1:0", data_dir=str(data_dir)))
     assert "VoterAdded" in message
     assert "\n" not in message
@@ -222,7 +223,7 @@ async def test_a_failed_fsync_ends_the_node_without_a_marker(tmp_path):
     data_dir = tmp_path / "node"
     node = Node(BrokerConfig(listen="127.0.0.1:0", data_dir=str(data_dir)), files=files)
     running = asyncio.ensure_future(run_until_stopped(node))
-    await until(lambda: node.client_address[1] and hasattr(node._server, "context"))
+    await until(lambda: node.client_address[1] and hasattr(parts_of(node).server, "context"))
     client = await RawClient.connect(node.client_address)
     await client.call(MetadataRequest(topics=[MetadataRequestTopic(name="orders")]), 9)
     files.flush_error = BROKEN
@@ -241,7 +242,7 @@ async def stopping_with_a_batch(data_dir, files):
     """Stop a node while it flushes a batch; return it, its `run` and the waiting client."""
     node = Node(BrokerConfig(listen="127.0.0.1:0", data_dir=str(data_dir)), files=files)
     running = asyncio.ensure_future(run_until_stopped(node))
-    await until(lambda: node.client_address[1] and hasattr(node._server, "context"))
+    await until(lambda: node.client_address[1] and hasattr(parts_of(node).server, "context"))
     client = await RawClient.connect(node.client_address)
     await client.call(MetadataRequest(topics=[MetadataRequestTopic(name="orders")]), 9)
     files.hold()
@@ -295,7 +296,7 @@ async def test_a_clean_restart_keeps_topics_records_and_epochs(tmp_path):
         topic_id = await node.create("orders", partitions=2)
         await node.produce("orders", batch_of(b"a"), index=1)
     async with serving(data_dir) as node:
-        topic = node.node._controller.image.topics["orders"]
+        topic = parts_of(node.node).controller.image.topics["orders"]
         assert topic.topic_id == topic_id
         assert [each.leader_epoch for each in topic.partitions.values()] == [0, 0]
         assert [each.value for each in await node.records("orders", index=1)] == [b"a"]

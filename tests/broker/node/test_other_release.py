@@ -14,6 +14,7 @@ from minikafka.broker.log.last_run import LAST_RUN
 from minikafka.broker.replica import deleting
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..in_process import as_after_kill, batch_of, listing, serving
 from ..transactions import EXPECTED, TOPIC, check_transactions, install
 
@@ -33,7 +34,7 @@ def run_other_release(data_dir: Path, release: str | None = None) -> None:
 async def check_payments(data_dir: Path) -> None:
     """Start a node, and compare the state of its transactions with its log."""
     async with serving(data_dir, log_retention_ms=-1) as node:
-        partition = node.node._replicas.find(TOPIC, 0)
+        partition = parts_of(node.node).replicas.find(TOPIC, 0)
         check_transactions(partition)
         assert partition.last_stable_offset == EXPECTED["read_committed"]["end_offset"]
 
@@ -82,7 +83,10 @@ async def test_a_producer_whose_records_are_deleted_is_still_known(tmp_path):
     async with serving(tmp_path) as node:
         await node.create("orders")
         await node.produce("orders", batch_of(b"once", producer=(9, 0, 0)))
-        assert deleting.delete_records(node.node._replicas.find("orders", 0), 1) is ErrorCode.NONE
+        assert (
+            deleting.delete_records(parts_of(node.node).replicas.find("orders", 0), 1)
+            is ErrorCode.NONE
+        )
     run_other_release(tmp_path)
     async with serving(tmp_path) as node:
         again = await node.produce("orders", batch_of(b"once", producer=(9, 0, 0)))
@@ -99,7 +103,7 @@ async def test_an_expired_producer_does_not_return_with_an_earlier_sequence(tmp_
         node.partition("orders").producers.expire(2**62)
         for _ in range(10):
             await node.produce("orders", batch_of(key=b"replaced"))
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         await node.produce("orders", batch_of(key=b"late", producer=(10, 0, 0)))
         data_dir = as_after_kill(tmp_path / "node")
     run_other_release(data_dir)

@@ -34,6 +34,7 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..handlers.other_brokers import change, changed, commit, register
 from ..in_process import Rebooted, as_after_kill, batch_of, listing, serving
@@ -179,7 +180,7 @@ async def test_a_partition_is_opened_when_the_disk_has_space_again(tmp_path):
         produced = await node.produce("orders", batch_of())
         assert produced.error_code == ErrorCode.KAFKA_STORAGE_ERROR
         files.make_subdirectory = make_subdirectory
-        await until(lambda: not node.node._replicas.unserved)
+        await until(lambda: not parts_of(node.node).replicas.unserved)
         assert (await node.produce("orders", batch_of())).base_offset == 0
 
 
@@ -277,7 +278,7 @@ async def test_a_start_that_sets_records_aside_reports_a_loss(tmp_path):
     async with serving(killed) as node:
         assert node.partition("orders").epochs.entries == [(1, 0)]
         assert node.partition("orders").log.log_end_offset == 0
-        assert load(node.node._files, str(killed)).flush == "fsync"
+        assert load(parts_of(node.node).files, str(killed)).flush == "fsync"
         await node.produce("orders", batch_of(b"c"))
     async with serving(killed) as node:
         assert node.partition("orders").leader_epoch == 1
@@ -361,7 +362,7 @@ async def test_a_partition_with_another_leader_is_followed(tmp_path):
         await node.create("orders")
         await node.produce("orders", batch_of(b"a"))
         fetcher = Following()
-        node.node._replica_host.start_fetching(fetcher)
+        parts_of(node.node).replica_host.start_fetching(fetcher)
         assert fetcher.leaders == {}
         register(node)
         change(node, "orders", replicas=[1, 2], isr=[1, 2], leader=2, leader_epoch=1)
@@ -408,7 +409,7 @@ async def test_a_partition_that_moved_away_is_deleted_and_may_return(tmp_path):
         await node.create("orders")
         await node.produce("orders", batch_of(b"a"))
         fetcher = Following()
-        node.node._replica_host.start_fetching(fetcher)
+        parts_of(node.node).replica_host.start_fetching(fetcher)
         register(node)
         await commit(node, changed(node, "orders", replicas=[2], isr=[2], leader=2))
         assert not (tmp_path / "node" / "orders-0").exists()
@@ -432,12 +433,12 @@ async def test_partitions_that_move_away_together_are_deleted_together(tmp_path)
 
     async with serving(tmp_path / "node", files=Watched()) as node:
         await node.create("orders", partitions=40)
-        await node.node._checkpointer.checkpoint()
+        await parts_of(node.node).checkpointer.checkpoint()
         register(node)
         written.clear()
         changes = {"replicas": [2], "isr": [2], "leader": 2}
         await commit(node, *(changed(node, "orders", index, **changes) for index in range(40)))
-        assert not node.node._replicas.partitions
+        assert not parts_of(node.node).replicas.partitions
         assert written.count(checkpoints.RECOVERY_POINT) == 1
 
 
@@ -465,7 +466,7 @@ async def test_a_damaged_replica_is_fetched_again_once_it_is_out_of_sync(tmp_pat
     damaged.write_bytes(b"what is left")
     async with serving(data_dir) as node:
         fetcher = Following()
-        hosting = node.node._replica_host
+        hosting = parts_of(node.node).replica_host
         hosting.start_fetching(fetcher)
         register(node)
         change(node, "orders", replicas=[1, 2], isr=[1, 2], leader=2, leader_epoch=1)
@@ -487,10 +488,10 @@ async def test_a_start_reports_a_damaged_replica(tmp_path):
     async with serving(data_dir) as node:
         await node.create("orders", partitions=1)
         await node.produce("orders", batch_of(b"a"))
-        assert not node.node._replica_host.has_damaged_replica
+        assert not parts_of(node.node).replica_host.has_damaged_replica
     (data_dir / "orders-0" / LOG).write_bytes(b"what is left")
     async with serving(data_dir) as node:
-        assert not node.node._replica_host.has_damaged_replica, "nobody else has it"
+        assert not parts_of(node.node).replica_host.has_damaged_replica, "nobody else has it"
 
 
 async def test_a_replica_whose_directory_was_removed_is_fetched_again(tmp_path):

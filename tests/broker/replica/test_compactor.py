@@ -19,6 +19,7 @@ from minikafka.protocol.api.list_offsets import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder, Record, iterate_batches, read_header
 
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..in_process import (
     ServedNode,
@@ -37,7 +38,7 @@ OPTIONS = {"segment_bytes": "300", "cleanup_policy": "compact", "min_cleanable_d
 
 async def fill(node: ServedNode, records: int = 30, keys: int = 4, **configs: str) -> None:
     """Create a compacted topic, with some records and few keys."""
-    if "orders" not in node.node._controller.image.topics:
+    if "orders" not in parts_of(node.node).controller.image.topics:
         await node.create("orders", **OPTIONS | configs)
     for number in range(records):
         batch = batch_of(b"%d" % number, key=b"key %d" % (number % keys))
@@ -63,7 +64,7 @@ def newest(records: list[Record]) -> dict[bytes | None, bytes | None]:
 async def test_compaction_keeps_the_newest_records(node: ServedNode) -> None:
     await fill(node)
     before = await read_all(node)
-    await node.node._housekeeping.compact_dirty_logs()
+    await parts_of(node.node).housekeeping.compact_dirty_logs()
     after = await read_all(node)
     assert len(before) == 30
     assert len(after) < 10
@@ -75,13 +76,13 @@ async def test_compaction_keeps_the_newest_records(node: ServedNode) -> None:
 
 async def test_a_topic_that_is_not_compacted_is_left_alone(node: ServedNode) -> None:
     await fill(node, cleanup_policy="delete")
-    await node.node._housekeeping.compact_dirty_logs()
+    await parts_of(node.node).housekeeping.compact_dirty_logs()
     assert len(await read_all(node)) == 30
 
 
 async def test_a_topic_is_compacted_when_enough_of_its_log_is_dirty(node: ServedNode) -> None:
     await fill(node, min_cleanable_dirty_ratio="0.5", keys=30)
-    housekeeping, partition = node.node._housekeeping, node.partition("orders")
+    housekeeping, partition = parts_of(node.node).housekeeping, node.partition("orders")
     await housekeeping.compact_dirty_logs()
     first = partition.cleaned_offset
     assert first > 0
@@ -98,17 +99,17 @@ async def test_a_compacted_topic_survives_a_restart(tmp_path: Path, end: str) ->
     data_dir = tmp_path / "node"
     async with serving(data_dir) as node:
         await fill(node)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         before = await read_all(node)
         cleaned_offset = node.partition("orders").cleaned_offset
-        await node.node._checkpointer.checkpoint()
+        await parts_of(node.node).checkpointer.checkpoint()
         if end == "kill":
             data_dir = as_after_kill(data_dir)
     async with serving(data_dir) as node:
         assert await read_all(node) == before
         assert node.partition("orders").cleaned_offset == cleaned_offset
         await fill(node)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert newest(await read_all(node)) == newest(before) | {
             b"key %d" % (number % 4): b"%d" % number for number in range(30)
         }
@@ -117,8 +118,8 @@ async def test_a_compacted_topic_survives_a_restart(tmp_path: Path, end: str) ->
 async def test_a_topic_created_again_starts_uncompacted(tmp_path: Path) -> None:
     async with serving(tmp_path / "node") as node:
         await fill(node)
-        await node.node._housekeeping.compact_dirty_logs()
-        await node.node._checkpointer.checkpoint()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
+        await parts_of(node.node).checkpointer.checkpoint()
         await node.call(DeleteTopicsRequest(timeout_ms=DEADLINE_MS, topic_names=["orders"]), 1)
         await fill(node)
         assert node.partition("orders").cleaned_offset == 0
@@ -135,7 +136,7 @@ async def test_a_producer_continues_after_its_records_are_compacted(tmp_path: Pa
         await fill(node, keys=1)
         await node.produce("orders", batch_of(b"newest", key=b"key"))
         await fill(node)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert [each.value for each in await read_all(node) if each.key == b"key"] == [b"newest"]
         data_dir = as_after_kill(tmp_path / "node")
     for snapshot in (data_dir / "orders-0").glob("*.snapshot"):
@@ -155,7 +156,7 @@ async def test_tombstones_are_removed_a_day_after_the_first_compaction(tmp_path:
         await node.produce("orders", batch_of(None, key=b"gone"))
         for expected in (True, True, False):
             await fill(node, 20, keys=1000)
-            await node.node._housekeeping.compact_dirty_logs()
+            await parts_of(node.node).housekeeping.compact_dirty_logs()
             tombstones = [each for each in await read_all(node) if each.value is None]
             assert bool(tombstones) is expected
             clock.advance(DAY_MS // 2)
@@ -169,7 +170,7 @@ async def test_a_jump_of_the_clock_removes_no_tombstone(tmp_path: Path, error_ms
     async def keeps_tombstone() -> bool:
         for number in range(10):
             await node.produce("orders", batch_of(b"x", key=b"%d" % number))
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         return any(each.value is None for each in await read_all(node))
 
     async with serving(tmp_path, clock=clock) as node:
@@ -188,10 +189,10 @@ async def test_a_jump_of_the_clock_does_not_end_the_compaction_lag(tmp_path: Pat
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, min_compaction_lag_ms=str(DAY_MS), message_timestamp_type="LogAppendTime")
         clock.now += 8 * DAY_MS
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert len(await read_all(node)) == 30
         clock.advance(DAY_MS)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert len(await read_all(node)) < 30
 
 
@@ -200,7 +201,7 @@ async def test_compaction_with_little_memory_takes_several_rounds(tmp_path: Path
     async with serving(tmp_path, log_cleaner_dedupe_buffer_size=memory) as node:
         await fill(node, 60, keys=9)
         before = await read_all(node)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         after = await read_all(node)
         assert newest(after) == newest(before)
         assert len(after) < 20
@@ -218,7 +219,7 @@ async def test_a_batch_with_too_many_keys_is_logged_and_stays_readable(
         await node.create("orders", **OPTIONS)
         await node.produce("orders", builder.build())
         await fill(node)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert len(await read_all(node)) == 32
         assert node.partition("orders").cleaned_offset == 0
         assert "log.cleaner.dedupe.buffer.size" in caplog.text
@@ -228,7 +229,7 @@ async def test_deleting_and_compacting_at_once_is_safe(tmp_path: Path) -> None:
     clock = SetClock()
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, 60, cleanup_policy="compact,delete", retention_bytes="600")
-        housekeeping = node.node._housekeeping
+        housekeeping = parts_of(node.node).housekeeping
         await asyncio.gather(housekeeping.compact_dirty_logs(), housekeeping.delete_old_segments())
         log = node.partition("orders").log
         start = log.log_start_offset
@@ -243,7 +244,7 @@ async def test_deleting_and_compacting_at_once_is_safe(tmp_path: Path) -> None:
 
 async def test_a_topic_may_be_deleted_while_it_is_compacted(node: ServedNode) -> None:
     await fill(node, 60)
-    housekeeping = node.node._housekeeping
+    housekeeping = parts_of(node.node).housekeeping
     task = asyncio.get_running_loop().create_task(housekeeping.compact_dirty_logs())
     directory = Path(node.partition("orders").log.directory)
     await until(lambda: any(directory.glob("*.cleaned")) or task.done())
@@ -269,7 +270,7 @@ async def test_a_truncation_ends_the_compaction(tmp_path: Path, nth: int) -> Non
     files, flushes = Watched(), 0
     async with serving(tmp_path, files=files) as node:
         await fill(node)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         await fill(node)
         partition = node.partition("orders")
         partition.epochs.saved_epoch = -1
@@ -281,7 +282,7 @@ async def test_a_truncation_ends_the_compaction(tmp_path: Path, nth: int) -> Non
                 following.truncate_to(partition, 3)
 
         files.after_flush = truncate
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert flushes >= nth
         assert partition.cleaned_offset <= partition.log.log_end_offset <= 3
 
@@ -289,7 +290,7 @@ async def test_a_truncation_ends_the_compaction(tmp_path: Path, nth: int) -> Non
 async def test_a_node_can_stop_during_compaction(tmp_path: Path) -> None:
     async with serving(tmp_path) as node:
         await fill(node, 60)
-        housekeeping = node.node._housekeeping
+        housekeeping = parts_of(node.node).housekeeping
         task = asyncio.get_running_loop().create_task(housekeeping.compact_dirty_logs())
         housekeeping._tasks.append(task)
         directory = Path(node.partition("orders").log.directory)
@@ -314,7 +315,7 @@ async def test_a_damaged_log_is_left_alone_and_the_others_are_compacted(
         data[100] ^= 1
         path.write_bytes(data)
         damaged = node.partition("orders")
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert damaged.cleaned_offset == 0
         assert damaged.is_removed
         assert node.partition("zebras").cleaned_offset > 0
@@ -331,7 +332,7 @@ async def test_an_internal_error_in_one_log_does_not_stop_the_others(
         await node.produce("zebras", batch_of(b"%d" % number))
     node.partition("orders").producers.last_offsets = None  # type: ignore[assignment]
     for _ in range(2):
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert node.partition("orders").cleaned_offset == 0
         assert node.partition("zebras").cleaned_offset > 0
     assert caplog.text.count("orders-0: log compaction stops until the next start") == 1
@@ -351,10 +352,10 @@ async def test_compaction_is_retried_after_a_full_disk(tmp_path: Path) -> None:
     files = Full()
     async with serving(tmp_path, files=files) as node:
         await fill(node)
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert node.partition("orders").cleaned_offset == 0
         files.is_full = False
-        await node.node._housekeeping.compact_dirty_logs()
+        await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert node.partition("orders").cleaned_offset > 0
 
 
@@ -363,7 +364,7 @@ async def test_offsets_are_found_by_time_in_a_compacted_topic(node: ServedNode) 
     for number in range(20):
         batch = batch_of(b"%d" % number, key=b"%d" % (number % 3), timestamps=(1000 + number,))
         await node.produce("orders", batch)
-    await node.node._housekeeping.compact_dirty_logs()
+    await parts_of(node.node).housekeeping.compact_dirty_logs()
     left = await read_all(node)
     for timestamp in range(1000, 1021):
         partition = ListOffsetsRequestPartition(partition_index=0, timestamp=timestamp)
@@ -388,7 +389,7 @@ def test_the_cleaner_can_be_turned_off(tmp_path: Path) -> None:
     async def test(loop: SteppedLoop) -> None:
         async with serving(tmp_path, log_cleaner_enable=False) as node:
             assert "log compaction" not in [
-                each.get_name() for each in node.node._housekeeping._tasks
+                each.get_name() for each in parts_of(node.node).housekeeping._tasks
             ]
             del loop
 

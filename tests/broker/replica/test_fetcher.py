@@ -24,6 +24,7 @@ from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import ServedNode, SetClock, batch_of, serving
 from .unreliable_files import FULL
@@ -57,7 +58,7 @@ class FollowerNode:
                 replica_fetch_wait_max_ms=FETCH_WAIT_S * 1000,
                 replica_fetch_backoff_ms=5,
             ),
-            leader.node._controller.image.brokers,
+            parts_of(leader.node).controller.image.brokers,
             lambda: EPOCH,
             lambda: self.throttled_rate,
             self.replicas,
@@ -67,7 +68,7 @@ class FollowerNode:
 
     def follow(self, index: int, image: PartitionImage) -> Partition:
         """Open a partition of `orders` as a follower."""
-        topic = self.leader.node._controller.image.topics["orders"]
+        topic = parts_of(self.leader.node).controller.image.topics["orders"]
         partition = self.replicas.find("orders", index)
         if partition is None:
             identity = PartitionIdentity("orders", topic.topic_id, index)
@@ -80,12 +81,12 @@ class FollowerNode:
 
 def lead_with_follower(node: ServedNode, index: int = 0, leader_epoch: int = 1) -> PartitionImage:
     """Let the node lead a partition that broker 2 follows, out of sync; return its metadata."""
-    controller_image = node.node._controller.image
+    controller_image = parts_of(node.node).controller.image
     controller_image.brokers[FOLLOWER] = BrokerImage(FOLLOWER, EPOCH)
     image = PartitionImage(index, (1, FOLLOWER), (1,), 1, leader_epoch, leader_epoch)
     partition = node.partition("orders", index)
     partition.lead(image, controller_image.brokers, 0)
-    node.node._replicas.changed_role(partition)
+    parts_of(node.node).replicas.changed_role(partition)
     return image
 
 
@@ -117,7 +118,7 @@ async def test_a_follower_copies_the_log_and_its_fetches_confirm_that(tmp_path: 
         await leader.produce("orders", batch_of(b"a", b"b"))
         image = lead_with_follower(leader)
         proposed: list[Partition] = []
-        leader.node._replicas.on_isr_proposal = proposed.append
+        parts_of(leader.node).replicas.on_isr_proposal = proposed.append
         partition = follower.follow(0, image)
         await until(lambda: partition.high_watermark == 2)
         await until(lambda: bool(proposed))
@@ -137,7 +138,11 @@ async def test_acks_all_waits_for_the_follower(tmp_path: Path) -> None:
         lead_with_follower(leader)
         image = PartitionImage(0, (1, FOLLOWER), (1, FOLLOWER), 1, 1, 2)
         led = leader.partition("orders", 0)
-        led.lead(image, leader.node._controller.image.brokers, leader.node._replicas.now_ms())
+        led.lead(
+            image,
+            parts_of(leader.node).controller.image.brokers,
+            parts_of(leader.node).replicas.now_ms(),
+        )
         producing = asyncio.create_task(leader.produce("orders", batch_of(b"a")))
         await until(lambda: led.log.flushed_offset == 1)
         assert led.high_watermark == 0
@@ -155,7 +160,7 @@ def follow_in_sync(follower: FollowerNode, index: int) -> Partition:
     lead_with_follower(follower.leader, index)
     image = PartitionImage(index, (1, FOLLOWER), (1, FOLLOWER), 1, 1, 2)
     led = follower.leader.partition("orders", index)
-    led.lead(image, node._controller.image.brokers, node._replicas.now_ms())
+    led.lead(image, parts_of(node).controller.image.brokers, parts_of(node).replicas.now_ms())
     return follower.follow(index, image)
 
 
@@ -199,7 +204,7 @@ async def test_a_partition_that_is_no_longer_followed_leaves_the_session(tmp_pat
         await follower.leader.produce("orders", batch_of(b"a"))
         follower.fetcher.forget(other)
         await follower.leader.produce("orders", batch_of(b"b"))
-        session = follower.leader.node._replicas.follower_sessions.by_follower[FOLLOWER]
+        session = parts_of(follower.leader.node).replicas.follower_sessions.by_follower[FOLLOWER]
         assert [index for *_, index in session.partitions] == [0]
 
 
@@ -224,7 +229,7 @@ async def test_new_partitions_join_a_session_that_is_too_large_to_repeat(
     monkeypatch.setattr(fetcher, "PATIENCE_PER_PARTITION_S", FETCH_WAIT_S)
     async with following(tmp_path, partitions=4) as follower:
         leader = follower.leader
-        sessions = leader.node._replicas.follower_sessions.by_follower
+        sessions = parts_of(leader.node).replicas.follower_sessions.by_follower
         follow_in_sync(follower, 0)
         await leader.produce("orders", batch_of(b"a"))
         session = sessions[FOLLOWER]
@@ -267,7 +272,7 @@ async def test_a_follower_retries_until_the_leader_knows_its_epoch(
 async def part(follower: FollowerNode) -> Partition:
     """Let both have one record; give the follower another batch of an epoch that it has led."""
     await follower.leader.produce("orders", batch_of(b"a"))
-    topic = follower.leader.node._controller.image.topics["orders"]
+    topic = parts_of(follower.leader.node).controller.image.topics["orders"]
     identity = PartitionIdentity("orders", topic.topic_id, 0)
     partition = follower.store.open(identity, TopicConfig(min_insync_replicas=2))
     follower.replicas.add(partition)
@@ -326,7 +331,7 @@ async def test_a_stale_copy_is_deleted_in_sync_unless_an_unclean_election_follow
         await until(lambda: values(partition) == [b"a"])
         assert partition.may_have_stale_copy
         image = replace(image, isr=(1, FOLLOWER), partition_epoch=3, unclean_epoch=unclean_epoch)
-        leader.partition("orders").lead(image, leader.node._controller.image.brokers, 0)
+        leader.partition("orders").lead(image, parts_of(leader.node).controller.image.brokers, 0)
         follower.follow(0, image)
         await leader.produce("orders", batch_of(b"b"), acks=1)
         await until(lambda: not partition.may_have_stale_copy)

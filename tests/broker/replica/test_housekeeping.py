@@ -9,6 +9,7 @@ import pytest
 from minikafka.broker.log.files import File, Files, StorageFailed
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import (
     ServedNode,
@@ -43,10 +44,10 @@ async def test_old_segments_are_deleted(tmp_path: Path) -> None:
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, [NOW_MS - 10, NOW_MS, NOW_MS, NOW_MS + 50, NOW_MS], retention_ms="1000")
         clock.advance(1000)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [0, 2, 4]
         clock.advance(1)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [2, 4]
         assert [each.value for each in await node.records("orders", 2)] == [b"2", b"3", b"4"]
         below = await node.fetch("orders", 1)
@@ -59,13 +60,13 @@ async def test_a_log_with_only_old_records_is_emptied(tmp_path: Path, flush: str
     async with serving(tmp_path / "node", clock=clock, flush=flush) as node:
         await fill(node, [NOW_MS] * 3, retention_ms="1000")
         clock.advance(5000)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [3]
         assert list((tmp_path / "node" / "orders-0").glob("*.log")) == [
             tmp_path / "node" / "orders-0" / f"{3:020d}.log"
         ]
         killed = as_after_kill(tmp_path / "node")
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [3]
     for data_dir in (tmp_path / "node", killed):
         async with serving(data_dir) as node:
@@ -79,7 +80,7 @@ async def test_a_log_with_only_old_records_is_emptied_on_a_full_disk(tmp_path: P
         await fill(node, [NOW_MS], retention_ms="1000")
         clock.advance(5000)
         files.append_error = FULL
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [1]
         files.append_error = None
         assert (await node.produce("orders", batch_of())).base_offset == 1
@@ -112,7 +113,7 @@ async def test_a_new_segment_is_durable_before_old_ones_are_removed(tmp_path: Pa
         await until(lambda: not node.partition("orders").log.needs_flush)
         events.clear()
         clock.advance(5000)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert events == ["deleted", "created", "flushed", "deleted"]
 
 
@@ -121,10 +122,10 @@ async def test_retention_ignores_a_jump_of_the_clock(tmp_path: Path) -> None:
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, [NOW_MS] * 3)
         clock.now += 8 * DAY_MS
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
         clock.advance(7 * DAY_MS + 1)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [3]
 
 
@@ -136,7 +137,7 @@ def test_records_stay_that_were_stamped_while_the_clock_was_behind(tmp_path: Pat
             loop.advance(2)  # Much less than the time to the next check.
             await fill(node, [NOW_MS] * 3, message_timestamp_type="LogAppendTime")
             clock.now += 8 * DAY_MS
-            await node.node._housekeeping.delete_old_segments()
+            await parts_of(node.node).housekeeping.delete_old_segments()
             assert bases(node) == [0, 2]
 
     run_stepped(test)
@@ -148,10 +149,10 @@ async def test_the_files_time_replaces_missing_timestamps(tmp_path: Path) -> Non
         await fill(node, [-1] * 3, retention_ms="1000")
         for path in (tmp_path / "orders-0").glob("*.log"):
             os.utime(path, (NOW_MS / 1000, NOW_MS / 1000))
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
         clock.advance(1001)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [3]
 
 
@@ -163,7 +164,7 @@ async def test_records_from_the_future_are_reported_once_a_day(
     async def warnings_after(days: int) -> int:
         clock.advance(days * DAY_MS)
         caplog.clear()
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         return caplog.text.count("orders-0: retention.ms cannot delete")
 
     async with serving(tmp_path, clock=clock) as node:
@@ -183,7 +184,7 @@ async def test_records_from_the_future_are_reported_once_a_day(
 
 async def test_the_indexes_of_segments_without_readers_leave_memory(node: ServedNode) -> None:
     await fill(node, [NOW_MS] * 9, retention_ms="-1")
-    housekeeping, segments = node.node._housekeeping, node.partition("orders").log.segments
+    housekeeping, segments = parts_of(node.node).housekeeping, node.partition("orders").log.segments
 
     def open_segments() -> list[int]:
         return [segment.base_offset for segment in segments if segment.is_open]
@@ -201,7 +202,7 @@ async def test_the_indexes_of_segments_without_readers_leave_memory(node: Served
 async def test_a_log_shrinks_to_its_maximum_size(node: ServedNode) -> None:
     await fill(node, [NOW_MS] * 9, retention_bytes="300", retention_ms="-1")
     before = node.partition("orders").log.size_bytes
-    await node.node._housekeeping.delete_old_segments()
+    await parts_of(node.node).housekeeping.delete_old_segments()
     assert bases(node) == [4, 6, 8]
     assert before > node.partition("orders").log.size_bytes >= 300
 
@@ -209,9 +210,9 @@ async def test_a_log_shrinks_to_its_maximum_size(node: ServedNode) -> None:
 async def test_segments_below_the_log_start_are_deleted(node: ServedNode) -> None:
     await fill(node, [NOW_MS] * 6)
     partition = node.partition("orders")
-    node.node._housekeeping.delete_records([(partition, 5)])
+    parts_of(node.node).housekeeping.delete_records([(partition, 5)])
     assert bases(node) == [0, 2, 4]
-    await node.node._housekeeping.delete_old_segments()
+    await parts_of(node.node).housekeeping.delete_old_segments()
     assert (bases(node), partition.log.log_start_offset) == ([4], 5)
 
 
@@ -221,8 +222,8 @@ async def test_one_check_after_a_restart_deletes_all_segments_below_the_log_star
     async with serving(tmp_path) as node:
         await fill(node, [NOW_MS] * 9, retention_ms="-1")
     async with serving(tmp_path) as node:
-        node.node._housekeeping.delete_records([(node.partition("orders"), 8)])
-        await node.node._housekeeping.delete_old_segments()
+        parts_of(node.node).housekeeping.delete_records([(node.partition("orders"), 8)])
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [8]
     assert "retention cannot" not in caplog.text
 
@@ -232,7 +233,7 @@ async def test_a_topic_that_is_only_compacted_keeps_old_records(tmp_path: Path) 
     async with serving(tmp_path, clock=clock) as node:
         await fill(node, [NOW_MS] * 3, cleanup_policy="compact", retention_ms="1000")
         clock.advance(5000)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
 
 
@@ -250,7 +251,7 @@ async def test_an_error_in_one_partition_does_not_stop_retention(
         Path(damaged.path("index")).unlink()
         Path(damaged.path("log")).write_bytes(b"x" * 140)
         clock.advance(5000)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert node.partition("zebras").log.log_start_offset == 1
         assert Path(damaged.path("log")).exists()
         assert damaged.path("log") in caplog.text
@@ -263,7 +264,7 @@ async def test_a_deleted_topic_is_skipped(tmp_path: Path) -> None:
         partition = node.partition("orders")
         clock.advance(5000)
         partition.is_removed = True
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
 
 
@@ -295,9 +296,9 @@ async def test_a_broken_disk_stops_the_node(tmp_path: Path) -> None:
     async with serving(tmp_path, clock=clock, files=Broken()) as node:
         await fill(node, [NOW_MS] * 3, retention_ms="1000")
         failures: list[StorageFailed] = []
-        node.node._replicas.on_failure = failures.append
+        parts_of(node.node).replicas.on_failure = failures.append
         clock.advance(5000)
-        await node.node._housekeeping.delete_old_segments()
+        await parts_of(node.node).housekeeping.delete_old_segments()
         assert len(failures) == 1
 
 

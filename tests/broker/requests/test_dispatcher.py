@@ -22,6 +22,7 @@ from minikafka.protocol.api.produce import ProduceResponse
 from minikafka.protocol.codec import encode
 from minikafka.protocol.control import Forward, Refused
 
+from ...parts import parts_of
 from ..handlers.following import follow
 from ..in_process import CLIENT_ID, ServedNode, batch_of, produce_request, serving
 
@@ -49,14 +50,14 @@ def watch(node: ServedNode) -> list[tuple[Any, ...]]:
         calls.append((moment, exchange.route.api.handler, client, session.is_forwarded))
         return False
 
-    dispatcher = node.node._server.dispatcher
+    dispatcher = parts_of(node.node).server.dispatcher
     dispatcher.before.append(lambda exchange, _: note("before", exchange))
     dispatcher.after.append(lambda exchange: note("after", exchange))
     return calls
 
 
 async def answer(node: ServedNode) -> Any:
-    server = node.node._server
+    server = parts_of(node.node).server
     return await forwarding.answer_forwarded(QUESTION, server.dispatcher, server.context)
 
 
@@ -74,7 +75,7 @@ async def test_a_repeated_request_passes_the_hooks_with_its_own_records(
         seen.append((topic.name, bytes(topic.partition_data[0].records)))
         return False
 
-    node.node._server.dispatcher.before.append(note_records)
+    parts_of(node.node).server.dispatcher.before.append(note_records)
     client = await node.connect()
     batches = [batch_of(value) for value in (b"a", b"b", b"c")]
     for batch in batches:
@@ -93,7 +94,7 @@ async def test_a_hook_can_take_a_repeated_request(node: ServedNode) -> None:
         exchange.answer(ProduceResponse(responses=[]))
         return True
 
-    node.node._server.dispatcher.before.append(refuse)
+    parts_of(node.node).server.dispatcher.before.append(refuse)
     calls = watch(node)
     assert (await client.call(produce_request("orders", batch_of(b"taken")), 9)).responses == []
     assert node.partition("orders").log.log_end_offset == 2
@@ -101,7 +102,7 @@ async def test_a_hook_can_take_a_repeated_request(node: ServedNode) -> None:
 
 
 async def test_an_after_hook_can_drop_the_response(node: ServedNode) -> None:
-    node.node._server.dispatcher.after.append(lambda exchange: exchange.close("dropped"))
+    parts_of(node.node).server.dispatcher.after.append(lambda exchange: exchange.close("dropped"))
     client = await node.connect()
     client.send(produce_request("orders", batch_of(b"stored")), 9)
     assert await client.closed_by_peer() == b""
@@ -115,7 +116,7 @@ async def test_a_forwarded_request_passes_the_hooks_of_both_nodes_and_counts_onc
         follow(node, leader)
         times = RequestTimes()
         for each in (node, leader):
-            each.node._server.dispatcher.after.append(times.add)
+            parts_of(each.node).server.dispatcher.after.append(times.add)
         here, there = watch(node), watch(leader)
         assert (await node.call(CREATION, 7)).topics[0].error_code == 0
     for calls, is_forwarded in ((here, False), (there, True)):
@@ -125,19 +126,25 @@ async def test_a_forwarded_request_passes_the_hooks_of_both_nodes_and_counts_onc
 
 async def test_a_hook_can_answer_a_forwarded_request(node: ServedNode) -> None:
     response = CreateTopicsResponse(topics=[])
-    node.node._server.dispatcher.before.append(lambda exchange, _: not exchange.answer(response))
+    parts_of(node.node).server.dispatcher.before.append(
+        lambda exchange, _: not exchange.answer(response)
+    )
     assert (await answer(node)).response == b"".join(encode(response, 7))
-    assert "new" not in node.node._server.context.controller.image.topics
+    assert "new" not in parts_of(node.node).server.context.controller.image.topics
 
 
 async def test_a_forwarded_request_that_a_hook_closes_is_refused(node: ServedNode) -> None:
-    node.node._server.dispatcher.before.append(lambda exchange, _: not exchange.close("no"))
+    parts_of(node.node).server.dispatcher.before.append(
+        lambda exchange, _: not exchange.close("no")
+    )
     assert await answer(node) == Refused("INVALID_REQUEST", "no")
 
 
 async def test_the_failure_of_a_forwarded_request_is_raised(node: ServedNode) -> None:
     error = ZeroDivisionError()
-    node.node._server.dispatcher.before.append(lambda exchange, _: not exchange.fail(error))
+    parts_of(node.node).server.dispatcher.before.append(
+        lambda exchange, _: not exchange.fail(error)
+    )
     with pytest.raises(ZeroDivisionError):
         await answer(node)
 

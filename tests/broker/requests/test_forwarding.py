@@ -31,6 +31,7 @@ from minikafka.protocol.codec import encode
 from minikafka.protocol.control import Forward, Refused
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ..handlers.following import follow
 from ..in_process import ServedNode, serving
 
@@ -65,9 +66,9 @@ async def test_the_client_gets_the_controllers_response(
     link = follow(node, leader)
     (topic,) = (await node.call(creation("orders"), version)).topics
     assert (topic.name, topic.error_code) == ("orders", ErrorCode.NONE)
-    assert list(leader.node._controller.image.topics) == ["orders"]
-    assert node.node._controller.image.topics == {}
-    assert link.awaited == [leader.node._controller.committed_offset]
+    assert list(parts_of(leader.node).controller.image.topics) == ["orders"]
+    assert parts_of(node.node).controller.image.topics == {}
+    assert link.awaited == [parts_of(leader.node).controller.committed_offset]
 
 
 async def test_the_client_gets_the_controllers_errors(node: ServedNode, leader: ServedNode) -> None:
@@ -86,7 +87,7 @@ async def test_the_controller_looks_up_the_topic_id(node: ServedNode, leader: Se
     request = DeleteTopicsRequest(topics=[DeleteTopicsRequestTopic(topic_id=topic_id)])
     (answer,) = (await node.call(request, 6)).responses
     assert (answer.error_code, answer.name) == (ErrorCode.NONE, "orders")
-    assert leader.node._controller.image.topics == {}
+    assert parts_of(leader.node).controller.image.topics == {}
 
 
 async def test_the_clients_identity_is_forwarded(node: ServedNode, leader: ServedNode) -> None:
@@ -167,8 +168,8 @@ async def test_invalid_forwarded_requests_are_refused(
     leader: ServedNode, api_key: int, version: int, body: bytes
 ) -> None:
     question = Forward(api_key, version, "c", "127.0.0.1", body)
-    server = leader.node._server
+    server = parts_of(leader.node).server
     answer = await answer_forwarded(question, server.dispatcher, server.context)
     assert isinstance(answer, Refused)
     assert answer.error == "INVALID_REQUEST"
-    assert leader.node._controller.image.topics == {}
+    assert parts_of(leader.node).controller.image.topics == {}

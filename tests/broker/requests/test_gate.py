@@ -19,6 +19,7 @@ from minikafka.protocol.codec import encode
 from minikafka.protocol.control import Forward
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from .. import permission_table as table
 from ..clusters import Cluster
@@ -181,7 +182,7 @@ async def test_a_topic_id_does_not_reveal_the_name(node, api, version):
 
 
 async def test_a_topic_is_created_only_with_the_permission_and_shows_no_options(node):
-    topics = node.served.node._controller.image.topics
+    topics = parts_of(node.served.node).controller.image.topics
     asking = request("metadata", 12, "new", allow_auto_topic_creation=True)
     await node.set_acls(may("write", "new"))
     assert denials(await node.alice.call(asking, 12)) == {TOPIC_DENIED}
@@ -201,7 +202,7 @@ async def test_other_requests_run_while_many_topics_are_filtered(node):
     await node.alice.call(MetadataRequest(topics=None), 12)
     (access,) = {
         each.session.access
-        for each in node.served.node._server._connections
+        for each in parts_of(node.served.node).server._connections
         if each.session.principal == ALICE
     }
     filtering = asyncio.create_task(access.visible("topic", map(str, range(10_000))))
@@ -247,7 +248,7 @@ async def test_a_denial_is_counted_and_logged_once_with_the_command_that_allows_
         *shlex.split("minikafka acl add --user alice --operation read --group"),
         group,
     ]
-    assert node.served.node._server.context.denials == {("read", "group"): 3}
+    assert parts_of(node.served.node).server.context.denials == {("read", "group"): 3}
 
 
 async def test_denials_of_many_names_neither_fill_nor_forge_the_log(node, caplog):
@@ -267,7 +268,7 @@ async def test_the_controller_checks_a_forwarded_request(node, principal, is_cre
         Acl("User:bob", "create", "topic", "new", permission="deny"),
     )
     body = b"".join(encode(request("create_topics", 7, "new", validate_only=False), 7))
-    server = node.served.node._server
+    server = parts_of(node.served.node).server
     question = Forward(19, 7, "c", "127.0.0.1", body, "PLAINTEXT", principal)
     await answer_forwarded(question, server.dispatcher, server.context)
     assert ("new" in server.context.controller.image.topics) == is_created
@@ -292,7 +293,7 @@ async def test_a_broker_forwards_the_allowed_part_with_the_principal(tmp_path):
         return False
 
     try:
-        leader._server.dispatcher.before.insert(0, note)
+        parts_of(leader).server.dispatcher.before.insert(0, note)
         await log_in(alice, broker, ALICE)
         both = request("create_topics", 7, "orders")
         both.topics += request("create_topics", 7, "salaries").topics

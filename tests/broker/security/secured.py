@@ -16,6 +16,7 @@ from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
 from minikafka.transport.pem import load_identity
 
 from ...certificates import HOST, authority_pem, identity
+from ...parts import parts_of
 from ..in_process import RawClient, ServedNode
 
 USER, PASSWORD = "alice", "pä:ss \u00adwörd\u2168"
@@ -55,7 +56,7 @@ class SecuredNode(ServedNode):
 
     def __init__(self, node: Node) -> None:
         super().__init__(node)
-        self.server = node._server
+        self.server = parts_of(node).server
         self.handled: list[tuple[str, str]] = []
         """The API and the principal of each request that has got as far as the hooks."""
         self._secure_clients: list[RawClient] = []

@@ -20,6 +20,7 @@ from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.header import REQUEST_START
 
+from ...parts import parts_of
 from ...waiting import until
 from ..clusters import Cluster
 from ..in_process import batch_of, frame_of, produce_request, run_stepped
@@ -145,7 +146,7 @@ async def test_a_new_cluster_stores_its_first_user(tmp_path):
     )
     await nodes.start(1, 2, 3)
     try:
-        images = [each._controller.image for each in nodes.nodes.values()]
+        images = [parts_of(each).controller.image for each in nodes.nodes.values()]
         await until(lambda: all(len(each.users.get("admin", ())) == 2 for each in images))
     finally:
         await nodes.stop()

@@ -23,6 +23,7 @@ from minikafka.transport.connector import Connector
 from minikafka.transport.errors import AuthenticationFailed
 
 from ...certificates import HOST, identity
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, until
 from ..network.test_control_security import ACLS, CERTIFICATES, sasl_ssl, secret_file
 from .secured import client_context, secure_options
@@ -103,7 +104,9 @@ async def test_nodes_replicate_forward_and_end_transactions(tmp_path, way):
         async with Consumer("orders", **client, **reading) as consumer:
             assert {(await consumer.getone()).partition for _ in range(2)} == {0, 1}
         for node in nodes.nodes.values():
-            assert all(node._replicas.look_up("orders", i).log.log_end_offset == 2 for i in (0, 1))
+            assert all(
+                parts_of(node).replicas.look_up("orders", i).log.log_end_offset == 2 for i in (0, 1)
+            )
 
 
 @pytest.mark.parametrize(
@@ -125,8 +128,12 @@ async def test_a_node_that_cannot_join_says_why_once_and_doctor_finds_it(
     }[mistake]
     async with Nodes(tmp_path, secret_file(tmp_path)) as nodes:
         nodes.launch(2, options)
-        await until(lambda: nodes.nodes[2]._has_parts and nodes.nodes[2]._controller._peers)
-        (link,) = nodes.nodes[2]._controller._peers._join_links
+        await until(
+            lambda: (
+                parts_of(nodes.nodes[2]).has_parts and parts_of(nodes.nodes[2]).controller._peers
+            )
+        )
+        (link,) = parts_of(nodes.nodes[2]).controller._peers._join_links
         await until(lambda: link._failures >= 3)
         errors = [each.message for each in caplog.records if each.levelname == "ERROR"]
         assert [own_cause in each for each in errors] == [True]
@@ -141,7 +148,7 @@ async def test_doctor_finds_a_wrong_host_name_until_the_certificate_is_renewed(
     wrong = {"ssl.keystore.location": pem_file(tmp_path / "2.pem", *identity("other.example"))}
     async with Nodes(tmp_path, secret_file(tmp_path)) as nodes:
         await nodes.launch(2, wrong)
-        connector, address = nodes.nodes[1]._connector, nodes.nodes[2].client_address
+        connector, address = parts_of(nodes.nodes[1]).connector, nodes.nodes[2].client_address
 
         async def failures() -> list[str]:
             findings = await nodes.doctor()
@@ -159,10 +166,16 @@ async def test_outgoing_connections_use_renewed_authorities(tmp_path, monkeypatc
     monkeypatch.setattr(keystore, "RENEWAL_INTERVAL_S", 0)
     async with Nodes(tmp_path, secret_file(tmp_path)) as nodes:
         node = nodes.nodes[1]
-        (await node._control_connector.connect_control(*node.control_address, DEADLINE_MS)).close()
+        (
+            await parts_of(node).control_connector.connect_control(
+                *node.control_address, DEADLINE_MS
+            )
+        ).close()
         pem_file(tmp_path / "ssl.truststore.location", trustme.CA().cert_pem.bytes().decode())
         with pytest.raises(AuthenticationFailed) as failed:
-            await node._control_connector.connect_control(*node.control_address, DEADLINE_MS)
+            await parts_of(node).control_connector.connect_control(
+                *node.control_address, DEADLINE_MS
+            )
         assert isinstance(failed.value.__cause__, ssl.SSLCertVerificationError)
 
 
@@ -186,7 +199,7 @@ async def test_a_node_with_tls_says_that_the_other_has_none(tmp_path, caplog):
 async def test_a_node_that_would_be_open_or_shut_out_does_not_start(tmp_path, options, cause):
     nodes = Nodes(tmp_path, secret_file(tmp_path))
     start = nodes.launch(2, options)
-    await until(lambda: start.done() or nodes.nodes[2]._has_parts)
+    await until(lambda: start.done() or parts_of(nodes.nodes[2]).has_parts)
     start.cancel()  # It would wait for node 1.
     (error,) = await asyncio.gather(start, return_exceptions=True)
     assert isinstance(error, ConfigError)

@@ -16,6 +16,7 @@ from minikafka.protocol.api.incremental_alter_configs import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of
 
@@ -27,7 +28,7 @@ Ack = tuple[int, ...]
 
 
 def shares_of(node: Node) -> ShareLeader:
-    return node._coordinators.shares
+    return parts_of(node).coordinators.shares
 
 
 def acquired(partition: Any) -> list[tuple[int, int, int]]:
@@ -123,7 +124,7 @@ class Queue:
     def __init__(self, served: ServedNode, topic_id: bytes, partitions: int = 1) -> None:
         self.served, self.topic_id, self.partitions = served, topic_id, partitions
         self.key = SharePartitionKey(GROUP, topic_id, 0)
-        self.states = Persister(served.node._coordinators.parts)
+        self.states = Persister(parts_of(served.node).coordinators.parts)
 
     @staticmethod
     async def create(

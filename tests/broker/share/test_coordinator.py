@@ -13,6 +13,7 @@ from minikafka.protocol.api.create_topics import CreateTopicsRequest, CreateTopi
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...parts import parts_of
 from ...waiting import until
 from ..clusters import Cluster
 from ..handlers.other_brokers import OTHER, change, register
@@ -25,7 +26,7 @@ WRITTEN = ShareState(4, 7, 10, (*SCATTERED, FAILED))
 
 
 def persister_of(node: Node) -> Persister:
-    return Persister(node._coordinators.parts)
+    return Persister(parts_of(node).coordinators.parts)
 
 
 async def write_state(states: Persister, key: SharePartitionKey) -> None:
@@ -67,7 +68,7 @@ async def test_a_state_follows_its_coordinator_to_other_nodes(tmp_path) -> None:
         jobs = CreateTopicsRequestTopic(name="jobs", num_partitions=1, replication_factor=3)
         (created,) = (await nodes.call(1, CreateTopicsRequest(topics=[jobs]))).topics
         key = SharePartitionKey("g", created.topic_id, 0)
-        images = {number: each._controller.image for number, each in nodes.nodes.items()}
+        images = {number: parts_of(each).controller.image for number, each in nodes.nodes.items()}
         await until(lambda: all("jobs" in each.topics for each in images.values()))
         await write_state(persister_of(nodes.nodes[1]), key)
         first = images[1].topics[SHARE_STATE_TOPIC].partitions[0].leader
@@ -94,7 +95,7 @@ async def test_a_state_ends_with_its_topic(node: ServedNode) -> None:
     await write_state(states, key)
     assert await states.read(key._replace(partition=1), 7) is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     await node.call(DeleteTopicsRequest(topic_names=["jobs"], timeout_ms=30_000), 5)
-    shards = node.node._coordinators.find(SHARE_STATE_TOPIC)._shards.values()
+    shards = parts_of(node.node).coordinators.find(SHARE_STATE_TOPIC)._shards.values()
     await until(lambda: not any(each.states for each in shards))
     assert await states.read(key, 7) is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 

@@ -8,6 +8,7 @@ from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder, read_header, write_header
 
+from ...parts import parts_of
 from ...waiting import until
 from ..in_process import SetClock, as_after_kill, batch_of, serving
 from .member import FEW, GROUP, HeldWrites, Queue
@@ -49,7 +50,9 @@ async def test_a_dead_letter_has_a_copy_if_the_record_is_readable_and_fits(queue
     )
     builder, trace = BatchBuilder(), ("trace", b"7")
     for size in (300, 700, 301):
-        builder.append(queue.served.node._clock.now, b"key", b"x" * size, [trace, *headers(99)])
+        builder.append(
+            parts_of(queue.served.node).clock.now, b"key", b"x" * size, [trace, *headers(99)]
+        )
     damaged = batch_of(b"job")
     damaged[61] = 0xFF
     write_header(damaged, read_header(damaged))

@@ -23,6 +23,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.ports import HOST
 
 from ... import agreement
+from ...parts import parts_of
 from ...waiting import until
 from ..clusters import Cluster
 from ..handlers.share_member import ShareMember
@@ -36,9 +37,11 @@ async def test_a_deposed_leader_delivers_nothing_and_names_its_successor(tmp_pat
     nodes = Cluster(tmp_path, errors_deadletterqueue_auto_create_topics_enable=True, **FEW)
     await nodes.start(1, 2, 3)
     try:
-        controller = (await nodes.leader())._controller
+        controller = parts_of(await nodes.leader()).controller
         old, new = (
-            number for number, each in nodes.nodes.items() if each._controller is not controller
+            number
+            for number, each in nodes.nodes.items()
+            if parts_of(each).controller is not controller
         )
         placed = [CreateTopicsRequestAssignment(partition_index=0, broker_ids=[old, new])]
         jobs = CreateTopicsRequestTopic(
@@ -48,7 +51,7 @@ async def test_a_deposed_leader_delivers_nothing_and_names_its_successor(tmp_pat
         await nodes.call(old, configure_group(errors_deadletterqueue_topic_name="dlq.jobs"))
         await nodes.call(old, produce_request("jobs", batch_of(*[b"job"] * 4)), 9)
         key = SharePartitionKey(GROUP, topic_id, 0)
-        states = Persister(nodes.nodes[old]._coordinators.parts)
+        states = Persister(parts_of(nodes.nodes[old]).coordinators.parts)
         assert await states.initialize(key, 0, 0) is NONE
         a, b = [
             Member(await RawClient.connect(nodes.nodes[each].client_address), "a", topic_id)
@@ -69,7 +72,7 @@ async def test_a_deposed_leader_delivers_nothing_and_names_its_successor(tmp_pat
             topic_id=topic_id, index=0, leader=new, leader_epoch=1, partition_epoch=epoch
         )
         await controller.submit(lambda _: CommandResult([moved]))
-        replicas = [nodes.nodes[each]._replicas.find("jobs", 0) for each in (old, new)]
+        replicas = [parts_of(nodes.nodes[each]).replicas.find("jobs", 0) for each in (old, new)]
         await until(lambda: all(each.leader_id == new for each in replicas))
         response = await a.client.call(a.ack_request((1, 1, ACCEPT)))
         (result,) = response.responses[0].partitions
@@ -83,7 +86,9 @@ async def test_a_deposed_leader_delivers_nothing_and_names_its_successor(tmp_pat
         assert await b.ack((1, 3, REJECT)) is NONE
         await until(lambda: shares_of(nodes.nodes[new]).is_idle)
         letters = controller.image.topics["dlq.jobs"].partitions[0]
-        assert nodes.nodes[letters.leader]._replicas.find("dlq.jobs", 0).high_watermark == 4
+        assert (
+            parts_of(nodes.nodes[letters.leader]).replicas.find("dlq.jobs", 0).high_watermark == 4
+        )
         for each in (a, b):
             await each.client.close()
     finally:

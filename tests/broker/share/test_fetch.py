@@ -20,6 +20,7 @@ from minikafka.protocol.api.share_fetch import RECORD_LIMIT, ShareFetchRequestFo
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import assign_offset, read_header
 
+from ...parts import parts_of
 from ...waiting import until
 from ..handlers.other_brokers import change
 from ..handlers.with_acls import with_acls
@@ -111,7 +112,7 @@ async def test_a_session_moves_to_the_connection_of_its_last_request(queue):
     old, a.client = a.client, await queue.served.connect()
     assert await a.take() == []
     assert acquired(await Member(old, "a", queue.topic_id).fetched()) == []
-    connections = queue.served.node._server._connections
+    connections = parts_of(queue.served.node).server._connections
     count = len(connections)
     old.abort()
     await until(lambda: len(connections) < count)
@@ -188,8 +189,8 @@ def test_a_lock_expires_unless_it_is_renewed(tmp_path):
 async def test_a_new_group_starts_where_its_config_says(served, reset, start):
     queue = await Queue.create(served, start_offset=-1)
     await queue.produce(3)
-    served.node._clock.advance(2000)
-    now_ms = served.node._clock.now_ms()
+    parts_of(served.node).clock.advance(2000)
+    now_ms = parts_of(served.node).clock.now_ms()
     await served.produce("jobs", batch_of(b"new", timestamps=(now_ms,)))
     await delete_records(served, 1)
     await queue.configure(share_auto_offset_reset=reset)

@@ -5,13 +5,15 @@ from collections.abc import Callable, Iterable
 from minikafka.broker.node.node import Node
 from minikafka.broker.transaction.transaction import TransactionMetadata
 
+from ...parts import parts_of
+
 
 class HeldMarkers:
     """Replaces the `MarkerWriter` of a node: no marker is written."""
 
     def __init__(self, node: Node) -> None:
         self._waiting: list[Callable[[], None]] = []
-        coordinator = node._coordinators.find("__transaction_state")
+        coordinator = parts_of(node).coordinators.find("__transaction_state")
         assert coordinator is not None
         coordinator._markers = self  # type: ignore[assignment]
 

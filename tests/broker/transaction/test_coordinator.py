@@ -16,6 +16,7 @@ from minikafka.protocol.api.add_partitions_to_txn import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches, read_header
 
+from ...parts import parts_of
 from ...waiting import until
 from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode, SetClock, SteppedLoop, as_after_kill, run_stepped, serving
@@ -31,7 +32,7 @@ DAY_MS = 24 * HOUR_MS
 
 def coordinator_of(node: ServedNode) -> TransactionCoordinator:
     """Return the transaction coordinator of a node."""
-    found = node.node._coordinators.find("__transaction_state")
+    found = parts_of(node.node).coordinators.find("__transaction_state")
     assert found is not None
     return found
 
@@ -238,7 +239,7 @@ async def test_a_decision_whose_result_is_unknown_is_completed(node: ServedNode)
     producer = await RawProducer.of(node)
     await producer.initialize()
     await producer.add("orders", 0)
-    coordinator, replicas = coordinator_of(node), node.node._replicas
+    coordinator, replicas = coordinator_of(node), parts_of(node.node).replicas
     answers: list[ErrorCode] = []
     coordinator.end(
         PRODUCER,
@@ -265,7 +266,7 @@ async def test_a_transaction_of_a_dead_producer_is_aborted_at_its_timeout(node: 
     producer = await RawProducer.of(node)
     await producer.initialize(timeout_ms=1000)
     await producer.add("orders", 0)
-    coordinator, clock = coordinator_of(node), node.node._clock
+    coordinator, clock = coordinator_of(node), parts_of(node.node).clock
     for jump_ms in (HOUR_MS, -2 * HOUR_MS):
         clock.now += jump_ms
         coordinator.abort_timed_out()
@@ -306,7 +307,7 @@ async def test_a_coordinator_that_resigns_while_it_loads_leaves_no_request(
 ) -> None:
     producer = await RawProducer.of(node)
     await producer.initialize()
-    coordinator, replicas = coordinator_of(node), node.node._replicas
+    coordinator, replicas = coordinator_of(node), parts_of(node.node).replicas
     partition = coordinator._shard_of(PRODUCER).partition
     partition.high_watermark = 0
     coordinator._begin(partition)
@@ -330,7 +331,7 @@ async def test_a_complete_state_that_cannot_be_stored_needs_no_warning(
         shard = coordinator_of(node)._shard_of(PRODUCER)
         files.append_error = FULL
         shard.save_completed()
-        node.node._replicas.settle()
+        parts_of(node.node).replicas.settle()
         files.append_error = None
         assert state_of(node) is State.COMPLETE_COMMIT
     assert "cannot store the state" not in caplog.text

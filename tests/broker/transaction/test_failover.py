@@ -10,6 +10,7 @@ from minikafka.broker.node.node import Node
 from minikafka.client.administration.transactions import TransactionDescription
 
 from ... import agreement
+from ...parts import parts_of
 from ...waiting import DEADLINE_MS, DEADLINE_S
 from ..clusters import Cluster
 from .held_markers import HeldMarkers
@@ -21,7 +22,9 @@ PARTITIONS = range(6)
 
 async def coordinator_of(cluster: Cluster) -> Node:
     """Return the node that coordinates the transactional id."""
-    partitions = (await cluster.leader())._controller.image.topics["__transaction_state"].partitions
+    partitions = (
+        parts_of(await cluster.leader()).controller.image.topics["__transaction_state"].partitions
+    )
     return cluster.nodes[partitions[partition_of(ID, len(partitions))].leader]
 
 

@@ -15,6 +15,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopi
 from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate_batches, read_header
 
+from ...parts import parts_of
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
 from ...waiting import DEADLINE_MS, until
 from ..handlers.other_brokers import OTHER, change
@@ -30,12 +31,12 @@ class Coordinator:
     def __init__(self, node: ServedNode, other: Address | None = None) -> None:
         inner, loop = node.node, asyncio.get_running_loop()
         self.brokers = Brokers(1, lambda _: other, loop)
-        inner._controller.listeners.append(lambda *_: self.brokers.leaders_changed())
+        parts_of(inner).controller.listeners.append(lambda *_: self.brokers.leaders_changed())
         self.writer = MarkerWriter(
             inner.config.node_id,
-            inner._controller.image,
-            inner._replicas,
-            inner._clock,
+            parts_of(inner).controller.image,
+            parts_of(inner).replicas,
+            parts_of(inner).clock,
             self.brokers,
             loop,
         )
@@ -72,7 +73,7 @@ async def test_all_partitions_get_a_marker_in_one_write_round(node: ServedNode) 
         await node.create(topic)
     coordinator = Coordinator(node)
     coordinator.end("shop", ("orders", 0), ("payments", 0), commit=False)
-    node.node._replicas.settle()
+    parts_of(node.node).replicas.settle()
     for topic in ("orders", "payments"):
         assert markers(node, topic) == [("abort", COORDINATOR_EPOCH)]
     await until(lambda: coordinator.ended)
@@ -151,7 +152,7 @@ async def test_a_former_coordinator_stops(node: ServedNode, is_fenced: bool) -> 
     else:
         coordinator.writer.cancel(["shop"])
     await until(lambda: not coordinator.writer._endings)
-    node.node._replicas.settle()
+    parts_of(node.node).replicas.settle()
     assert len(coordinator.ended) == is_fenced
     assert len(markers(node, "orders")) == 1
 

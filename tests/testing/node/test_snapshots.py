@@ -10,6 +10,7 @@ from minikafka.testing.json_server import BadInput
 from minikafka.testing.node import clock, snapshots
 
 from ...broker.in_process import serving
+from ...parts import parts_of
 
 
 async def test_a_broker_handles_requests_again_when_its_records_are_not_replicated(monkeypatch):
@@ -30,7 +31,7 @@ async def test_a_broker_handles_requests_again_when_its_records_are_not_replicat
 async def test_a_checkpoint_keeps_the_offsets_of_a_restored_log_that_is_not_open_yet(tmp_path):
     name, offsets = ("orders", 0), Confirmed(7, 7, 3)
     async with serving(tmp_path / "node") as served:
-        checkpointer = served.node._checkpointer
+        checkpointer = parts_of(served.node).checkpointer
         checkpointer.save_now({name: offsets})
         await checkpointer.checkpoint()
         assert checkpointer._checkpoints.find(name) == offsets
