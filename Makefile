@@ -45,7 +45,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format run demo test test-quick kills chaos streams churn scenarios fuzz crash damage sequences sim mutants hostile clients labs \
+.PHONY: help check format run demo test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers
 
@@ -58,11 +58,14 @@ run: $(VENV)/.runtime ## start a broker on 127.0.0.1:9092 (options of `minikafka
 demo: $(VENV)/.runtime ## kill nodes while a million records are written, and count the lost ones
 	$(BIN)/minikafka demo $(ARGS)
 
-test-quick: $(VENV)/.dev ## run all tests that start no process, in less than three minutes
+test-quick: $(VENV)/.dev ## run all tests that start no process, in less than two minutes
 	PYTHONHASHSEED=0 $(BIN)/pytest --quick --numprocesses $(JOBS) --dist loadfile $(ARGS)
 
 test: $(VENV)/.dev programs kafka kafkajs testcontainers ## run all tests (pytest options: ARGS="-k fetch -x")
 	$(BIN)/pytest --numprocesses $(JOBS) --dist loadfile $(ARGS)
+
+test-long: $(VENV)/.dev programs kafka kafkajs testcontainers ## run the long variants that `make test` leaves out
+	$(LONG_RUN) -m long $(ARGS)
 
 check: check-format check-lint check-types check-imports check-tidy ## check format, lint, types, imports and house rules
 

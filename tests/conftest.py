@@ -18,25 +18,30 @@ from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
 from . import effort
-from .parallel import FilesInOrder, sort_by_duration
-from .quick import MARKER, QuickRun
+from .parallel import FilesInOrder, SimulationsFirst, sort_by_duration
+from .quick import MARKER, QuickRun, passed_in_quick_run
 from .waiting import with_deadline
 
 DEFAULT_LEVELS = {"": logging.WARNING, "minikafka": 0, "minikafka.client": 0}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Declare --quick and --long."""
+    """Declare the options that choose the tests and their effort."""
     parser.addoption("--quick", action="store_true", help="leave out tests that start a process")
-    parser.addoption("--long", action="store_true", help="take a new seed, and set no time limit")
+    parser.addoption("--all-examples", action="store_true", help="do not shorten a quick run")
+    parser.addoption("--after-quick", action="store_true", help="leave out what such a run passed")
+    parser.addoption("--long", action="store_true", help="long variants, a new seed, no time limit")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Set up a quick run, and let SIGINT work in a background job of a shell and its children."""
     config.addinivalue_line("markers", f"{MARKER}: --quick does not try this test")
+    config.addinivalue_line("markers", "long: a variant that only --long runs")
     effort.is_long = config.getoption("long")
     if config.getoption("quick"):
-        config.pluginmanager.register(QuickRun())
+        config.pluginmanager.register(QuickRun(has_all_examples=config.getoption("all_examples")))
+    if hasattr(config, "workerinput"):
+        config.pluginmanager.register(SimulationsFirst())
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
@@ -88,8 +93,16 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.set_threshold(10_000)  # With the default of 700, it takes a tenth of a run.
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Begin with the longest tests."""
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Leave out the tests that this run does not want, and begin with the longest."""
+    done = passed_in_quick_run(config) if config.getoption("after_quick") else set[str]()
+    unwanted = {
+        item
+        for item in items
+        if item.nodeid in done or (item.get_closest_marker("long") and not effort.is_long)
+    }
+    config.hook.pytest_deselected(items=[*unwanted])
+    items[:] = [item for item in items if item not in unwanted]
     sort_by_duration(items)
 
 

@@ -2,8 +2,10 @@
 
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TypeVar
+
+import pytest
 
 QUICK_DIVISOR = 10
 _NEW_SEED = time.time_ns() % 1_000_000
@@ -29,6 +31,11 @@ def reduced(count: int) -> int:
 def sample(cases: Sequence[T]) -> Sequence[T]:
     """Return all cases, or the first and each tenth one in a quick run."""
     return cases[::QUICK_DIVISOR] if is_quick else cases
+
+
+def variants(cases: Iterable[T], *kept: T) -> list[object]:
+    """Return parameters of a test, of which only a long run has others than the `kept` ones."""
+    return [each if each in kept else pytest.param(each, marks=pytest.mark.long) for each in cases]
 
 
 def seed(default: int = 1) -> int:

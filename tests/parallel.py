@@ -1,5 +1,8 @@
 """Which process runs which test file, when pytest-xdist runs several.
 
+Simulations run first. They take all the processor time that they get, so the tests with real time
+limits begin only when the last one has ended.
+
 A heavy test keeps two cores busy with a cluster under load, a JVM or a browser. Two of them at a
 time delay each other until nodes miss their heartbeats. So one process runs all heavy files, one
 after the other, and then helps with the rest.
@@ -8,10 +11,14 @@ The other processes begin with the longest files. By itself, xdist begins with t
 the most tests, and the longest tests would run last, beside idle processes.
 """
 
+import fcntl
+from typing import BinaryIO
+
 import pytest
 from xdist.remote import Producer
 from xdist.scheduler import LoadFileScheduling
 
+SIMULATED = ("tests/damage/test_sweep.py", "tests/sim/", "tests/fuzz/")
 HEAVY = (
     "tests/chaos/test_cluster.py",
     "tests/chaos/test_growth.py",
@@ -28,8 +35,8 @@ HEAVY = (
     "tests/cli/test_demo.py",
 )
 LONGEST_FIRST = (
+    *SIMULATED,
     *HEAVY,
-    "tests/sim/",
     "tests/damage/",
     "tests/stored/",
     "tests/chaos/",
@@ -54,6 +61,26 @@ def sort_by_duration(items: list[pytest.Item]) -> None:
 def _rank(item: pytest.Item) -> int:
     matches = (rank for rank, prefix in enumerate(LONGEST_FIRST) if item.nodeid.startswith(prefix))
     return next(matches, len(LONGEST_FIRST))
+
+
+class SimulationsFirst:
+    """The plugin with which a process waits for the simulations of the others.
+
+    A process holds a shared lock on this file while it runs simulations.
+    """
+
+    def __init__(self) -> None:
+        self._file: BinaryIO = open(__file__, "rb")  # noqa: SIM115 - open for the whole run
+        fcntl.flock(self._file, fcntl.LOCK_SH)
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> None:
+        if not self._file.closed and not item.nodeid.startswith(SIMULATED):
+            fcntl.flock(self._file, fcntl.LOCK_EX)
+            self._file.close()
+
+    def pytest_sessionfinish(self) -> None:
+        self._file.close()
 
 
 class FilesInOrder(LoadFileScheduling):

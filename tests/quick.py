@@ -4,6 +4,9 @@ No list says which tests these are. A test that tries to start a process, itself
 ends there with an exception and counts as "left out". If the exception does not end the test,
 because a thread or a handler has caught it, the test fails and asks for the marker
 `starts_process`.
+
+CI runs each test once, in two steps: `--quick --all-examples` notes the tests that it has run, and
+`--after-quick` runs the others.
 """
 
 import multiprocessing.util
@@ -21,6 +24,7 @@ from . import effort
 
 MARKER = "starts_process"
 LEFT_OUT = "left out"
+PASSED_KEY = "minikafka/passed-in-quick-run"
 REASON = "it starts a process"
 STARTERS = (
     (os, "fork"),
@@ -44,19 +48,29 @@ class ProcessRefused(pytest.skip.Exception):
 class QuickRun:
     """The plugin that refuses processes while a test runs; imports may start some."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_all_examples: bool = False) -> None:
+        self._has_all_examples = has_all_examples
+        self._passed: list[str] = []
         self._is_testing = False
         self._refused: str | None = None
         self._patches = pytest.MonkeyPatch()
 
     def pytest_configure(self, config: pytest.Config) -> None:
-        effort.is_quick = True
+        effort.is_quick = not self._has_all_examples
         # A test that is left out has no chance to close what it has opened.
         config.addinivalue_line("filterwarnings", "ignore::ResourceWarning")
         # In memory if possible: a disk is slow to flush and to delete the files of all tests.
         self._patches.setenv("PYTEST_DEBUG_TEMPROOT", str(directories.process_directory()))
         for owner, name in STARTERS:
             self._patches.setattr(owner, name, self._guarded(getattr(owner, name)))
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.when == "call" and report.passed:
+            self._passed.append(report.nodeid)
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self._has_all_examples and not hasattr(session.config, "workerinput"):
+            session.config.cache.set(PASSED_KEY, self._passed)
 
     def pytest_unconfigure(self) -> None:
         self._patches.undo()
@@ -112,6 +126,11 @@ class QuickRun:
             raise ProcessRefused(REASON)
 
         return guarded
+
+
+def passed_in_quick_run(config: pytest.Config) -> set[str]:
+    """Return the ids of the tests that have passed in the last run with `--all-examples`."""
+    return set(config.cache.get(PASSED_KEY, []))
 
 
 def _is_refusal(error: BaseException | None) -> bool:

@@ -2,9 +2,11 @@
 
 import subprocess
 import sys
+from pathlib import Path
 
 from .waiting import DEADLINE_S
 
+ROOT = Path(__file__).parent.parent
 CONFTEST = """
 from minikafka.tests.quick import QuickRun
 
@@ -34,6 +36,26 @@ def test_that_goes_on():
     with contextlib.suppress(BaseException):
         subprocess.run(["touch", "started"])
 """
+
+
+def test_after_a_quick_run_with_all_examples_only_the_other_tests_run(tmp_path):
+    def run(*options: str) -> str:
+        tests = "tests/test_parallel.py", "tests/test_quick.py"
+        command = [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-v",
+            "-k",
+            "not all_examples",
+            "-o",
+            f"cache_dir={tmp_path}",
+            *options,
+        ]
+        return subprocess.check_output([*command, *tests], cwd=ROOT, text=True, timeout=DEADLINE_S)
+
+    assert "1 passed, 1 deselected, 1 left out" in run("--quick", "--all-examples")
+    assert "1/3 tests collected" in run("--after-quick", "--collect-only")
 
 
 def test_a_process_ends_its_test_and_a_test_that_goes_on_fails(tmp_path):
