@@ -375,6 +375,8 @@ class RegisterBroker:
     previous_epoch: int | None = later_field(None)
     features: tuple[SupportedFeature, ...] = later_field(())
     directory_id: str = later_field("")
+    has_crashed: bool = later_field(False)
+    """Whether its last run has crashed: it would not notice that the end of a log is cut off."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -487,6 +489,8 @@ class ReportLogEnds:
     broker_id: int
     broker_epoch: int
     log_ends: tuple[LogEnd, ...]
+    has_waited: bool = later_field(False)
+    """Whether the other replicas have had time to report since this broker's first report."""
 
 
 class FaultyReplica(NamedTuple):

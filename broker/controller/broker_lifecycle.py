@@ -211,7 +211,9 @@ class BrokerLifecycle:
             return _refusal(error_code)
         log_ends.add(request)
         return await self._execute(
-            lambda image: elect_longest_logs(image, self._live.config, request.log_ends, log_ends),
+            lambda image: elect_longest_logs(
+                image, self._live.config, request.log_ends, log_ends, has_waited=request.has_waited
+            ),
             lambda _: self._done(),
         )
 

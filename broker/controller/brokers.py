@@ -275,8 +275,14 @@ def register_broker(
         rules = replace(rules, unclean_broker=NO_NODE if is_lossless else broker_id)
         return _without_broker(broker_id, before, rules, is_replaced=is_replaced)
 
+    def returned(before: PartitionImage, rules: PartitionRules) -> PartitionImage:
+        crashed = rules.crashed - {broker_id} | (
+            {broker_id} if registration.has_crashed else set[int]()
+        )
+        return _with_broker(broker_id, before, replace(rules, crashed=crashed))
+
     # Two records: in a single one, an unclean election of this broker would look like a clean one.
-    updates = (left, partial(_with_broker, broker_id)) if is_unfenced else (left,)
+    updates = (left, returned) if is_unfenced else (left,)
     record = BrokerRegistered(
         broker_id=broker_id,
         epoch=epoch,
@@ -287,6 +293,7 @@ def register_broker(
         features=dict(registration.features) or None,
         listeners={name: (host, port) for name, host, port in registration.listeners} or None,
         directory_id=registration.directory_id or None,
+        has_crashed=registration.has_crashed or None,
     )
     changes = _partition_records(image, config, broker_id, *updates)
     return CommandResult([record, *changes], value=epoch, is_divisible=True)

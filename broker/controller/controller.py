@@ -208,6 +208,11 @@ class Controller:
         return quorum.write_error is not None and quorum.end_offset < quorum.leader_high_watermark
 
     @property
+    def may_lack_metadata(self) -> bool:
+        """Return whether the last write of another controller's records has failed."""
+        return self.quorum.write_error is not None and not self.is_active
+
+    @property
     def epoch(self) -> int:
         """Return the epoch of the quorum, which the Raft paper calls term."""
         return self.quorum.epoch

@@ -18,7 +18,7 @@ from ...protocol.control import LogEnd
 from ...protocol.errors import ErrorCode
 from ..config.broker import BrokerConfig
 from ..metadata.image import Image, PartitionImage, TopicImage
-from ..raft.messages import NO_NODE
+from ..raft.messages import NO_NODE, EpochAndOffset
 from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .log_ends import LogEnds
@@ -63,16 +63,61 @@ def elect_leaders(
 
 
 def elect_longest_logs(
-    image: Image, config: BrokerConfig, reported: Iterable[LogEnd], log_ends: LogEnds
+    image: Image,
+    config: BrokerConfig,
+    reported: Iterable[LogEnd],
+    log_ends: LogEnds,
+    *,
+    has_waited: bool = False,
 ) -> CommandResult:
-    """Elect leaders for the partitions in a report, if the ends of their logs are known now."""
+    """Elect leaders for the partitions in a report, if the ends of their logs are known now.
+
+    An eligible replica that has crashed cannot know whether its disk has lost the last records. It
+    is compared with all other replicas, or after `has_waited` with those that have reported.
+    """
     records: list[MetadataRecord] = []
     for topic_id, index in dict.fromkeys((each.topic_id, each.partition) for each in reported):
         topic = image.topic_by_id(topic_id)
         before = topic.partitions.get(index) if topic else None
         if topic is not None and before is not None and before.leader == NO_NODE:
-            records += _election_records(image, config, topic, before, None, log_ends)
+            ends = log_ends.of(image, topic_id, before)
+            is_compared = has_waited or len(ends) == len(before.replicas)
+            longest = _longest_complete(image, before, ends) if is_compared else NO_NODE
+            if longest == NO_NODE:
+                records += _election_records(image, config, topic, before, None, log_ends)
+            else:
+                records += _elect_complete(image, config, topic, before, longest)
     return CommandResult(records)
+
+
+def _longest_complete(
+    image: Image, partition: PartitionImage, ends: Mapping[int, EpochAndOffset]
+) -> int:
+    """Return the available replica with the longest log, of the ELR or better; or NO_NODE."""
+    able = {each: end for each, end in ends.items() if image.can_lead(each)}
+    eligible = [each for each in able if each in partition.elr]
+    if not eligible:
+        return NO_NODE
+    best = max(eligible, key=able.__getitem__)
+    end = able[best]
+    # Without a known epoch since the last unclean election, a longer log may be another history.
+    if end.offset == 0 or end.epoch >= max(partition.unclean_epoch, 0):
+        longer = [each for each in able if able[each] > end and able[each].offset > end.offset]
+        return max(longer, key=able.__getitem__, default=best)
+    return best
+
+
+def _elect_complete(
+    image: Image, config: BrokerConfig, topic: TopicImage, before: PartitionImage, leader: int
+) -> list[MetadataRecord]:
+    """Elect a replica that has all acknowledged records; it joins the ELR first if necessary."""
+    eligible = before
+    if leader not in before.elr:  # In a single record, its election would look unclean.
+        elr = tuple(each for each in before.replicas if each in (leader, *before.elr))
+        eligible = replace(before, elr=elr, partition_epoch=before.partition_epoch + 1)
+    rules = replace(rules_of(image, config, topic), may_lead=leader.__eq__, crashed=frozenset())
+    after = update_partition(eligible, eligible, rules)
+    return change_records(topic, before, eligible) + change_records(topic, eligible, after)
 
 
 def balance(

@@ -60,7 +60,9 @@ def _without_replica(
     if before.leader != broker_id:
         successors.add(before.leader)
     unclean_broker = broker_id if fault.is_damaged else NO_NODE
-    rules = replace(rules, may_lead=successors.__contains__, unclean_broker=unclean_broker)
+    rules = replace(
+        rules, may_lead=successors.__contains__, unclean_broker=unclean_broker, crashed=frozenset()
+    )
     isr = tuple(each for each in before.isr if each != broker_id)
     after = update_partition(before, replace(before, isr=isr), rules)
     return replace(

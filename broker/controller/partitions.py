@@ -13,7 +13,8 @@ returns the resulting partition. Each replica belongs to one of three sets:
 The next leader is the first available replica, in the order of the replicas, in
 
     the ISR                  the current leader stays, unless a preferred election is requested
-    the ELR                  it is then the whole ISR
+    the ELR                  it is then the whole ISR. One that has crashed waits until its log
+                             is compared with the others: see `elections.elect_longest_logs`
 
 Otherwise it is the replica with the longest log (see `log_ends`), of
 
@@ -72,6 +73,8 @@ class PartitionRules:
     """A broker that may have lost records after a crash, or NO_NODE."""
     log_ends: Mapping[int, EpochAndOffset] = field(default_factory=dict[int, EpochAndOffset])
     """The ends of the replicas' logs by broker id, as far as they are known."""
+    crashed: frozenset[int] = frozenset()
+    """The brokers whose last run has crashed."""
 
 
 def rules_of(
@@ -85,7 +88,8 @@ def rules_of(
     if election is None:
         is_unclean = options.unclean_leader_election_enable
         election = Election.UNCLEAN_BY_CONFIG if is_unclean else Election.ONLINE
-    return PartitionRules(options.min_insync_replicas, image.can_lead, election)
+    crashed = frozenset(each.broker_id for each in image.brokers.values() if each.has_crashed)
+    return PartitionRules(options.min_insync_replicas, image.can_lead, election, crashed=crashed)
 
 
 def effective_min_isr(min_insync_replicas: int, replicas: tuple[int, ...]) -> int:
@@ -160,11 +164,13 @@ def _elect(before: PartitionImage, after: PartitionImage, rules: PartitionRules)
         return replace(after, leader=leader, last_known_leader=NO_NODE)
     if in_sync:
         return replace(after, leader=in_sync[0], last_known_leader=NO_NODE)
-    for each in able:
-        if each in after.elr:
+    eligible = [each for each in able if each in after.elr]
+    may_wait = len(after.replicas) > 1 and rules.election is not Election.UNCLEAN
+    for each in eligible:
+        if not (may_wait and each in rules.crashed):
             others = _ordered(after.replicas, {*after.isr, *after.elr} - {each})
             return _with_sole_isr(after, each, others)
-    longest = _with_longest_log(after, able, rules)
+    longest = NO_NODE if eligible else _with_longest_log(after, able, rules)
     if longest in able:
         return _with_sole_isr(after, longest, ())
     last_known = before.last_known_leader if leader == NO_NODE else leader

@@ -111,7 +111,7 @@ class Coordinator(ABC, Generic[ShardT]):
         if not self._partition_count:
             return ErrorCode.NOT_COORDINATOR
         shard = self._shards.get(partition_of(key, self._partition_count))
-        if shard is None or not shard.partition.is_leader:
+        if shard is None or not shard.partition.is_leader or self._replicas.lacks_metadata():
             return ErrorCode.NOT_COORDINATOR
         if shard.is_outdated:
             shard = self._begin(shard.partition)

@@ -57,7 +57,8 @@ class BrokerImage:
     The host is empty for a node that was started alone: it tells each client the address to which
     the client connected. `listeners` has the addresses for the clients of each listener; it is
     empty if the broker has only one, and in records of earlier releases. See `features.py`.
-    `directory_id` is that of its disk; empty if it is unknown.
+    `directory_id` is that of its disk; empty if it is unknown. `has_crashed`: its previous run
+    ended without a clean shutdown.
     """
 
     broker_id: int
@@ -69,6 +70,7 @@ class BrokerImage:
     listeners: Mapping[str, Address] = field(default_factory=dict[str, Address])
     features: Mapping[str, int] = field(default_factory=dict[str, int])
     directory_id: str = ""
+    has_crashed: bool = False
 
     def has_other_disk(self, directory_id: str) -> bool:
         """Return whether this broker is known to have registered with another disk."""
@@ -279,6 +281,7 @@ def _registered(record: BrokerRegistered) -> BrokerImage:
         record.listeners or {},
         record.features or {},
         record.directory_id or "",
+        bool(record.has_crashed),
     )
 
 

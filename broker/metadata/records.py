@@ -48,6 +48,7 @@ class BrokerRegistered(MetadataRecord):
     features: Mapping[str, int] | None = None
     listeners: Mapping[str, Address] | None = None
     directory_id: str | None = None
+    has_crashed: bool | None = None
 
 
 class BrokerChanged(MetadataRecord):

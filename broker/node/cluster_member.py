@@ -405,6 +405,7 @@ class ClusterMember:
             previous_epoch=previous_epoch,
             features=tuple(SupportedFeature(*each) for each in ANNOUNCED_FEATURES.items()),
             directory_id=directory_id,
+            has_crashed=known is not None and previous_epoch is None,
         )
         self._session = session = BrokerSession(
             self._controller,
@@ -419,6 +420,7 @@ class ClusterMember:
             config.node_id, lambda: session.epoch, self._ask, replicas, self._loop
         )
         replicas.on_isr_proposal = self._changes.propose
+        replicas.lacks_metadata = lambda: self._controller.may_lack_metadata
         await session.register()
         self._start_fetching(session)
         self._controller.listeners.append(lambda _record, _index: self._update_lease(session))

@@ -27,7 +27,7 @@ from ..replica.partition import Partition
 PAUSE_S = 0.1
 """Minimum time between two reports: changes of the cluster come in bursts."""
 REPEAT_S = 2.0
-"""Time after which a report is sent again, in case it was lost."""
+"""Time after which a report is sent again: it may be lost, or the controller waits for others."""
 TIMEOUT_MS = 5000
 FIRST_WARNING_S = 3.0
 WARNING_INTERVAL_S = 60.0
@@ -59,6 +59,7 @@ class LeaderlessPartitions:
         """Report and log until the task is cancelled."""
         loop = asyncio.get_running_loop()
         warning_s: float | None = None
+        has_waited = False
         while True:
             self._has_changed.clear()
             waiting = self._find_waiting()
@@ -69,11 +70,13 @@ class LeaderlessPartitions:
             elif warning_s <= loop.time():
                 warning_s = loop.time() + WARNING_INTERVAL_S
                 _log_wait(self._controller.image, waiting)
-            await self._report([end for each in waiting if (end := self._log_end(*each))])
+            ends = [end for each in waiting if (end := self._log_end(*each))]
+            await self._report(ends, has_waited)
             with suppress(TimeoutError):
                 async with asyncio.timeout(REPEAT_S if waiting else None):
                     await self._has_changed.wait()
             await asyncio.sleep(PAUSE_S)
+            has_waited = not self._has_changed.is_set()
 
     def _on_record(self, record: MetadataRecord, offset: int) -> None:
         del offset
@@ -109,11 +112,11 @@ class LeaderlessPartitions:
         last_offset = max(end_offset - 1, found.log.log_start_offset)
         return LogEnd(*key, found.epochs.epoch_at(last_offset) if end_offset else -1, end_offset)
 
-    async def _report(self, ends: list[LogEnd]) -> None:
+    async def _report(self, ends: list[LogEnd], has_waited: bool) -> None:
         with suppress(ControllerUnavailable):
             for first in range(0, len(ends), MAX_ELEMENTS):
                 some = tuple(ends[first : first + MAX_ELEMENTS])
-                request = ReportLogEnds(self._node_id, self._broker_epoch(), some)
+                request = ReportLogEnds(self._node_id, self._broker_epoch(), some, has_waited)
                 await self._controller.send_request(request, TIMEOUT_MS)
 
 

@@ -97,6 +97,8 @@ class ReplicaManager:
         self.on_damage: Callable[[Partition], None] = _ignore_partition
         """Called once for each replica that turns out to be damaged."""
         self.faults = Faults()
+        self.lacks_metadata: Callable[[], bool] = lambda: False
+        """Whether this node cannot store new metadata, which may name other leaders."""
         self.is_full = False
         """Whether a partition has more than MAX_UNFLUSHED_BYTES, so that appends must wait."""
         self.is_suspended = False

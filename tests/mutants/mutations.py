@@ -135,8 +135,8 @@ MUTATIONS = (
     _mutation(
         "checkpoint without fsync",
         "broker/log/offset_checkpoints.py",
-        "        await self._files.flush(temporary)\n",
-        "",
+        "await self._files.flush(temporary)",
+        "pass",
         LOG_STATES,
     ),
     _mutation(

@@ -2,7 +2,12 @@
 
 from random import Random
 
+import pytest
+
 from minikafka.client.consumer import Consumer
+from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
+from minikafka.protocol.errors import ErrorCode
+from minikafka.transport.connector import Connector
 
 from ...parts import parts_of
 from ...sim.disk import SimulatedDisk
@@ -143,3 +148,42 @@ def test_an_older_version_of_a_compacted_segment_is_replaced() -> None:
         await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
 
     ThreeNodes().run(test)
+
+
+@pytest.mark.parametrize("absent", [None, "next"])
+@pytest.mark.parametrize("victim", [1, 2, 3])
+def test_a_log_that_is_cut_while_all_nodes_have_crashed_loses_nothing(victim, absent) -> None:
+    """No checkpoint has these records yet, so the node cannot notice that they are gone."""
+
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3], segment_bytes="100000")
+        for machine in nodes.machines.values():
+            machine.kill()
+        disk = nodes.machines[victim].disk
+        SimulatedFiles(disk).write_atomically(FIRST_LOG, disk.tree()[FIRST_LOG][:100])
+        started = [each for each in (1, 2, 3) if not absent or each != victim % 3 + 1]
+        await nodes.start(*started)
+        await nodes.checks(15)
+        await nodes.start(*{1, 2, 3} - {*started})
+        await nodes.until(lambda: len(nodes.replica(victim).isr) == 3)
+        assert [nodes.replica(each).log.log_end_offset for each in (1, 2, 3)] == [10, 10, 10]
+        assert nodes.replica(victim).unclean_epoch == -1
+
+    ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
+
+
+def test_a_coordinator_that_cannot_store_its_resignation_returns_no_old_offsets() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        await nodes.admin.alter_group_offsets("g", {("orders", 0): 1})
+        topic = parts_of(nodes.machines[1].node).controller.image.topics["__consumer_offsets"]
+        former = nodes.machines[topic.partitions[0].leader]
+        connection = await Connector().connect(former.host, 9092, timeout_ms=3000)
+        former.fill_disk(is_full=True)
+        await nodes.admin.alter_group_offsets("g", {("orders", 0): 7})
+        request = OffsetFetchRequest(group_id="g", topics=None)
+        response = await connection.request(request, OffsetFetchResponse, 3000, 5)
+        connection.close()
+        assert response.error_code == ErrorCode.NOT_COORDINATOR
+
+    ThreeNodes(offsets_topic_num_partitions=1).run(test)

@@ -316,7 +316,10 @@ def test_a_signal_stops_consume_while_its_pipe_is_not_read(
     shared_broker: Broker, number: signal.Signals
 ) -> None:
     shared_broker.produce(f"unread-{number.name}", b"x" * 200_000)  # More than a pipe holds
-    program = "from minikafka.cli import consume, main; consume.LAST_WRITE_S = 0; main.main()"
+    program = (
+        "from minikafka.cli import main; from minikafka.cli.records import consume; "
+        "consume.LAST_WRITE_S = 0; main.main()"
+    )
     arguments = [sys.executable, "-c", program, "consume", f"unread-{number.name}"]
     with subprocess.Popen(arguments, stdout=subprocess.PIPE) as consume:
         try:
