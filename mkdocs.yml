@@ -84,6 +84,7 @@ nav:
       - Client library: client.md
       - Commands: commands.md
       - Configuration: configuration.md
+      - Limits: limits.md
       - Compatibility: compatibility.md
       - Performance: performance.md
       - References: references.md

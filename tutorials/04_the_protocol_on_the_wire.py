@@ -273,7 +273,7 @@ only for its first questions. Then it connects to the addresses in the Metadata 
   `minikafka api Metadata` prints the fields of each version.
 - **Limits.** If a client announces a message of two gigabytes, your broker waits for it, and keeps
   all of it in memory. The full broker closes the connection, and has
-  [other limits](../docs/architecture.md#limits), too.
+  [other limits](../docs/limits.md), too.
 - **No thread per connection.** One thread serves all clients
   (`broker/network/connection.py::Connection`), so thousands can be connected.
 
