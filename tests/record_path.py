@@ -1,125 +1,238 @@
-"""Traces one record through a real broker, for the page on the architecture.
+"""Follows a record, a replicated write, a failover and a job, for the page on the architecture.
 
-    ProduceRequest -> node in this process -> FetchRequest
-                      sys.setprofile notes each call of a function in PRODUCE_STEPS or FETCH_STEPS
+Each path is a list of steps, which chooses how much detail a reader gets. A scenario runs the real
+code while `sys.setprofile` watches its calls, and fails unless the steps run in this order and in
+these processes. The files and the descriptions in the tables come from the functions that ran.
 
-The lists choose how much detail a reader gets. Their order, the files and the descriptions come
-from the broker, and a function that no request calls is an error, so the tables cannot become
-wrong.
+A step is named `Class.method` or `module.function`, without folders, so it survives a move.
 """
 
 import asyncio
 import inspect
+import logging
 import sys
 import tempfile
-from collections.abc import Callable, Collection
-from functools import cache
+from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import reduce
 from pathlib import Path
-from types import CodeType, FrameType
+from random import Random
+from types import FrameType
 from typing import Any
 
-from minikafka.broker.handlers import fetch, produce
-from minikafka.broker.log.files import File, Files
-from minikafka.broker.log.log import Log
-from minikafka.broker.log.segment import Segment
-from minikafka.broker.network.connection import Connection
-from minikafka.broker.network.scheduler import Scheduler
-from minikafka.broker.replica import appending
-from minikafka.broker.replica.manager import ReplicaManager
-from minikafka.broker.replica.purgatory import Purgatory
-from minikafka.broker.requests.dispatcher import Dispatcher
-from minikafka.transport.framing import FrameReceiver
-from minikafka.transport.outbox import SocketOutbox
+from minikafka import Consumer, ConsumerRecord, NewTopic, Worker
 
-from .broker.in_process import RawClient, batch_of, fetch_request, produce_request, serving
+from .broker.in_process import batch_of, fetch_request, produce_request, serving
+from .sim.process import PROCESS
+from .sim.three_nodes import ThreeNodes
 
-ROOT = Path(__file__).parent.parent
-Function = Callable[..., Any]
+ROOT = Path(__file__).parent.parent.resolve()
+CLIENT_HOST = "127.0.2.1"
 
-PRODUCE_STEPS: tuple[Function, ...] = (
-    Connection.buffer_updated,
-    FrameReceiver.received,
-    Connection._handle_request,
-    Dispatcher.dispatch,
-    produce.handle,
-    appending.append,
-    Log.stage,
-    Scheduler.end_event,
-    ReplicaManager.settle,
-    Log.write,
-    Segment.append,
-    File.append,
-    Purgatory.park,
-    Files.flush,
-    Log.flushed,
-    produce.ProduceWait.finish,
-    Connection.send_responses,
-    SocketOutbox.send,
+Step = tuple[str, str]
+"""The role of a process, "" for any; and the name of a function."""
+
+
+def steps(role: str, *names: str) -> list[Step]:
+    """Return consecutive steps of one process."""
+    return [(role, name) for name in names]
+
+
+PRODUCE = steps(
+    "",
+    "Connection.buffer_updated",
+    "Connection._handle_request",
+    "Dispatcher.dispatch",
+    "produce.handle",
+    "appending.append",
+    "Scheduler.end_event",
+    "ReplicaManager.settle",
+    "Log.write",
+    "Purgatory.park",
+    "Files.flush",
+    "Log.flushed",
+    "ProduceWait.finish",
+    "Connection.send_responses",
 )
-FETCH_STEPS: tuple[Function, ...] = (
-    Connection._handle_request,
-    Dispatcher.dispatch,
-    fetch.handle,
-    fetch.PartitionReader.read,
-    Log.read,
-    Segment.read,
-    Connection.send_responses,
-    SocketOutbox.send,
+FETCH = steps("", "fetch.handle", "PartitionReader.read", "Log.read", "Connection.send_responses")
+REPLICATED_WRITE = [
+    *steps("leader", "Log.write", "leading.read_for"),
+    *steps("follower", "following.append_as_follower", "ReplicaManager.flush"),
+    *steps("follower", "LeaderFetcher._next_request"),
+    *steps("leader", "leading.follower_fetched", "Partition.advance_high_watermark"),
+    *steps("leader", "ProduceWait.finish"),
+]
+FAILOVER = [
+    *steps("controller", "Liveness.connection_closed", "Liveness.tick"),
+    *steps("controller", "brokers.change_broker_state", "partitions.update_partition"),
+    *steps("controller", "Raft.propose"),
+    *steps("new leader", "ReplicaHost.apply", "Partition.lead"),
+    *steps("producer", "Metadata.update", "Sender._send"),
+]
+JOB = steps(
+    "worker",
+    "PartitionSource.turn",
+    "WorkLedger.admit",
+    "Dispatcher.dispatch",
+    "TaskRunner.run",
+    "Dispatcher._failed",
+    "WorkQueue.retry",
+    "TaskRunner.run",
+    "Dispatcher.give_up",
+    "DeadLetters.send",
+    "WorkLedger.done",
+    "WorkCommits.finish",
 )
+
+
+class Recording:
+    """The calls that match a list of steps."""
+
+    def __init__(self, wanted: Sequence[Step]) -> None:
+        self._wanted = wanted
+        self._functions: list[Callable[..., Any]] = []
+        self._hosts: Mapping[str, str] = {}
+
+    @contextmanager
+    def watching(self, hosts: Mapping[str, str] | None = None) -> Generator[None]:
+        """Watch the calls of this thread; `hosts` has the simulated host of each role."""
+        self._hosts, previous = hosts or {}, sys.getprofile()
+        sys.setprofile(self._note)
+        try:
+            yield
+        finally:
+            sys.setprofile(previous)
+
+    def _note(self, frame: FrameType, event: str, _: Any) -> None:
+        if event != "call" or len(self._functions) == len(self._wanted):
+            return
+        role, name = self._wanted[len(self._functions)]
+        module, qualified = frame.f_globals.get("__name__", ""), frame.f_code.co_qualname
+        if not module.startswith("minikafka.") or not f"{module}.{qualified}".endswith(f".{name}"):
+            return
+        process = PROCESS.get()
+        if not role or (process and process.host == self._hosts[role]):
+            self._functions.append(reduce(getattr, qualified.split("."), sys.modules[module]))
+
+    def table(self) -> str:
+        """Return the steps as a table, with a column for the processes if there are several."""
+        missing = self._wanted[len(self._functions) :]
+        assert not missing, (
+            f"{missing[0]} is not called as step {len(self._functions) + 1}: "
+            "update tests/record_path.py"
+        )
+        rows = [["step", "process", "function", "purpose"], ["---"] * 4]
+        for number, function in enumerate(self._functions, 1):
+            role, _ = self._wanted[number - 1]
+            path = Path(inspect.getfile(function)).resolve().relative_to(ROOT).as_posix()
+            summary = (inspect.getdoc(function) or "").partition("\n")[0]
+            rows.append([str(number), role, f"`{path}::{function.__qualname__}`", summary])
+        if len({role for role, _ in self._wanted}) == 1:
+            rows = [[row[0], *row[2:]] for row in rows]
+        return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 
 def produce_path() -> str:
-    """Return the table of the calls for a produce request with acks=all."""
-    return _table(_paths()[0])
+    """Return the table for a produce request with acks=all."""
+    return asyncio.run(_write_and_read())[0].table()
 
 
 def fetch_path() -> str:
-    """Return the table of the calls for a fetch request."""
-    return _table(_paths()[1])
+    """Return the table for a fetch request."""
+    return asyncio.run(_write_and_read())[1].table()
 
 
-@cache
-def _paths() -> tuple[list[Function], list[Function]]:
-    return asyncio.run(_trace_requests())
-
-
-async def _trace_requests() -> tuple[list[Function], list[Function]]:
+async def _write_and_read() -> tuple[Recording, Recording]:
+    """Use a real node: the simulator replaces its sockets and its threads."""
+    produced, fetched = Recording(PRODUCE), Recording(FETCH)
     with tempfile.TemporaryDirectory() as directory:
         async with serving(Path(directory)) as node:
             await node.create("orders")
             client = await node.connect()
-            produced = await _trace(client, produce_request("orders", batch_of(b"apples")), 9)
-            fetched = await _trace(client, fetch_request("orders", 0), 12)
-    return _in_order(PRODUCE_STEPS, produced), _in_order(FETCH_STEPS, fetched)
+            with produced.watching():
+                await client.call(produce_request("orders", batch_of(b"apples")), 9)
+            with fetched.watching():
+                await client.call(fetch_request("orders", 0), 12)
+    return produced, fetched
 
 
-async def _trace(client: RawClient, request: Any, version: int) -> list[CodeType]:
-    """Return what this process calls until the response has arrived."""
-    called: dict[CodeType, None] = {}
+def replicated_write_path() -> str:
+    """Return the table for a record with acks=all and two replicas."""
+    return _simulated(REPLICATED_WRITE, _write)
 
-    def note(frame: FrameType, event: str, _: Any) -> None:
-        if event == "call":
-            called.setdefault(frame.f_code)
 
-    sys.setprofile(note)
+async def _write(cluster: ThreeNodes, recording: Recording) -> None:
+    leader, follower = await _create_orders(cluster, replicas=2)
+    hosts = _hosts(cluster, {"leader": leader, "follower": follower})
+    with recording.watching(hosts):
+        await cluster.producer.send_and_wait("orders", b"apples")
+
+
+def failover_path() -> str:
+    """Return the table for a leader that is killed while a producer writes."""
+    return _simulated(FAILOVER, _fail_over)
+
+
+async def _fail_over(cluster: ThreeNodes, recording: Recording) -> None:
+    leader, successor, controller = await _create_orders(cluster, replicas=3)
+    await cluster.producer.send_and_wait("orders", b"apples")
+    hosts = _hosts(cluster, {"controller": controller, "new leader": successor})
+    with recording.watching(hosts | {"producer": CLIENT_HOST}):
+        cluster.machines[leader].kill()
+        await cluster.producer.send_and_wait("orders", b"pears")
+
+
+def job_path() -> str:
+    """Return the table for a job that fails twice, and becomes a dead letter."""
+    return _simulated(JOB, _fail_job)
+
+
+async def _fail_job(cluster: ThreeNodes, recording: Recording) -> None:
+    async def handle(record: ConsumerRecord) -> None:
+        raise ValueError(f"there are no {record.value}")
+
+    await _create_orders(cluster, replicas=3)
+    await cluster.producer.send_and_wait("orders", b"apples")
+    consumer = Consumer(
+        "orders",
+        bootstrap_servers=cluster.servers,
+        group_id="shop",
+        auto_offset_reset="earliest",
+        random=Random(1),
+    )
+    worker = Worker(
+        consumer,
+        handle,
+        max_attempts=2,
+        dead_letter_topic="failed",
+        producer=cluster.producer,
+        random=Random(1),
+    )
+    async with worker:
+        with recording.watching({"worker": CLIENT_HOST}):
+            await worker.run(until=lambda statistics: statistics.failed == 1)
+
+
+def _simulated(
+    wanted: Sequence[Step], scenario: Callable[[ThreeNodes, Recording], Awaitable[None]]
+) -> str:
+    recording, cluster, previous = Recording(wanted), ThreeNodes(), logging.root.manager.disable
+    logging.disable(logging.ERROR)  # The scenarios cause failures.
     try:
-        await client.call(request, version)
+        cluster.run(lambda _: scenario(cluster, recording))
     finally:
-        sys.setprofile(None)
-    return list(called)
+        logging.disable(previous)
+    cluster.loop.set_exception_handler(lambda *_: None)  # The nodes have ended within requests.
+    return recording.table()
 
 
-def _in_order(steps: Collection[Function], called: list[CodeType]) -> list[Function]:
-    """Return the steps in the order of their first calls."""
-    missing = [step.__qualname__ for step in steps if step.__code__ not in called]
-    assert not missing, f"no longer called, update tests/record_path.py: {', '.join(missing)}"
-    return sorted(steps, key=lambda step: called.index(step.__code__))
+async def _create_orders(cluster: ThreeNodes, replicas: int) -> list[int]:
+    """Create a partition and return its nodes: the leader first, and the controller last."""
+    nodes = sorted(cluster.machines, key=lambda each: each == cluster.controller_id)[:replicas]
+    await cluster.admin.create_topics([NewTopic("orders", replica_assignments={0: nodes})])
+    await cluster.checks(1)  # Until the fetch requests of the followers wait at the leader.
+    return nodes
 
 
-def _table(steps: list[Function]) -> str:
-    rows = ["| step | function | |", "|---|---|---|"]
-    for number, step in enumerate(steps, 1):
-        path = Path(step.__code__.co_filename).relative_to(ROOT).as_posix()
-        summary = (inspect.getdoc(step) or "").partition("\n")[0]
-        rows.append(f"| {number} | `{path}::{step.__qualname__}` | {summary} |")
-    return "\n".join(rows)
+def _hosts(cluster: ThreeNodes, nodes: Mapping[str, int]) -> dict[str, str]:
+    return {role: cluster.machines[node_id].host for role, node_id in nodes.items()}

@@ -33,6 +33,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import tomllib
 from collections.abc import Callable, Iterator
 from importlib import import_module
 from pathlib import Path
@@ -62,7 +63,7 @@ from minikafka.testing.cluster import Cluster
 from minikafka.tutorials.checks import programs
 
 from .cli.conftest import read_output
-from .record_path import fetch_path, produce_path
+from .record_path import failover_path, fetch_path, job_path, produce_path, replicated_write_path
 from .state_diagrams import diagram
 from .waiting import DEADLINE_S, time_limit
 
@@ -222,6 +223,29 @@ def decisions() -> str:
     )
 
 
+def source_tree() -> str:
+    """The packages, and those in broker and client, with their docstrings; higher layers first."""
+    tool = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
+    layers = [
+        f"{container}.{name}"
+        for contract in tool["importlinter"]["contracts"]
+        for container in contract.get("containers", ())
+        for name in re.findall(r"\w+", " ".join(contract["layers"]))
+    ]
+
+    def lines(parent: str, indent: str) -> Iterator[str]:
+        below = {
+            each for each in tool["setuptools"]["packages"] if each.rpartition(".")[0] == parent
+        }
+        for package in dict.fromkeys(each for each in (*layers, *sorted(below)) if each in below):
+            folder = f"{indent}{package.rpartition('.')[2]}/"
+            yield f"{folder:<19}{(import_module(package).__doc__ or '').splitlines()[0]}"
+            if package.startswith(("minikafka.broker", "minikafka.client")):
+                yield from lines(package, f"{indent}  ")
+
+    return "\n".join(["```text", *lines("minikafka", ""), "```"])
+
+
 def metrics() -> str:
     """The metrics of a node."""
     rows = ["| metric | labels | meaning |", "|---|---|---|"]
@@ -234,6 +258,7 @@ def metrics() -> str:
 PRINTED: dict[str, Callable[[], str]] = {
     "the commands": command_table,
     "the decisions": decisions,
+    "the source tree": source_tree,
     "the APIs served": api_table,
     "the source of InitProducerIdRequest v2": generated_source,
     "the metrics": metrics,
@@ -243,6 +268,9 @@ PRINTED: dict[str, Callable[[], str]] = {
     "the differences from Kafka": differences,
     "the path of a produced record": produce_path,
     "the path of a fetched record": fetch_path,
+    "the path of a replicated write": replicated_write_path,
+    "the path of a failover": failover_path,
+    "the path of a job": job_path,
     "the states of a group": lambda: diagram(group),
     "the states of a transaction": lambda: diagram(transaction),
     "the states of a voter": lambda: diagram(raft),

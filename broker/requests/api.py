@@ -38,7 +38,7 @@ class Api(NamedTuple):
     """All that the broker knows about an API, besides its messages and its handler."""
 
     handler: str
-    """The module in this package with the function `handle`. It has the name of the API, as does
+    """The module in `handlers/` with the function `handle`. It has the name of the API, as does
     the module in `protocol/api/`."""
     versions: tuple[int, int]
     """The first and the last supported version."""
