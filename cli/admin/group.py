@@ -16,6 +16,7 @@ import click
 from ...client.admin import AdminClient, ConfigChange, ConfigResource, GroupDescription, ShareOffset
 from ...client.administration.configs import ConfigSource
 from ...client.administration.groups import CLASSIC, CONSUMER, SHARE
+from ...client.administration.start_position import AtOffset, AtTime, StartPosition, start_offset
 from ...client.group.offsets import OffsetAndMetadata
 from ...client.network.metadata import TopicInfo
 from ...client.network.requests import EARLIEST, LATEST, NO_OFFSET
@@ -24,14 +25,7 @@ from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
-from ..records.start_position import (
-    GRAMMAR,
-    AtOffset,
-    AtTime,
-    StartPosition,
-    parse_start_position,
-    start_offset,
-)
+from ..records.start_position import GRAMMAR, parse_start_position
 from ..terminal import completion
 from ..terminal.printable import printable
 from ..terminal.table import counted, show, show_done

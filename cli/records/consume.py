@@ -19,6 +19,13 @@ from typing import Final
 
 import click
 
+from ...client.administration.start_position import (
+    AtTime,
+    Beginning,
+    End,
+    StartPosition,
+    start_offset,
+)
 from ...client.consume.session import GroupProtocol, RebalanceListener
 from ...client.consumer import GROUP_PROTOCOLS, ISOLATION, Consumer, IsolationLevel
 from ...client.record import ConsumerRecord
@@ -29,15 +36,7 @@ from ..command import Bootstrap
 from ..failure import INTERRUPTED, Failure
 from ..terminal import completion
 from .record_format import DEFAULT_FORMAT, Formatter, json_line, parse_format
-from .start_position import (
-    GRAMMAR,
-    AtTime,
-    Beginning,
-    End,
-    StartPosition,
-    parse_start_position,
-    start_offset,
-)
+from .start_position import GRAMMAR, parse_start_position
 
 POLL_MS: Final = 1000
 POLL_RECORDS: Final = 1000

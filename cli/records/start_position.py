@@ -1,4 +1,4 @@
-"""Positions in a partition, for `consume --from` and `group reset-offsets --to`. PURE.
+"""Parses the positions of `consume --from` and `group reset-offsets --to`. PURE.
 
     beginning     the oldest record
     end           the next record that is written
@@ -8,15 +8,22 @@
     @TIMESTAMP    the first record with this timestamp or a later one: ms since 1970, or ISO 8601
                   (UTC unless it has a time zone)
 
-An offset outside a partition is replaced by the nearest valid one, because the partitions of a
-topic differ in length. `stored`, of `consume --group`, is not a position: it stands for the
-committed offsets.
+`client/administration/start_position.py` finds their offsets. `stored`, of `consume --group`, is
+not a position: it stands for the committed offsets.
 """
 
 import re
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
+
+from ...client.administration.start_position import (
+    AtOffset,
+    AtTime,
+    Beginning,
+    End,
+    LastOffsets,
+    StartPosition,
+)
 
 LAST_TIME_MS: Final = 2**63 - 1
 SECONDS_OR_DATE: Final = re.compile(r"[1-9]\d{9}|(19|20)\d{6}")
@@ -25,40 +32,6 @@ GRAMMAR: Final = (
     "beginning, end, N (an offset), -N (N offsets before the end of each partition) or @TIMESTAMP "
     "(records since then; ISO 8601 or ms since 1970)"
 )
-
-
-@dataclass(frozen=True, slots=True)
-class Beginning:
-    """The position of the oldest record."""
-
-
-@dataclass(frozen=True, slots=True)
-class End:
-    """The position after the newest record."""
-
-
-@dataclass(frozen=True, slots=True)
-class AtOffset:
-    """The position at this offset, or at the nearest valid one."""
-
-    offset: int
-
-
-@dataclass(frozen=True, slots=True)
-class LastOffsets:
-    """The position from which `count` offsets remain until the end."""
-
-    count: int
-
-
-@dataclass(frozen=True, slots=True)
-class AtTime:
-    """The position of the first record with this timestamp (ms since 1970) or a later one."""
-
-    time_ms: int
-
-
-StartPosition = Beginning | End | AtOffset | LastOffsets | AtTime
 
 
 def parse_start_position(text: str) -> StartPosition:
@@ -76,24 +49,6 @@ def parse_start_position(text: str) -> StartPosition:
             return LastOffsets(int(text[1:]))
         case _:
             raise ValueError(f"{text!r} is not a position; use {GRAMMAR}")
-
-
-def start_offset(position: StartPosition, beginning: int, end: int, at_time: int | None) -> int:
-    """Return the offset of a position in a partition with the offsets [beginning, end).
-
-    `at_time` is the broker's result for AtTime; None if all records are older.
-    """
-    match position:
-        case Beginning():
-            return beginning
-        case End():
-            return end
-        case AtOffset(offset):
-            return min(max(offset, beginning), end)
-        case LastOffsets(count):
-            return max(end - count, beginning)
-        case AtTime():
-            return end if at_time is None else at_time
 
 
 def _parse_time_ms(text: str) -> int:

@@ -12,13 +12,14 @@ from typing import Any, Final, TypeVar, cast
 
 import click
 
+from ...client.administration.start_position import AtTime
 from ...client.work.dead_letters.letters import DeadLetter, DeadLetterTopic
 from .. import command
 from ..command import Bootstrap, Command
 from ..failure import Failure
 from ..log.segment_dump import shown_time
 from ..records.record_format import json_value
-from ..records.start_position import AtTime, parse_start_position
+from ..records.start_position import parse_start_position
 from ..terminal import completion
 from ..terminal.printable import printable
 from ..terminal.table import counted, show

@@ -1,11 +1,15 @@
 """The requests of the AdminClient.
 
-topics         create, extend and delete topics; elections, reassignments, deleted records
-configs        options of topics, brokers and groups
-groups         groups of all types, and the committed offsets of consumers
-share_offsets  the start offsets of share groups
-transactions   transactions, and those that hang
-users          users and their SCRAM credentials
-acls           access control lists
-brokers        brokers, their disks and producers, and the controllers
+topics          create, extend and delete topics; elections, reassignments, deleted records
+configs         options of topics, brokers and groups
+groups          groups of all types, and the committed offsets of consumers
+share_offsets   the start offsets of share groups
+transactions    transactions, and those that hang
+users           users and their SCRAM credentials
+acls            access control lists
+brokers         brokers, their disks and producers, and the controllers
+
+The same for groups of all types; commands and the web UI only format the results:
+
+start_position  where to start reading: the beginning, the end, an offset or a time
 """

@@ -2,7 +2,8 @@
 
 import pytest
 
-from minikafka.cli.records.start_position import AtTime, parse_start_position, start_offset
+from minikafka.cli.records.start_position import parse_start_position
+from minikafka.client.administration.start_position import AtTime, start_offset
 
 
 @pytest.mark.parametrize(
