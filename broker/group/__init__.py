@@ -10,5 +10,6 @@ timers          one timer for each group
 kind            what every kind of group offers: checks of commits, and its description
 shard           the groups of one partition of `__consumer_offsets`: loading and writing
 offsets         the committed offsets of one group, and those of open transactions
+lag             how far a group is behind, for metrics and share groups
 records         the format of the records
 """

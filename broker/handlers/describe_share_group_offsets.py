@@ -28,6 +28,7 @@ from ...protocol.api.list_offsets import (
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
 from ..coordinator.outcome import outcome
+from ..group.lag import lag_of
 from ..group.modern.group import Refusal
 from ..group.modern.records import PartitionId, by_topic
 from ..group.share.service import ShareGroups
@@ -112,7 +113,7 @@ async def _describe_partition(
     if summary.start_offset != NO_OFFSET:
         end_offset = await _high_watermark(partition, context)
         if end_offset is not None:
-            result.lag = max(0, end_offset - summary.start_offset - summary.delivery_complete_count)
+            result.lag = lag_of(summary.start_offset, end_offset, summary.delivery_complete_count)
     return result
 
 

@@ -21,6 +21,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from ...protocol.batch import HEADER_BYTES, read_header
+from ..group.lag import lag_of
 from ..group.offsets import TopicPartition
 from ..group.shard import GroupState
 from ..log.files import CorruptLog, StorageError
@@ -105,7 +106,7 @@ class ConsumerLag:
             row: dict[Family, float] = {kind.offset: offset}
             end_offset = ends.get((topic, index))
             if end_offset is not None:
-                row[kind.lag] = max(end_offset - offset - finished, 0)
+                row[kind.lag] = lag_of(offset, end_offset, finished)
                 search = searches[position] = await self._search(page, position, end_offset, now_ms)
                 timestamp = search.timestamp if search.offset < end_offset else now_ms
                 if timestamp != NO_TIMESTAMP:
