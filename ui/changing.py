@@ -7,24 +7,30 @@ errors.
 
 from base64 import b64decode
 from collections.abc import Mapping
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, cast
 
 from ..client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
-from ..client.administration.groups import SHARE
-from ..client.network.requests import EARLIEST, LATEST
+from ..client.administration.positions import (
+    find_group,
+    in_existing_topics,
+    is_share_group,
+    read_positions,
+)
+from ..client.administration.resets import apply_reset, plan_reset
+from ..client.administration.start_position import AtOffset, AtTime, Beginning, End, StartPosition
 from ..client.producer import Acks, Producer
 from ..client.work.dead_letters.letters import DeadLetterTopic
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition
-from .reading import CLIENT_ID, ClusterReader, Fields, find_group, find_positions
+from .reading import CLIENT_ID, ClusterReader, Fields
 
 REQUEST_TIMEOUT_MS: Final = 10_000
 DELIVERY_TIMEOUT_MS: Final = 30_000
 """Longer than a follower that does not respond stays in sync: a record waits for it."""
 BROKER_DEFAULT: Final = -1
-OFFSET: Final = "offset"
-TIMES: Final = {"beginning": EARLIEST, "end": LATEST}
+FIXED_STARTS: Final = {"beginning": Beginning(), "end": End()}
+STARTS_WITH_VALUE: Final = {"offset": AtOffset, "timestamp": AtTime}
 
 
 class ClusterChanger:
@@ -103,14 +109,14 @@ class ClusterChanger:
         `to` is "beginning", "end", "offset" or "timestamp"; the last two need a number as `value`.
         `topic` and `partition` restrict the change. With `dry_run`, only return the new offsets.
         """
-        position = _position(body)
+        start = _start_position(body)
         topic, partition = _optional(body, "topic", str), _optional(body, "partition", int)
         async with await self._admin() as admin:
-            described = await find_group(admin, group)
-            is_share = described is not None and described.type == SHARE
-            before = await find_positions(admin, group, is_share)
-            names = [*before]
-            if topic is not None:
+            is_share = is_share_group(await find_group(admin, group))
+            positions = await read_positions(admin, group, is_share)
+            if topic is None:
+                names = await in_existing_topics(admin, positions)
+            else:
                 (found,) = await admin.describe_topics([topic])
                 names = [TopicPartition(topic, each.index) for each in found.partitions]
             if partition is not None:
@@ -120,18 +126,17 @@ class ClusterChanger:
                     f"found no offsets of group {group!r} to reset: to set new ones, run "
                     "`minikafka group reset-offsets` with --topic"
                 )
-            after = await _find_offsets(admin, names, position)
+            plan = await plan_reset(admin, names, positions, start)
             if not _optional(body, "dry_run", bool):
-                alter = admin.alter_share_group_offsets if is_share else admin.alter_group_offsets
-                await alter(group, after)
+                await apply_reset(admin, group, is_share, plan)
         rows = [
             {
                 "topic": name.topic,
                 "partition": name.partition,
-                "before": before[name].offset if name in before else None,
-                "after": offset,
+                "before": each.before,
+                "after": each.after,
             }
-            for name, offset in sorted(after.items())
+            for name, each in plan.items()
         ]
         return {"partitions": rows}
 
@@ -162,40 +167,16 @@ class ClusterChanger:
         )
 
 
-class Position(NamedTuple):
-    """An offset, or a time as in ListOffsets."""
-
-    offset: int | None
-    time: int = LATEST
-
-
-def _position(body: Fields) -> Position:
+def _start_position(body: Fields) -> StartPosition:
     to = _required(body, "to", str)
-    if to in TIMES:
-        return Position(None, TIMES[to])
-    if to not in (OFFSET, "timestamp"):
+    if to in FIXED_STARTS:
+        return FIXED_STARTS[to]
+    if to not in STARTS_WITH_VALUE:
         raise ValueError(f"'to' must be beginning, end, offset or timestamp, not {to!r}")
     value = _required(body, "value", int)
     if value < 0:
         raise ValueError(f"'value' must not be negative, but it is {value}")
-    return Position(value) if to == OFFSET else Position(None, value)
-
-
-async def _find_offsets(
-    admin: AdminClient, names: list[TopicPartition], position: Position
-) -> dict[TopicPartition, int]:
-    """Return the offset of a position in each partition, or the nearest valid one."""
-    ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
-    if position.offset is None:
-        found = await admin.list_offsets(dict.fromkeys(names, position.time))
-        return {
-            name: ends[name].offset if each.offset < 0 else each.offset
-            for name, each in found.items()
-        }
-    begins = await admin.list_offsets(dict.fromkeys(names, EARLIEST))
-    return {
-        name: min(max(position.offset, begins[name].offset), ends[name].offset) for name in names
-    }
+    return STARTS_WITH_VALUE[to](value)
 
 
 def _required(body: Fields, name: str, kind: type[Any]) -> Any:

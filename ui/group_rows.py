@@ -1,41 +1,33 @@
 """Groups of all types as values for JSON.
 
-A group has one `Position` in each partition: its committed offset, or the start offset of a share
-group. A partition of a share group can have several members, and has a `window` while a minikafka
-broker delivers it.
+`client/administration/lag.py` computes the lag. A partition of a share group can have several
+members, and has a `window` while a minikafka broker delivers it.
 """
 
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, TypeAlias
 
 from ..client.admin import GroupDescription, GroupListing, GroupMember
-from ..client.administration.groups import CLASSIC, SHARE
+from ..client.administration.groups import CLASSIC
+from ..client.administration.lag import PartitionLag, partition_lags, total_lag
+from ..client.administration.positions import Positions, is_share_group
 from ..client.cluster import PartitionOffsets
 from ..protocol.control import ShareWindow
 from ..protocol.topic_partition import TopicPartition
 
-
-class Position(NamedTuple):
-    """Where a group is in a partition; only share groups have `lag`, which their broker counts."""
-
-    offset: int | None = None
-    lag: int | None = None
-
-
-Positions: TypeAlias = Mapping[TopicPartition, Position]
 Ends: TypeAlias = Mapping[TopicPartition, PartitionOffsets | None]
 
 
 def listed_group(group: GroupListing, positions: Positions, ends: Ends) -> dict[str, Any]:
     """Return a group with its lag in the partitions of `ends`; None if a part of it is unknown."""
-    lags = [_lag(group.type, each, ends[name]) for name, each in positions.items() if name in ends]
+    lags = _lags(group, (name for name in positions if name in ends), positions, ends)
     return {
         "group_id": group.group_id,
         "state": group.state,
         "protocol_type": group.protocol_type,
         "type": group.type or CLASSIC,
-        "lag": None if not lags or None in lags else sum(filter(None, lags)),
+        "lag": total_lag(lags.values()),
     }
 
 
@@ -61,15 +53,15 @@ def described_group(
             owners.setdefault(name, []).append(member.member_id)
     targets = {name: member.member_id for member in members for name in _target(member)}
     window_of = {(each.topic, each.partition): _window(each) for each in windows}
+    lags = _lags(group, partitions_of(group, positions), positions, ends)
 
-    def partition(name: TopicPartition) -> dict[str, Any]:
-        position, offsets = positions.get(name, Position()), ends.get(name)
+    def partition(name: TopicPartition, lag: PartitionLag) -> dict[str, Any]:
         return {
             "topic": name.topic,
             "partition": name.partition,
-            "offset": position.offset,
-            "end": None if offsets is None else offsets.high_watermark,
-            "lag": _lag(kind, position, offsets),
+            "offset": lag.offset,
+            "end": lag.end,
+            "lag": lag.lag,
             "member_ids": owners.get(name, []),
             "target_id": targets.get(name),
             "window": window_of.get(name),
@@ -85,7 +77,7 @@ def described_group(
         "assignment_epoch": group and group.assignment_epoch,
         "coordinator_id": group and group.coordinator and group.coordinator.id,
         "members": [_member(each) for each in members],
-        "partitions": [partition(each) for each in partitions_of(group, positions)],
+        "partitions": [partition(*each) for each in lags.items()],
     }
 
 
@@ -93,13 +85,16 @@ def _target(member: GroupMember) -> tuple[TopicPartition, ...]:
     return member.target_assignment or ()
 
 
-def _lag(kind: str | None, position: Position, offsets: PartitionOffsets | None) -> int | None:
-    """Return the number of records that the group has not finished; None if that is unknown."""
-    if kind == SHARE:
-        return position.lag
-    if position.offset is None or offsets is None:
-        return None
-    return max(offsets.high_watermark - position.offset, 0)
+def _lags(
+    group: GroupDescription | GroupListing | None,
+    names: Iterable[TopicPartition],
+    positions: Positions,
+    ends: Ends,
+) -> dict[TopicPartition, PartitionLag]:
+    # `ends` may have the partitions of all groups.
+    known = {name: ends.get(name) for name in names}
+    offsets = {name: each.high_watermark for name, each in known.items() if each is not None}
+    return partition_lags(known, positions, offsets, is_share_group(group))
 
 
 def _member(member: GroupMember) -> dict[str, Any]:

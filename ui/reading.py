@@ -18,18 +18,23 @@ from functools import partial
 from math import inf
 from typing import Any, Final, TypeAlias, TypeVar
 
-from ..client.admin import AdminClient, ConfigEntry, ConfigResource, GroupDescription, GroupListing
-from ..client.administration.groups import SHARE
+from ..client.admin import AdminClient, ConfigEntry, ConfigResource, GroupListing
+from ..client.administration.positions import (
+    Positions,
+    committed_positions,
+    find_group,
+    is_share_group,
+    read_positions,
+)
 from ..client.cluster import Broker, Cluster, Partition, PartitionOffsets, Topic
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
-from ..client.group.offsets import CommittedOffsets
 from ..protocol.api.describe_configs import ConfigSource
 from ..protocol.control import ShareWindow
 from ..protocol.control_frame import CONTROL_LISTENER
 from ..protocol.errors import ErrorCode
 from ..protocol.topic_partition import TopicPartition
 from ..transport.connector import PLAINTEXT, Connector
-from .group_rows import Position, Positions, described_group, listed_group, partitions_of
+from .group_rows import described_group, listed_group, partitions_of
 
 T = TypeVar("T")
 Fields: TypeAlias = dict[str, Any]
@@ -253,8 +258,8 @@ class ClusterReader:
         """Return the members of a group, and its position and lag in each partition."""
         _, admin = await self.connect()
         group = await find_group(admin, group_id)
-        is_share = group is not None and group.type == SHARE
-        reading = find_positions(admin, group_id, is_share)
+        is_share = is_share_group(group)
+        reading = read_positions(admin, group_id, is_share)
         # The start offsets come from other nodes than the members.
         positions = await (_or_nothing(reading, PART_TIMEOUT_S) if is_share else reading) or {}
         if group is None and not positions:
@@ -456,7 +461,7 @@ class ClusterReader:
                 self._update_share_group(groups, group)
                 for groups in found.values()
                 for group, _ in groups.values()
-                if group.type == SHARE
+                if is_share_group(group)
             )
         )
         self._last_groups |= found
@@ -474,17 +479,17 @@ class ClusterReader:
         """Return the groups that a node coordinates; share groups with their last positions."""
         _, admin = await self.connect()
         groups = await admin.list_groups(brokers=[node_id])
-        names = [each.group_id for each in groups if each.type != SHARE]
+        names = [each.group_id for each in groups if not is_share_group(each)]
         committed = await admin.list_offsets_of_groups(names, node_id)
         last = self._last_groups.get(node_id, {})
-        positions = {name: each for name, (group, each) in last.items() if group.type == SHARE}
-        positions |= {name: _committed(each) for name, each in committed.items()}
+        positions = {name: each for name, (group, each) in last.items() if is_share_group(group)}
+        positions |= {name: committed_positions(each) for name, each in committed.items()}
         return {each.group_id: (each, positions.get(each.group_id, {})) for each in groups}
 
     async def _update_share_group(self, groups: Groups, group: GroupListing) -> None:
         """Replace the positions of a share group in `groups`, if they arrive in time."""
         _, admin = await self.connect()
-        found = await _or_nothing(find_positions(admin, group.group_id, True), PART_TIMEOUT_S)
+        found = await _or_nothing(read_positions(admin, group.group_id, True), PART_TIMEOUT_S)
         if found is not None:
             groups[group.group_id] = group, found
 
@@ -576,28 +581,6 @@ async def _or_nothing(request: Awaitable[T], timeout_s: float) -> T | None:
             return await request
     except (KafkaError, TimeoutError):
         return None
-
-
-async def find_group(admin: AdminClient, group_id: str) -> GroupDescription | None:
-    """Return the group; None if the cluster cannot describe it."""
-    try:
-        return (await admin.describe_groups([group_id]))[group_id]
-    except KafkaError as error:
-        if error.code is not ErrorCode.GROUP_ID_NOT_FOUND:
-            raise
-        return None
-
-
-async def find_positions(admin: AdminClient, group_id: str, is_share: bool) -> Positions:
-    """Return the committed offsets of a group, or the start offsets of a share group."""
-    if not is_share:
-        return _committed(await admin.list_group_offsets(group_id))
-    found = await admin.list_share_group_offsets(group_id)
-    return {name: Position(*each) for name, each in found.items()}
-
-
-def _committed(offsets: CommittedOffsets) -> Positions:
-    return {name: Position(each.offset) for name, each in offsets.items()}
 
 
 async def _has_control_plane(cluster: Cluster, admin: AdminClient, node_id: int) -> bool:

@@ -5,6 +5,8 @@ start offset       the same for a share group: its oldest record that is not fin
 log end offset     the offset that the next record will get
 lag                the difference, without the records that a share group has finished; unknown
                    without an offset, a topic or a leader
+
+`client/administration/` reads the positions, computes the lag and plans resets.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -13,14 +15,19 @@ from typing import Final, NamedTuple
 
 import click
 
-from ...client.admin import AdminClient, ConfigChange, ConfigResource, GroupDescription, ShareOffset
+from ...client.admin import AdminClient, ConfigChange, ConfigResource, GroupDescription
 from ...client.administration.configs import ConfigSource
 from ...client.administration.groups import CLASSIC, CONSUMER, SHARE
-from ...client.administration.start_position import AtOffset, AtTime, StartPosition, start_offset
-from ...client.group.offsets import OffsetAndMetadata
+from ...client.administration.lag import PartitionLag, measure_lag
+from ...client.administration.positions import (
+    find_group,
+    in_existing_topics,
+    is_share_group,
+    read_positions,
+)
+from ...client.administration.resets import PartitionReset, apply_reset, plan_reset
+from ...client.administration.start_position import AtOffset, StartPosition
 from ...client.network.metadata import TopicInfo
-from ...client.network.requests import EARLIEST, LATEST, NO_OFFSET
-from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap
@@ -33,12 +40,12 @@ from .option_changes import change_options, check_deleted, read_changes
 
 RESET_COLUMNS: Final = ("topic", "partition", "before", "after")
 SHARE_COLUMNS: Final = ("group", "topic", "partition", "start_offset", "log_end_offset", "lag")
-"""The first fields of PartitionLag, as a table calls them for a share group."""
+"""The first fields of LagRow, as a table calls them for a share group."""
 GROUP_KEYS: Final = ("state", "type", "assignor", "group_epoch", "assignment_epoch")
 """What each row in JSON says about its group, in place of the headline."""
 
 
-class PartitionLag(NamedTuple):
+class LagRow(NamedTuple):
     """The lag of a group in one partition, and the member to which it is assigned.
 
     A share group has its start offset in `committed_offset`, and no such member.
@@ -90,14 +97,6 @@ class Reset:
     dry_run: bool
     is_share: bool
     """Whether the group must be a share group; an existing one is recognized anyway."""
-
-
-class Target(NamedTuple):
-    """The new offset of a partition, and its range of offsets [beginning, end)."""
-
-    offset: int
-    beginning: int
-    end: int
 
 
 @click.group()
@@ -176,7 +175,7 @@ def describe(names: tuple[str, ...], members: bool, output: str, bootstrap: Boot
             )
             for each in groups
         }
-        columns = MemberRow._fields if members else PartitionLag._fields
+        columns = MemberRow._fields if members else LagRow._fields
         rows = _member_rows(groups) if members else lags
         show(output, (*columns, *GROUP_KEYS), ((*row, *facts[row.group]) for row in rows))
         return
@@ -299,12 +298,14 @@ async def _alter(admin: AdminClient, resource: ConfigResource, changes: list[Con
 
 async def _describe(
     bootstrap: Bootstrap, names: tuple[str, ...], with_lag: bool
-) -> tuple[list[GroupDescription], list[PartitionLag]]:
+) -> tuple[list[GroupDescription], list[LagRow]]:
     async with await command.connect_admin(bootstrap) as admin:
         groups = list((await admin.describe_groups(names)).values())
         if not with_lag:
             return groups, []
-        return groups, [row for each in groups for row in await measure_lag(admin, each)]
+        return groups, [
+            row for each in groups for row in lag_rows(each, await measure_lag(admin, each))
+        ]
 
 
 def _headline(group: GroupDescription) -> str:
@@ -352,72 +353,27 @@ def _show_members(rows: list[MemberRow]) -> None:
     show("table", MemberRow._fields[:count], (row[:count] for row in rows))
 
 
-def _show_lags(groups: list[GroupDescription], lags: list[PartitionLag]) -> None:
+def _show_lags(groups: list[GroupDescription], lags: list[LagRow]) -> None:
     """Print one table for the share groups, and one for the others."""
     shared = {each.group_id for each in groups if each.type == SHARE}
     if len(shared) < len(groups):
-        show("table", PartitionLag._fields, (row for row in lags if row.group not in shared))
+        show("table", LagRow._fields, (row for row in lags if row.group not in shared))
     if shared:
         rows = (row[: len(SHARE_COLUMNS)] for row in lags if row.group in shared)
         show("table", SHARE_COLUMNS, rows)
 
 
-async def measure_lag(admin: AdminClient, group: GroupDescription) -> list[PartitionLag]:
-    """Return the lag of a group in each partition, in order of topic and partition.
-
-    The end offsets are read after the committed offsets. In the other order, a group that keeps up
-    would seem to be ahead of the log.
-    """
-    assigned = {each for member in group.members for each in member.assignment}
-    if group.type == SHARE:
-        offsets = dict.fromkeys(assigned, ShareOffset(None, None))
-        offsets |= await admin.list_share_group_offsets(group.group_id)
-        ends = await _ends(admin, offsets)
-        return [
-            PartitionLag(group.group_id, *each, start, ends.get(each), lag)
-            for each, (start, lag) in sorted(offsets.items())
-        ]
-    committed = await admin.list_group_offsets(group.group_id)
-    return lag_rows(group, committed, await _ends(admin, committed.keys() | assigned))
-
-
-def lag_rows(
-    group: GroupDescription,
-    committed: Mapping[TopicPartition, OffsetAndMetadata],
-    ends: Mapping[TopicPartition, int],
-) -> list[PartitionLag]:
-    """Combine members, committed offsets and end offsets into rows."""
-    owners = {each: member for member in group.members for each in member.assignment}
-    rows: list[PartitionLag] = []
-    for partition in sorted(committed.keys() | owners.keys()):
-        offset = committed[partition].offset if partition in committed else None
-        end, owner = ends.get(partition), owners.get(partition)
-        rows.append(
-            PartitionLag(
-                group.group_id,
-                *partition,
-                committed_offset=offset,
-                log_end_offset=end,
-                # A truncated log or a recreated topic may end before the committed offset.
-                lag=None if offset is None or end is None else max(end - offset, 0),
-                client_id=owner and owner.client_id,
-                host=owner and owner.host,
-                member_id=owner and owner.member_id,
-            )
-        )
-    return rows
-
-
-async def _ends(
-    admin: AdminClient, partitions: Collection[TopicPartition]
-) -> dict[TopicPartition, int]:
-    """Return the end offset of each partition with a leader, of topics that still exist."""
-    names = {each.topic for each in partitions}
-    known = names.intersection(await admin.list_topics(include_internal=True))
-    topics = await admin.describe_topics(sorted(known))
-    led = {TopicPartition(each.name, index) for each in topics for index in each.available}
-    found = await admin.list_offsets({each: LATEST for each in partitions if each in led})
-    return {partition: each.offset for partition, each in found.items()}
+def lag_rows(group: GroupDescription, lags: Mapping[TopicPartition, PartitionLag]) -> list[LagRow]:
+    """Return a row for each partition, with its member unless the group is a share group."""
+    members = () if is_share_group(group) else group.members
+    owners = {
+        name: (member.client_id, member.host, member.member_id)
+        for member in members
+        for name in member.assignment
+    }
+    return [
+        LagRow(group.group_id, *name, *lag, *owners.get(name, ())) for name, lag in lags.items()
+    ]
 
 
 async def _reset(bootstrap: Bootstrap, reset: Reset) -> list[tuple[str, int, int | None, int]]:
@@ -426,47 +382,29 @@ async def _reset(bootstrap: Bootstrap, reset: Reset) -> list[tuple[str, int, int
         found = await _find_empty(admin, reset.group)
         if reset.is_share and found is not None and found.type != SHARE:
             raise Failure(f"group {reset.group!r} is a {found.type} group, not a share group")
-        is_share = reset.is_share if found is None else found.type == SHARE
-        before = await _offsets(admin, reset.group, is_share)
-        partitions = await choose_partitions(admin, reset.topics, before)
+        is_share = reset.is_share or is_share_group(found)
+        positions = await read_positions(admin, reset.group, is_share)
+        if reset.topics:
+            partitions = await choose_partitions(admin, reset.topics)
+        else:
+            partitions = await in_existing_topics(admin, positions)
         if not partitions:
             raise Failure(
                 f"group {reset.group!r} has no committed offsets: check its name, or choose "
                 "topics with --topic"
             )
-        targets = await find_targets(admin, partitions, reset.start)
-        for sentence in clamped(reset.start, targets):
+        plan = await plan_reset(admin, partitions, positions, reset.start)
+        for sentence in clamped(reset.start, plan):
             click.echo(sentence, err=True)
         if not reset.dry_run:
-            offsets = {partition: target.offset for partition, target in targets.items()}
-            alter = admin.alter_share_group_offsets if is_share else admin.alter_group_offsets
-            await alter(reset.group, offsets)
-    return [
-        (each.topic, each.partition, before.get(each), target.offset)
-        for each, target in targets.items()
-    ]
-
-
-async def _offsets(
-    admin: AdminClient, name: str, is_share: bool
-) -> Mapping[TopicPartition, int | None]:
-    """Return the committed offsets of a group, or the start offsets of a share group."""
-    if is_share:
-        shared = await admin.list_share_group_offsets(name)
-        return {partition: each.start_offset for partition, each in shared.items()}
-    committed = await admin.list_group_offsets(name)
-    return {partition: each.offset for partition, each in committed.items()}
+            await apply_reset(admin, reset.group, is_share, plan)
+    return [(topic, index, each.before, each.after) for (topic, index), each in plan.items()]
 
 
 async def _find_empty(admin: AdminClient, name: str) -> GroupDescription | None:
     """Return a group, or None if it does not exist; raises Failure if it has members."""
-    try:
-        found = (await admin.describe_groups([name]))[name]
-    except KafkaError as error:
-        if error.code is not ErrorCode.GROUP_ID_NOT_FOUND:
-            raise
-        return None
-    if found.members:
+    found = await find_group(admin, name)
+    if found is not None and found.members:
         clients = ", ".join(sorted({f"{each.client_id} at {each.host}" for each in found.members}))
         raise Failure(
             f"group {name!r} has active members, which would overwrite the offsets: "
@@ -485,16 +423,12 @@ def parse_chosen_topic(text: str) -> ChosenTopic:
 
 
 async def choose_partitions(
-    admin: AdminClient, chosen: Iterable[ChosenTopic], committed: Collection[TopicPartition]
+    admin: AdminClient, chosen: Collection[ChosenTopic]
 ) -> list[TopicPartition]:
-    """Return the partitions in `chosen`; if it is empty, all with a committed offset."""
-    wanted = list(chosen)
-    if not wanted:
-        known = await admin.list_topics(include_internal=True)
-        return sorted(each for each in committed if each.topic in known)
-    described = await admin.describe_topics(sorted({each.name for each in wanted}))
+    """Return the chosen partitions in order; raises an error for one that does not exist."""
+    described = await admin.describe_topics(sorted({each.name for each in chosen}))
     topics = {each.name: each for each in described}
-    return sorted({each for one in wanted for each in _partitions_of(one, topics[one.name])})
+    return sorted({each for one in chosen for each in _partitions_of(one, topics[one.name])})
 
 
 def _partitions_of(chosen: ChosenTopic, topic: TopicInfo) -> list[TopicPartition]:
@@ -509,30 +443,13 @@ def _partitions_of(chosen: ChosenTopic, topic: TopicInfo) -> list[TopicPartition
     return [TopicPartition(topic.name, index) for index in indexes]
 
 
-async def find_targets(
-    admin: AdminClient, partitions: Collection[TopicPartition], start: StartPosition
-) -> dict[TopicPartition, Target]:
-    """Return the offset of `start` in each partition, with the partition's range of offsets."""
-    beginnings = await admin.list_offsets(dict.fromkeys(partitions, EARLIEST))
-    ends = await admin.list_offsets(dict.fromkeys(partitions, LATEST))
-    times = dict.fromkeys(partitions, start.time_ms) if isinstance(start, AtTime) else {}
-    found = await admin.list_offsets(times)
-    targets: dict[TopicPartition, Target] = {}
-    for partition in partitions:
-        beginning, end = beginnings[partition].offset, ends[partition].offset
-        at_time = found[partition].offset if partition in found else NO_OFFSET
-        offset = start_offset(start, beginning, end, None if at_time == NO_OFFSET else at_time)
-        targets[partition] = Target(offset, beginning, end)
-    return targets
-
-
-def clamped(start: StartPosition, targets: Mapping[TopicPartition, Target]) -> list[str]:
+def clamped(start: StartPosition, plan: Mapping[TopicPartition, PartitionReset]) -> list[str]:
     """Return a sentence for each partition that does not contain the requested offset."""
     if not isinstance(start, AtOffset):
         return []
     return [
-        f"{topic}-{index} begins at {target.beginning} and ends at {target.end}:"
-        f" using {target.offset} instead of {start.offset}"
-        for (topic, index), target in targets.items()
-        if target.offset != start.offset
+        f"{topic}-{index} begins at {each.beginning} and ends at {each.end}:"
+        f" using {each.after} instead of {start.offset}"
+        for (topic, index), each in plan.items()
+        if each.after != start.offset
     ]

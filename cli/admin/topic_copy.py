@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 import click
 
 from ...client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
-from ...client.administration.groups import SHARE
+from ...client.administration.positions import is_share_group, read_offsets, write_offsets
 from ...client.consumer import Consumer
 from ...client.errors import KafkaError
 from ...client.group.offsets import OffsetAndMetadata
@@ -297,21 +297,16 @@ async def _set_timestamp_types(target: AdminClient, wanted: Mapping[str, str]) -
 
 async def _committed(source: AdminClient, partitions: Sequence[TopicPartition]) -> Groups:
     """Return the groups with committed offsets for these partitions."""
-    listed = [Group(each.group_id, each.type == SHARE) for each in await source.list_groups()]
-    found = {group: await _offsets(source, group) for group in listed if group.name != COPY_GROUP}
+    listed = [Group(each.group_id, is_share_group(each)) for each in await source.list_groups()]
+    found = {
+        group: await read_offsets(source, *group) for group in listed if group.name != COPY_GROUP
+    }
     wanted = set(partitions)
     groups = {
         group: {each: offset for each, offset in offsets.items() if each in wanted}
         for group, offsets in found.items()
     }
     return {group: offsets for group, offsets in groups.items() if offsets}
-
-
-async def _offsets(admin: AdminClient, group: Group) -> Offsets:
-    if not group.is_share:
-        return await admin.list_group_offsets(group.name)
-    found = (await admin.list_share_group_offsets(group.name)).items()
-    return {each: OffsetAndMetadata(start) for each, (start, _) in found if start is not None}
 
 
 async def _prepare(
@@ -383,7 +378,7 @@ async def _commit(
     count = 0
     for group, offsets in groups.items():
         try:
-            existing = await _offsets(target, group)
+            existing = await read_offsets(target, *group)
         except KafkaError as error:
             if not group.is_share or error.code is not ErrorCode.UNSUPPORTED_VERSION:
                 raise
@@ -400,11 +395,7 @@ async def _commit(
             for each, offset in moved.items()
             if each not in existing or existing[each].offset < offset.offset
         }
-        if group.is_share:
-            starts = {each: start.offset for each, start in ahead.items()}
-            await target.alter_share_group_offsets(group.name, starts)
-        else:
-            await target.alter_group_offsets(group.name, ahead)
+        await write_offsets(target, *group, ahead)
         count += 1
     return count
 

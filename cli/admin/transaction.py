@@ -274,7 +274,7 @@ async def _abort(
 ) -> None:
     """Abort the transaction; raises Failure if its coordinator will end it, unless forced."""
     async with await command.connect_admin(bootstrap) as admin:
-        await choose_partitions(admin, [ChosenTopic(partition.topic, (partition.partition,))], ())
+        await choose_partitions(admin, [ChosenTopic(partition.topic, (partition.partition,))])
         if not is_forced:
             found = await _open_transactions(admin, [partition])
             chosen = [each for each in found if each.start_offset == start_offset]

@@ -1,4 +1,4 @@
-"""The requests of the AdminClient.
+"""The requests of the AdminClient, and the operations on groups that combine them.
 
 topics          create, extend and delete topics; elections, reassignments, deleted records
 configs         options of topics, brokers and groups
@@ -11,5 +11,8 @@ brokers         brokers, their disks and producers, and the controllers
 
 The same for groups of all types; commands and the web UI only format the results:
 
+positions       reads and writes committed offsets and start offsets
+lag             how far a group is behind
+resets          moves a group to a start position
 start_position  where to start reading: the beginning, the end, an offset or a time
 """

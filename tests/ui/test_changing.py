@@ -4,7 +4,7 @@ from urllib.parse import quote
 
 import pytest
 
-from minikafka import AdminClient, Consumer
+from minikafka import AdminClient, Consumer, OffsetAndMetadata, TopicPartition
 from minikafka.ui.guard import TOKEN_HEADER
 
 
@@ -71,6 +71,17 @@ async def test_offsets_of_a_group_are_reset(page, shared_broker):
     assert (row["offset"], row["end"], row["lag"]) == (0, 3, 3)
     states = {each["group_id"]: each["state"] for each in await page.get("/api/groups")}
     assert states["readers"] == "Empty"
+
+
+async def test_a_reset_leaves_out_the_offsets_of_deleted_topics(page, monkeypatch):
+    async def committed(admin, group):
+        return {TopicPartition(name, 0): OffsetAndMetadata(7) for name in ("kept", "deleted")}
+
+    await page.request("POST", "/api/topics", {"name": "kept", "partitions": 1})
+    monkeypatch.setattr(AdminClient, "list_group_offsets", committed)
+    status, value = await page.request("POST", "/api/groups/outlasting/offsets", {"to": "end"})
+    assert status == 200, value
+    assert value["partitions"] == [{"topic": "kept", "partition": 0, "before": 7, "after": 0}]
 
 
 async def test_names_may_have_special_characters(page):

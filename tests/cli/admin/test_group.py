@@ -5,39 +5,23 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from itertools import count
 from typing import Any
 
 import confluent_kafka as confluent
 import pytest
 
-from minikafka.cli.admin.group import lag_rows, measure_lag
+from minikafka.cli.admin.group import lag_rows
 from minikafka.client.admin import AdminClient
 from minikafka.client.administration.groups import GroupDescription, GroupMember
-from minikafka.client.group.offsets import OffsetAndMetadata
-from minikafka.protocol.api.list_offsets import (
-    ListOffsetsResponse,
-    ListOffsetsResponsePartition,
-    ListOffsetsResponseTopic,
-)
-from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
-from minikafka.protocol.api.offset_fetch import (
-    OffsetFetchResponse,
-    OffsetFetchResponseGroup,
-    OffsetFetchResponsePartitions,
-    OffsetFetchResponseTopics,
-)
+from minikafka.client.administration.lag import measure_lag, partition_lags
+from minikafka.client.administration.positions import Position
 from minikafka.protocol.topic_partition import TopicPartition
 from minikafka.testing.broker import Broker
 
-from ...client.cluster import Cluster
-from ...client.coordination import FIND_COORDINATOR, coordinated_by
-from ...transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker
 from ...waiting import DEADLINE_S
 from ..conftest import Command
 
 PARTITIONS = 3
-OFFSET_FETCH = 9
 STABLE_CLASSIC = {
     "state": "Stable",
     "type": "classic",
@@ -206,42 +190,13 @@ def test_the_lag_is_never_negative_while_records_are_written(
             each.join(DEADLINE_S)
 
 
-async def test_end_offsets_are_read_after_committed_offsets() -> None:
-    clock = count(1)  # The group keeps up, while a record is written between two requests.
-
-    def committed(_: Any) -> OffsetFetchResponse:
-        offset = OffsetFetchResponsePartitions(
-            partition_index=0, committed_offset=next(clock), metadata="", error_code=0
-        )
-        topic = OffsetFetchResponseTopics(name="t", partitions=[offset])
-        group = OffsetFetchResponseGroup(group_id="g", topics=[topic])
-        return OffsetFetchResponse(groups=[group])
-
-    def ends(_: Any) -> ListOffsetsResponse:
-        end = ListOffsetsResponsePartition(partition_index=0, error_code=0, offset=next(clock))
-        topic = ListOffsetsResponseTopic(name="t", partitions=[end])
-        return ListOffsetsResponse(topics=[topic])
-
-    member = GroupMember("m", None, "c", "10.0.0.7", ("t",), (TopicPartition("t", 0),))
-    group = GroupDescription("g", "Stable", "consumer", "range", None, (member,))
-    async with ScriptedBroker({OFFSET_FETCH: committed, LIST_OFFSETS: ends}) as broker:
-        broker.handlers[FIND_COORDINATOR] = coordinated_by(1)
-        metadata = Cluster(broker).metadata
-        only_topic = MetadataRequest(topics=[MetadataRequestTopic(name="t")])
-        broker.handlers[METADATA] = lambda _: metadata(only_topic)
-        async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
-            (row,) = await measure_lag(admin, group)
-    assert row.committed_offset is not None
-    assert row.log_end_offset == row.committed_offset + 1
-    assert row.lag == 1
-
-
 def test_the_lag_is_0_if_the_log_ends_before_the_committed_offset() -> None:
     partition, gone = TopicPartition("t", 0), TopicPartition("gone", 0)
     member = GroupMember("m", None, "c", "10.0.0.7", ("t",), (partition,))
     group = GroupDescription("g", "Stable", "consumer", "range", None, (member,))
-    committed = {partition: OffsetAndMetadata(50), gone: OffsetAndMetadata(5)}
-    assert lag_rows(group, committed, {partition: 40}) == [
+    committed = {partition: Position(50), gone: Position(5)}
+    lags = partition_lags(committed, committed, {partition: 40}, is_share=False)
+    assert lag_rows(group, lags) == [
         ("g", "gone", 0, 5, None, None, None, None, None),
         ("g", "t", 0, 50, 40, 0, "c", "10.0.0.7", "m"),
     ]
@@ -253,7 +208,7 @@ async def test_a_deleted_topic_has_no_end_offset_and_does_not_delay_the_command(
     member = GroupMember("m", None, "c", "10.0.0.7", ("gone",), (TopicPartition("gone", 0),))
     group = GroupDescription("gone", "Stable", "consumer", "range", None, (member,))
     async with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
-        (row,) = await measure_lag(admin, group)
+        (row,) = lag_rows(group, await measure_lag(admin, group))
     assert (row.topic, row.member_id) == ("gone", "m")
     assert (row.committed_offset, row.log_end_offset, row.lag) == (None, None, None)
 

@@ -1,0 +1,49 @@
+"""Resets the positions of a group of any type.
+
+    read_positions -> plan_reset -> apply_reset
+
+A dry run ends after the plan. The broker refuses the last step while the group has members.
+"""
+
+from collections.abc import Collection, Mapping
+from typing import NamedTuple
+
+from ...protocol.topic_partition import TopicPartition
+from ..group.offsets import OffsetAndMetadata
+from ..network.requests import EARLIEST, LATEST, NO_OFFSET
+from .positions import Admin, Position, Positions, write_offsets
+from .start_position import AtTime, StartPosition, start_offset
+
+
+class PartitionReset(NamedTuple):
+    """The old and the new position in a partition with the offsets [beginning, end)."""
+
+    before: int | None
+    after: int
+    beginning: int
+    end: int
+
+
+async def plan_reset(
+    admin: Admin, names: Collection[TopicPartition], positions: Positions, start: StartPosition
+) -> dict[TopicPartition, PartitionReset]:
+    """Return the reset of these partitions to `start`, in order; raises if one does not exist."""
+    beginnings = await admin.list_offsets(dict.fromkeys(names, EARLIEST))
+    ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
+    times = dict.fromkeys(names, start.time_ms) if isinstance(start, AtTime) else {}
+    found = await admin.list_offsets(times)
+    at_time = {name: each.offset for name, each in found.items() if each.offset != NO_OFFSET}
+    plan: dict[TopicPartition, PartitionReset] = {}
+    for name in sorted(names):
+        beginning, end = beginnings[name].offset, ends[name].offset
+        after = start_offset(start, beginning, end, at_time.get(name))
+        plan[name] = PartitionReset(positions.get(name, Position()).offset, after, beginning, end)
+    return plan
+
+
+async def apply_reset(
+    admin: Admin, group_id: str, is_share: bool, plan: Mapping[TopicPartition, PartitionReset]
+) -> None:
+    """Set the new positions of a plan, without the metadata of the old ones."""
+    offsets = {name: OffsetAndMetadata(each.after) for name, each in plan.items()}
+    await write_offsets(admin, group_id, is_share, offsets)
