@@ -22,6 +22,7 @@ producer). minikafka's client makes these decisions by code.
 
 import functools
 from enum import IntEnum
+from typing import NamedTuple
 
 
 class ErrorCode(IntEnum):
@@ -220,6 +221,13 @@ class ErrorCode(IntEnum):
         "the topology description was not stored",
     )
     CONTROLLER_ID_NOT_REGISTERED = 136, False, "no controller with this id is registered"
+
+
+class Refusal(NamedTuple):
+    """An error as a value in the broker, with a message for the responses that have one."""
+
+    error_code: ErrorCode
+    message: str | None = None
 
 
 class KafkaError(Exception):

@@ -15,9 +15,9 @@ it, it is in both `adding` and `removing` here, and is removed at the end. Kafka
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ..config.broker import BrokerConfig
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
@@ -33,14 +33,6 @@ from .partitions import (
     update_partition,
 )
 from .topics import check_replicas
-
-
-@dataclass(frozen=True, slots=True)
-class Refusal:
-    """The error for a partition that cannot get the requested replicas."""
-
-    error_code: ErrorCode
-    message: str
 
 
 def alter_reassignments(

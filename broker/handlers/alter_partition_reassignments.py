@@ -11,10 +11,10 @@ from ...protocol.api.alter_partition_reassignments import (
     ReassignableTopic,
     ReassignableTopicResponse,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ..controller.command import CommandResult
 from ..controller.elections import TopicPartition
-from ..controller.reassignments import Refusal, alter_reassignments
+from ..controller.reassignments import alter_reassignments
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange

@@ -11,8 +11,7 @@ from ...protocol.api.alter_share_group_offsets import (
     AlterShareGroupOffsetsResponsePartition,
     AlterShareGroupOffsetsResponseTopic,
 )
-from ...protocol.errors import ErrorCode
-from ..group.modern.group import Refusal
+from ...protocol.errors import ErrorCode, Refusal
 from ..group.modern.records import PartitionId
 from ..metadata.image import Image
 from ..requests.context import Context

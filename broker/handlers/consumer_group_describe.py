@@ -14,9 +14,8 @@ from ...protocol.api.consumer_group_describe import (
     ConsumerGroupDescribeResponseMember,
     ConsumerGroupDescribeResponseTopic,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ..group.consumer.group import ConsumerMember
-from ..group.modern.group import Refusal
 from ..group.modern.records import PartitionId, by_topic
 from ..metadata.image import Image
 from ..requests.context import Context

@@ -14,10 +14,10 @@ from ...protocol.api.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatResponseAssignment,
     ConsumerGroupHeartbeatResponseTopic,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.patterns import InvalidPattern
 from ..group.consumer.group import MAX_SUBSCRIPTION_BYTES, ConsumerHeartbeat, matcher
-from ..group.modern.group import Refusal, Reply
+from ..group.modern.group import Reply
 from ..group.modern.records import by_topic, partition_ids
 from ..requests.context import Context
 from ..requests.exchange import Exchange

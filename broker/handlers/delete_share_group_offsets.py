@@ -8,9 +8,8 @@ from ...protocol.api.delete_share_group_offsets import (
     DeleteShareGroupOffsetsResponse,
     DeleteShareGroupOffsetsResponseTopic,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import ZERO_UUID
-from ..group.modern.group import Refusal
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from .shared.share_groups import share_groups_for, topic_id_of

@@ -13,7 +13,6 @@ lets other requests proceed after each resource, and describes a repeated resour
 
 import asyncio
 from os.path import abspath
-from typing import NamedTuple
 
 from ...protocol.api.describe_configs import (
     ConfigResourceType,
@@ -23,7 +22,7 @@ from ...protocol.api.describe_configs import (
     DescribeConfigsResponse,
     DescribeConfigsResult,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ..config.addresses import client_listeners, security_protocol
 from ..config.broker import BrokerFacts, format_address
 from ..config.options import shown
@@ -38,13 +37,6 @@ from .shared.configs import (
     group_entries,
     topic_entries,
 )
-
-
-class Refusal(NamedTuple):
-    """The error for a resource that cannot be described."""
-
-    error_code: ErrorCode
-    message: str | None
 
 
 async def handle(

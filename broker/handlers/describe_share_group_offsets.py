@@ -25,11 +25,10 @@ from ...protocol.api.list_offsets import (
     ListOffsetsRequestTopic,
     ListOffsetsResponse,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import ZERO_UUID
 from ..coordinator.outcome import outcome
 from ..group.lag import lag_of
-from ..group.modern.group import Refusal
 from ..group.modern.records import PartitionId, by_topic
 from ..group.share.service import ShareGroups
 from ..requests.context import Context

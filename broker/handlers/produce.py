@@ -114,11 +114,11 @@ def note_rejected(
 def _begins_transaction(exchange: Exchange, request: ProduceRequest, context: Context) -> bool:
     """Whether the request begins a transaction; it then continues when the coordinator answers."""
     from .shared.produce_transaction import (  # Imported late because few producers need it.
-        Refusal,
+        RefusedPartition,
         begin,
     )
 
-    def resume(refused: Iterable[Refusal]) -> None:
+    def resume(refused: Iterable[RefusedPartition]) -> None:
         wait = ProduceWait(exchange, request.acks, context)
         for topic, index, result in refused:
             wait.add_topic(topic.name, topic.topic_id).append((index, None, result))

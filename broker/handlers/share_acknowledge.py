@@ -7,9 +7,9 @@ from ...protocol.api.share_acknowledge import (
     ShareAcknowledgeResponsePartition,
     ShareAcknowledgeResponseTopic,
 )
+from ...protocol.errors import Refusal
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..share.window import Refusal
 from .shared.share_requests import ShareRequest, find_session
 
 

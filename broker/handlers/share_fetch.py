@@ -27,7 +27,7 @@ from ...protocol.api.share_fetch import (
     ShareFetchResponsePartition,
     ShareFetchResponseTopic,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ..log.files import CorruptLog, StorageError
 from ..metadata.image import Image
 from ..requests.context import Context
@@ -35,7 +35,6 @@ from ..requests.exchange import Exchange
 from ..share.partition import Delivery, SharePartition, Wanted
 from ..share.sessions import MAX_UNKNOWN_PARTITIONS, ShareSession
 from ..share.state import SharePartitionKey
-from ..share.window import Refusal
 from .shared.fetch_responses import MAX_WAIT_MS
 from .shared.share_requests import ShareRequest, find_session, share_leader
 from .shared.topics import unreadable

@@ -11,8 +11,8 @@ from ...protocol.api.share_group_describe import (
     ShareGroupDescribeResponseMember,
     ShareGroupDescribeResponseTopic,
 )
-from ...protocol.errors import ErrorCode
-from ..group.modern.group import ModernMember, Refusal
+from ...protocol.errors import ErrorCode, Refusal
+from ..group.modern.group import ModernMember
 from ..group.modern.records import by_topic
 from ..group.share import assignors as share_assignor
 from ..metadata.image import Image

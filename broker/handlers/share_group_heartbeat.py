@@ -10,8 +10,8 @@ from ...protocol.api.share_group_heartbeat import (
     ShareGroupHeartbeatResponseAssignment,
     ShareGroupHeartbeatResponseTopic,
 )
-from ...protocol.errors import ErrorCode
-from ..group.modern.group import JOIN_EPOCH, LEAVE_EPOCH, Heartbeat, Refusal, Reply
+from ...protocol.errors import ErrorCode, Refusal
+from ..group.modern.group import JOIN_EPOCH, LEAVE_EPOCH, Heartbeat, Reply
 from ..group.modern.records import by_topic
 from ..requests.context import Context
 from ..requests.exchange import Exchange

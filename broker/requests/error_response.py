@@ -12,11 +12,11 @@ id or index. `error_response` derives all this from the declarations of the mess
 Metadata are exceptions: their outermost error codes are only for a few errors, `ERRORS_OF_ALL`.
 """
 
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, cast
 
 from ...protocol.api import response_class
 from ...protocol.codec import schema_of
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.schema import Array, FieldDeclaration
 
 UNKNOWN: Final = -1
@@ -46,38 +46,31 @@ ERRORS_OF_ALL: Final = {
 }
 
 
-class Failure(NamedTuple):
-    """An error, and its message for the responses that have a field for it."""
-
-    error_code: ErrorCode
-    message: str | None
-
-
-def error_response(api_key: int, version: int, request: Any, failure: Failure) -> Any | None:
+def error_response(api_key: int, version: int, request: Any, refusal: Refusal) -> Any | None:
     """Return the response, or None if the request names nothing that could fail."""
     cls = response_class(api_key)
-    return None if cls is None else _fail(cls, version, request, failure)
+    return None if cls is None else _fail(cls, version, request, refusal)
 
 
-def add_failed_element(response: Any, version: int, source: Any, failure: Failure) -> None:
+def add_failed_element(response: Any, version: int, source: Any, refusal: Refusal) -> None:
     """Add to a response the result for `source`, an element of the request such as a topic."""
     fields = schema_of(cast(type[Any], type(response))).fields
     for field in (each for each in fields if version in each.versions):
         element = _element_with_error(field, version)
-        if element is not None and (failed := _fail(element, version, source, failure)):
+        if element is not None and (failed := _fail(element, version, source, refusal)):
             getattr(response, field.name).append(failed)
 
 
-def _fail(cls: type[Any], version: int, source: Any, failure: Failure) -> Any | None:
+def _fail(cls: type[Any], version: int, source: Any, refusal: Refusal) -> Any | None:
     """Return the structure `cls` of the response for `source`, its counterpart in the request."""
-    failed, error = cls(), failure.error_code
+    failed, error = cls(), refusal.error_code
     fields = [field for field in schema_of(cls).fields if version in field.versions]
     names = [field.name for field in fields]
     for name in names:
         if name.endswith(("offset", "watermark", "node_id", "port", "producer_epoch")):
             setattr(failed, name, UNKNOWN)
         elif name == "error_message":
-            failed.error_message = failure.message
+            failed.error_message = refusal.message
         elif name in IDENTITIES or (name == "producer_id" and "topics" in names):  # A marker.
             setattr(failed, name, _identity(name, source, getattr(failed, name)))
     code = next((name for name in names if name in ERROR_CODES), None)
@@ -87,7 +80,7 @@ def _fail(cls: type[Any], version: int, source: Any, failure: Failure) -> Any | 
     for field in fields:
         element = _element_with_error(field, version)
         if element is not None:
-            parts = [_fail(element, version, part, failure) for part in _parts(source)]
+            parts = [_fail(element, version, part, refusal) for part in _parts(source)]
             setattr(failed, field.name, list(filter(None, parts)))
             return failed if any(parts) else None
     return None

@@ -20,12 +20,12 @@ from ...protocol.api import ApiKey, request_class, response_class
 from ...protocol.api.describe_configs import ConfigResourceType
 from ...protocol.codec import schema_of
 from ...protocol.control_frame import CONTROL_LISTENER
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import ZERO_UUID
 from ..security.authorizer import Authorizer, configured_authorizer, super_users_of
 from .context import Context
 from .dispatcher import Dispatcher
-from .error_response import Failure, add_failed_element, error_response
+from .error_response import add_failed_element, error_response
 from .exchange import Exchange, Route, Session
 from .limited_access import MAX_REMEMBERED, Denials, LimitedAccess
 from .permissions import CLUSTER, FULL_ACCESS, GROUP, TOPIC, Access, Permission, Permissions
@@ -42,7 +42,7 @@ class Refused(NamedTuple):
     """An element of a request that its handler does not get."""
 
     element: Any
-    failure: Failure
+    refusal: Refusal
 
 
 class Gate:
@@ -115,15 +115,15 @@ class Gate:
             if isinstance(named, list):
                 remaining[field] = []
                 for element in named:
-                    if failure := self._refuse(access, permission, element, request):
-                        refused.append(Refused(element, failure))
+                    if refusal := self._refuse(access, permission, element, request):
+                        refused.append(Refused(element, refusal))
                     else:
                         remaining[field].append(element)
             elif named is not None and (
-                failure := self._refuse(access, permission, named, request)
+                refusal := self._refuse(access, permission, named, request)
             ):
-                response = error_response(route.api_key, route.version, request, failure)
-                _answer(exchange, request, response, failure)
+                response = error_response(route.api_key, route.version, request, refusal)
+                _answer(exchange, request, response, refusal)
                 return True
         if refused:
             self._pass_on(exchange, replace(request, **remaining), refused, any(remaining.values()))
@@ -131,7 +131,7 @@ class Gate:
 
     def _refuse(
         self, access: Access, permission: Permission, element: Any, request: Any
-    ) -> Failure | None:
+    ) -> Refusal | None:
         """Return why the client may not use the resource that a name or an element stands for."""
         resource_type = permission.resource_type
         if resource_type is None:
@@ -143,9 +143,9 @@ class Gate:
             # A handler that waits could find the topic later. That of a produce request without a
             # transaction does not wait, and must see each batch to keep a producer's order.
             is_left = hasattr(request, "acks") and request.transactional_id is None
-            return None if is_left else Failure(ErrorCode.UNKNOWN_TOPIC_ID, None)
+            return None if is_left else Refusal(ErrorCode.UNKNOWN_TOPIC_ID, None)
         error = access.refuse(permission.operation, resource_type, name)
-        return Failure(error, _message(permission.operation, resource_type)) if error else None
+        return Refusal(error, _message(permission.operation, resource_type)) if error else None
 
     def _name_of(self, element: Any) -> str | None:
         """Return the name of an element's resource; None for an unknown topic id."""
@@ -162,15 +162,15 @@ class Gate:
         route = exchange.route
 
         def encode(response: Any, write: Any) -> None:
-            for element, failure in refused:
-                add_failed_element(response, route.version, element, failure)
+            for element, refusal in refused:
+                add_failed_element(response, route.version, element, refusal)
             route.encode(response, write)
 
         exchange.route = replace(route, encode=encode)
         if has_rest:
             self._dispatcher.dispatch(exchange, rest, route.handle, self._context)
         if not has_rest or _expects_no_response(rest):
-            _answer(exchange, rest, _empty_response(route), refused[0].failure)
+            _answer(exchange, rest, _empty_response(route), refused[0].refusal)
 
 
 @functools.cache
@@ -211,8 +211,8 @@ def _expects_no_response(request: Any) -> bool:
     return getattr(request, "acks", None) == 0
 
 
-def _answer(exchange: Exchange, request: Any, response: Any, failure: Failure) -> None:
+def _answer(exchange: Exchange, request: Any, response: Any, refusal: Refusal) -> None:
     if _expects_no_response(request):
-        exchange.close(f"a produce request with acks=0 failed: {failure.error_code.name}")
+        exchange.close(f"a produce request with acks=0 failed: {refusal.error_code.name}")
     else:
         exchange.answer(response or _empty_response(exchange.route))

@@ -24,7 +24,7 @@ from collections.abc import Callable, Coroutine, Hashable
 from typing import Any, NamedTuple
 
 from ...protocol.control import ShareWindow, WindowRun
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
@@ -43,7 +43,6 @@ from .window import (
     Acknowledgement,
     Limits,
     Offer,
-    Refusal,
     Returned,
     Run,
     ShareCounters,

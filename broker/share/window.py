@@ -29,7 +29,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from ...protocol.api.share_acknowledge import ACCEPT, GAP, REJECT, RELEASE, RENEW
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from .state import DeliveryState, StateBatch
 
 AVAILABLE, ACQUIRED, ACKNOWLEDGED, ARCHIVING, ARCHIVED = DeliveryState
@@ -95,13 +95,6 @@ class Returned(NamedTuple):
     run: Run
     cause: Cause
     is_given_up: bool
-
-
-class Refusal(NamedTuple):
-    """The error for the acknowledgements of a partition."""
-
-    error_code: ErrorCode
-    message: str | None = None
 
 
 Acknowledgement = tuple[int, int, Sequence[int]]

@@ -41,7 +41,7 @@ from ...broker.group.shard import GroupState
 from ...broker.handlers.shared.topics import find_topic
 from ...broker.metadata.image import TopicImage
 from ...broker.requests.context import Context
-from ...broker.requests.error_response import Failure, error_response
+from ...broker.requests.error_response import error_response
 from ...client.delay.steps import PREFIX as DELAY_PREFIX
 from ...protocol.api.fetch import FetchRequest
 from ...protocol.api.offset_commit import OffsetCommitRequest, OffsetCommitResponse
@@ -53,7 +53,7 @@ from ...protocol.consumer_protocol import (
     decode_versioned,
     encode_versioned,
 )
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import ProtocolError
 from ..faults import Stage
 from ..json_client import JsonClient
@@ -355,7 +355,7 @@ def _drop(request: Request, state: GroupState, crash: Crash) -> None:
         crash.lost |= _progress(request, _committed(state))
     route = request.exchange.route
     success = error_response(
-        route.api_key, route.version, request.message, Failure(ErrorCode.NONE, None)
+        route.api_key, route.version, request.message, Refusal(ErrorCode.NONE, None)
     )
     request.exchange.answer(success or OffsetCommitResponse(topics=[]))
 

@@ -17,14 +17,14 @@ from ...broker.handlers.produce import note_rejected
 from ...broker.handlers.shared.share_requests import Request as ShareRequest
 from ...broker.network.server import Server
 from ...broker.requests.context import Context
-from ...broker.requests.error_response import ERRORS_OF_ALL, Failure, error_response
+from ...broker.requests.error_response import ERRORS_OF_ALL, error_response
 from ...broker.requests.exchange import Exchange
 from ...broker.requests.routes import APIS
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.api.produce import ProduceRequest
-from ...protocol.errors import ErrorCode
+from ...protocol.errors import ErrorCode, Refusal
 from .fault import Fault, check_integer, check_known
 from .node import TestedNode
 from .share_errors import OF_WHOLE_REQUESTS, fail_partitions
@@ -136,7 +136,7 @@ class ErrorFault(RequestFault):
         error, message, route = ErrorCode[self.error], request.message, request.exchange.route
         if isinstance(message, MetadataRequest) and error not in ERRORS_OF_ALL["MetadataResponse"]:
             return _fail_topics(request, error)
-        failure = Failure(error, "a test has injected this error")
+        failure = Refusal(error, "a test has injected this error")
         return error_response(route.api_key, route.version, message, failure)
 
 

@@ -29,19 +29,11 @@ from ....protocol.consumer_protocol import (
     decode_versioned,
     encode_versioned,
 )
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ....protocol.patterns import Pattern
 from ....protocol.topic_partition import TopicPartition
 from ..kind import GroupDescription, Identity, MemberDescription, loggable
-from ..modern.group import (
-    JOIN_EPOCH,
-    Heartbeat,
-    ModernGroup,
-    ModernMember,
-    Refusal,
-    Reply,
-    Settings,
-)
+from ..modern.group import JOIN_EPOCH, Heartbeat, ModernGroup, ModernMember, Reply, Settings
 from ..modern.records import PartitionId, TopicPartitions, partition_ids, stored_partitions
 from ..offsets import Change
 from ..records import ModernKey

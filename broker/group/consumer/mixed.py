@@ -29,11 +29,11 @@ from ....protocol.consumer_protocol import (
     ConsumerProtocolSubscription,
     decode_versioned,
 )
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ....protocol.primitives import ProtocolError
 from ..classic.group import Group, Join, Joined, Member, Sync, Synced
 from ..kind import Identity
-from ..modern.group import FIRST_EPOCH, JOIN_EPOCH, Refusal
+from ..modern.group import FIRST_EPOCH, JOIN_EPOCH
 from ..modern.records import PartitionId
 from ..records import GroupMetadataValue, MemberMetadata, encode_group, group_key
 from .group import MAX_SUBSCRIPTION_BYTES, ConsumerGroup, ConsumerHeartbeat, ConsumerMember

@@ -9,14 +9,14 @@ import logging
 from collections.abc import Sequence
 from typing import cast
 
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ...coordinator.node_parts import NodeParts
 from ...coordinator.shard import Done
 from .. import records
 from ..classic.group import Group, Join, Joined, Sync, Synced
 from ..classic.service import ClassicGroups
 from ..kind import Identity, loggable
-from ..modern.group import Refusal, Settings
+from ..modern.group import Settings
 from ..modern.service import ModernGroups
 from ..shard import FindShard, GroupShard, GroupState
 from .mixed import MixedGroup, protocols_of

@@ -23,7 +23,7 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, NamedTuple, TypeVar
 
 from ....protocol.consumer_protocol import decode_versioned
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ..kind import MAX_REASONS, AnyGroup, GroupSummary, loggable
 from ..records import ModernKey, modern_key
 from .records import (
@@ -98,13 +98,6 @@ class Reply(NamedTuple):
     epoch: int
     interval_ms: int = 0
     assignment: frozenset[PartitionId] | None = None
-
-
-class Refusal(NamedTuple):
-    """The error of a request that has changed nothing."""
-
-    error_code: ErrorCode
-    message: str | None = None
 
 
 @dataclass(slots=True, kw_only=True)

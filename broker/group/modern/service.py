@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Generic, TypeVar, cast
 
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ...coordinator.node_parts import NodeParts
 from ...coordinator.shard import Done
 from ...runtime.events import DECIDED_BY
@@ -19,7 +19,7 @@ from ..kind import loggable
 from ..records import ModernKey
 from ..shard import FindShard, GroupShard, GroupState
 from ..timers import GroupTimers
-from .group import JOIN_EPOCH, Heartbeat, ModernGroup, Refusal, Reply
+from .group import JOIN_EPOCH, Heartbeat, ModernGroup, Reply
 
 WAKE_UP_S = 6.0
 """Time for a heartbeat after the machine was asleep: the usual interval is five seconds."""

@@ -14,10 +14,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ....protocol.consumer_protocol import decode_versioned
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ...coordinator.registry import SHARE_STATE_TOPIC
 from ..kind import GroupDescription, Identity
-from ..modern.group import Heartbeat, ModernGroup, ModernMember, Refusal, Settings
+from ..modern.group import Heartbeat, ModernGroup, ModernMember, Settings
 from ..modern.records import PartitionId, by_topic, partition_ids, stored_partitions
 from ..offsets import Change
 from ..records import ModernKey

@@ -16,14 +16,14 @@ from functools import partial
 from typing import Any, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ...coordinator.node_parts import NodeParts
 from ...coordinator.outcome import outcome
 from ...coordinator.shard import Done
 from ...share.persister import Persister
 from ...share.state import NO_OFFSET, SharePartitionKey, ShareSummary
 from ..kind import loggable
-from ..modern.group import Refusal, Settings
+from ..modern.group import Settings
 from ..modern.records import PartitionId
 from ..modern.service import ModernGroups
 from ..shard import FindShard, GroupShard, GroupState

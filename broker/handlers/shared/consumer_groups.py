@@ -1,9 +1,8 @@
 """The feature that both APIs of consumer groups need."""
 
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ...controller.features import finalized_version
 from ...coordinator.registry import GROUP_VERSION
-from ...group.modern.group import Refusal
 from ...requests.context import Context
 
 

@@ -44,9 +44,9 @@ _TEMPORARY = (
 """Errors after which a later attempt may succeed. Not all producers know them in a response to
 Produce, but all try again after NOT_ENOUGH_REPLICAS."""
 
-Refusal: TypeAlias = tuple[ProduceRequestTopic, int, AppendResult]
+RefusedPartition: TypeAlias = tuple[ProduceRequestTopic, int, AppendResult]
 """A partition that the coordinator has refused: its topic and index, and the error."""
-Resume: TypeAlias = Callable[[Iterable[Refusal]], None]
+Resume: TypeAlias = Callable[[Iterable[RefusedPartition]], None]
 
 
 class FirstBatch(NamedTuple):
@@ -127,7 +127,7 @@ class BeginningRequest:
     def _continue(self, results: Results) -> None:
         """Continue the request without the partitions that the coordinator has refused."""
         self._is_waiting = False
-        refused: list[Refusal] = []
+        refused: list[RefusedPartition] = []
         for name, (topic, data, partition, producer, sequence, known) in self._first.items():
             if known is None:  # With an epoch for each transaction, each begins with sequence 0.
                 partition.producers.begin_at(0 if self._is_adding else sequence, producer)

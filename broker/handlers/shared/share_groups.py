@@ -1,10 +1,9 @@
 """The way from a handler to the share groups, which need the feature `share.version`."""
 
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ....protocol.primitives import ZERO_UUID
 from ...controller.features import finalized_version
 from ...coordinator.registry import SHARE_VERSION
-from ...group.modern.group import Refusal
 from ...group.share.service import ShareGroups
 from ...metadata.image import Image
 from ...requests.context import Context

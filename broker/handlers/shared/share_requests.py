@@ -18,7 +18,7 @@ from ....protocol.api.create_topics import (
 )
 from ....protocol.api.share_acknowledge import RENEW, ShareAcknowledgeRequest
 from ....protocol.api.share_fetch import CLOSE_EPOCH, OPEN_EPOCH, ShareFetchRequest
-from ....protocol.errors import ErrorCode
+from ....protocol.errors import ErrorCode, Refusal
 from ...controller.features import finalized_version
 from ...controller.topics import NewTopic, create_topic
 from ...coordinator.outcome import outcome
@@ -32,7 +32,7 @@ from ...share.leader import ShareLeader
 from ...share.partition import NO_LOCKS
 from ...share.sessions import ShareSession
 from ...share.state import SharePartitionKey
-from ...share.window import Acknowledgement, Refusal
+from ...share.window import Acknowledgement
 from .topics import LeaderHints, controller_of, find_replica
 
 CONFIRM_TIMEOUT_MS = 15_000

@@ -3,12 +3,8 @@
 The steps of one reassignment are in test_partitions.
 """
 
-from minikafka.broker.controller.reassignments import (
-    Refusal,
-    alter_reassignments,
-    list_reassignments,
-)
-from minikafka.protocol.errors import ErrorCode
+from minikafka.broker.controller.reassignments import alter_reassignments, list_reassignments
+from minikafka.protocol.errors import ErrorCode, Refusal
 
 from .story import ORDERS, Story
 

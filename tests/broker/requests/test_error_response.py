@@ -2,11 +2,11 @@
 
 import pytest
 
-from minikafka.broker.requests.error_response import ERROR_CODES, Failure, error_response
+from minikafka.broker.requests.error_response import ERROR_CODES, error_response
 from minikafka.broker.requests.routes import APIS
 from minikafka.protocol.api import api_name, request_class, response_class
 from minikafka.protocol.codec import decode, encode, schema_of
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, Refusal
 from minikafka.protocol.schema import Array
 
 REQUESTS = [
@@ -49,7 +49,7 @@ def errors(value: object) -> list[int]:
 @pytest.mark.parametrize(("key", "version"), REQUESTS)
 def test_every_response_has_the_error_and_can_be_sent(key, version):
     request = sample(request_class(key), version)
-    failed = error_response(key, version, request, Failure(ErrorCode.REQUEST_TIMED_OUT, "late"))
+    failed = error_response(key, version, request, Refusal(ErrorCode.REQUEST_TIMED_OUT, "late"))
     sent = b"".join(map(bytes, encode(failed, version)))
     received, _ = decode(response_class(key), memoryview(sent), version)
     assert ErrorCode.REQUEST_TIMED_OUT in errors(received)
@@ -57,7 +57,7 @@ def test_every_response_has_the_error_and_can_be_sent(key, version):
 
 def test_each_partition_of_a_produce_request_has_the_error():
     request = sample(request_class(0), 9)
-    (topic,) = error_response(0, 9, request, Failure(ErrorCode.NOT_ENOUGH_REPLICAS, None)).responses
+    (topic,) = error_response(0, 9, request, Refusal(ErrorCode.NOT_ENOUGH_REPLICAS, None)).responses
     (partition,) = topic.partition_responses
     assert (topic.name, partition.index) == ("a", 7)
     assert partition.error_code == ErrorCode.NOT_ENOUGH_REPLICAS

@@ -12,7 +12,8 @@ show
 from pathlib import Path
 
 from minikafka.broker.share.state import ShareState
-from minikafka.broker.share.window import Limits, Refusal, ShareCounters, Window
+from minikafka.broker.share.window import Limits, ShareCounters, Window
+from minikafka.protocol.errors import Refusal
 
 from ...golden import Scene, scenes
 

@@ -14,11 +14,11 @@ from minikafka.broker.share.window import (
     ARCHIVING,
     AVAILABLE,
     Limits,
-    Refusal,
     ShareCounters,
     Window,
 )
 from minikafka.protocol.api.share_acknowledge import ACCEPT, GAP, REJECT, RELEASE, RENEW
+from minikafka.protocol.errors import Refusal
 
 END, LOCK_MS = 30, 10
 MEMBERS = st.sampled_from("AB")

@@ -25,7 +25,7 @@ from minikafka.broker.group.classic.group import Group, GroupLimits, Join, Sync
 from minikafka.broker.group.consumer.group import ConsumerHeartbeat
 from minikafka.broker.group.consumer.mixed import MixedGroup
 from minikafka.broker.group.kind import Identity
-from minikafka.broker.group.modern.group import Refusal, Settings
+from minikafka.broker.group.modern.group import Settings
 from minikafka.broker.group.offsets import Change
 from minikafka.broker.group.records import (
     GroupMetadataValue,
@@ -40,6 +40,7 @@ from minikafka.protocol.consumer_protocol import (
     decode_versioned,
     encode_versioned,
 )
+from minikafka.protocol.errors import Refusal
 from minikafka.protocol.topic_partition import TopicPartition
 
 SESSION_MS, REBALANCE_MS = 45_000, 30_000

@@ -13,9 +13,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from minikafka.broker.group.consumer.group import ConsumerHeartbeat
 from minikafka.broker.group.kind import Identity
-from minikafka.broker.group.modern.group import Refusal
 from minikafka.broker.group.offsets import Change
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, Refusal
 
 from .script import REBALANCE_MS, SESSION_MS, World
 

@@ -16,11 +16,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from minikafka.broker.coordinator.table import Table
-from minikafka.broker.group.modern.group import Heartbeat, Refusal, Settings
+from minikafka.broker.group.modern.group import Heartbeat, Settings
 from minikafka.broker.group.records import decode_key
 from minikafka.broker.group.share.assignors import assign
 from minikafka.broker.group.share.group import ShareGroup
 from minikafka.broker.metadata.image import Image, TopicImage
+from minikafka.protocol.errors import Refusal
 
 from ....golden import Scene, scenes
 
