@@ -87,6 +87,9 @@ STRING = Variable("string", "")
 BYTES = Variable("bytes", b"")
 RECORDS = Variable("records", b"")
 
+NO_EPOCH = -1
+"""An epoch that is unknown or not set: of a leader, a producer, or any other kind."""
+
 _INT16 = Struct(">h")
 _INT32 = Struct(">i")
 _ONE_BYTE_VARINTS = tuple(bytes((value,)) for value in range(128))

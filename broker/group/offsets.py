@@ -17,9 +17,6 @@ from typing import NamedTuple, TypeAlias
 
 from ..coordinator.table import NO_PRODUCER_ID, Table
 
-NO_EPOCH = -1
-"""Stands for the unknown leader epoch of a committed offset."""
-
 TopicPartition: TypeAlias = tuple[str, int]
 
 

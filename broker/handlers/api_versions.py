@@ -23,6 +23,7 @@ from ...protocol.api.api_versions import (
     SupportedFeature,
 )
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 from ..controller.features import SUPPORTED_FEATURES, finalized_features
 from ..requests.context import Context
 from ..requests.exchange import Exchange
@@ -32,7 +33,6 @@ _SOFTWARE = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?", re.ASCII)
 FIRST_VERSION_WITH_SOFTWARE = 3
 FIRST_VERSION_WITH_MINIMUM_0 = 4
 NO_NODE = -1
-NO_EPOCH = -1
 
 
 def handle(

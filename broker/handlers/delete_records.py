@@ -23,6 +23,7 @@ from ...protocol.api.delete_records import (
     DeleteRecordsResponseTopic,
 )
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..log.files import StorageError, StorageFailed
 from ..replica.deleting import TO_HIGH_WATERMARK
@@ -33,7 +34,6 @@ from ..requests.exchange import Exchange
 from .shared.topics import look_up
 
 NO_LOW_WATERMARK = -1
-NO_EPOCH = -1
 
 log = logging.getLogger("minikafka.delete_records")
 

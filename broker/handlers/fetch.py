@@ -33,6 +33,7 @@ from ...protocol.api.fetch import (
     FetchResponseTopic,
 )
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 from ..log.segment import FileSlice
 from ..metadata.image import TopicImage
 from ..replica import leading
@@ -51,7 +52,6 @@ from ..requests.permissions import FULL_ACCESS, READ, TOPIC, Access
 from .shared import follower_fetch
 from .shared.fetch_responses import (
     MAX_WAIT_MS,
-    NO_EPOCH,
     READ_ERRORS,
     add_leaders,
     diverging,

@@ -21,9 +21,9 @@ from ...protocol.api.offset_fetch import (
     OffsetFetchResponseTopics,
 )
 from ...protocol.errors import ErrorCode
-from ...protocol.primitives import ZERO_UUID
+from ...protocol.primitives import NO_EPOCH, ZERO_UUID
 from ..group.kind import Identity
-from ..group.offsets import NO_EPOCH, CommittedOffset, Offsets, TopicPartition
+from ..group.offsets import CommittedOffset, Offsets, TopicPartition
 from ..metadata.image import Image, TopicImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange

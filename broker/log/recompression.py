@@ -15,6 +15,7 @@ from contextlib import suppress
 
 from ...protocol.batch import HEADER_BYTES, read_header
 from ...protocol.compression import CompressionType
+from ...protocol.primitives import NO_EPOCH
 from ...protocol.rewrite import is_linked, unlink_blocks
 from .files import Files
 from .recovery import list_segments, rewriting
@@ -23,7 +24,6 @@ from .segment import Segment
 
 _LZ4_FLAGS_BYTES = 8
 """How many bytes of a batch's compressed records to read, to get the flags of the lz4 frame."""
-_NO_EPOCH = -1
 
 
 def segments_with_linked_blocks(files: Files, directory: str) -> Iterator[tuple[Segment, int]]:
@@ -49,7 +49,7 @@ def recompress_segment(files: Files, directory: str, base_offset: int) -> None:
     """
     old = files.open(f"{directory}/{base_offset:020d}.log")
     with rewriting(files, directory, base_offset) as new:
-        for position, header in scan(old, base_offset, _NO_EPOCH):
+        for position, header in scan(old, base_offset, NO_EPOCH):
             batch = unlink_blocks(old.pread(header.size_bytes, position), header)
             new.append([(memoryview(batch), read_header(batch))])
         with suppress(FileNotFoundError):  # Most segments have no aborted transactions.

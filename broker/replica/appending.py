@@ -29,9 +29,8 @@ from ...protocol.batch import (
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES, CompressionType, has_linked_blocks
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker, build_marker
-from ...protocol.primitives import ProtocolError
+from ...protocol.primitives import NO_EPOCH, ProtocolError
 from .batch_checks import refuse_batch, refuse_large, refuse_unreadable
-from .epochs import UNDEFINED
 from .partition import AppendResult, Partition
 from .producers import SentBatch
 
@@ -82,7 +81,7 @@ def append(
 def _knows_all_producers(partition: Partition) -> bool:
     """Whether no producer's state can be lost, so that an unknown producer must be new."""
     lacks_batches = partition.log.log_start_offset or partition.purged_offset
-    is_unclean = partition.unclean_epoch != UNDEFINED
+    is_unclean = partition.unclean_epoch != NO_EPOCH
     is_lost = lacks_batches or partition.is_recreated or is_unclean
     return not is_lost and not partition.producers.has_forgotten
 

@@ -19,8 +19,7 @@ from dataclasses import field
 
 from ...protocol.crc32c import crc32c
 from ...protocol.lazy_dataclass import dataclass
-
-UNDEFINED = -1
+from ...protocol.primitives import NO_EPOCH
 
 
 @dataclass(slots=True)
@@ -28,13 +27,13 @@ class LeaderEpochs:
     """The leader epochs of one partition; `entries` are (epoch, start offset)."""
 
     entries: list[tuple[int, int]] = field(default_factory=list)
-    saved_epoch: int = UNDEFINED
+    saved_epoch: int = NO_EPOCH
     """The newest leader epoch in the table on disk."""
 
     @property
     def latest(self) -> int:
         """The newest leader epoch, or -1 if there is none."""
-        return self.entries[-1][0] if self.entries else UNDEFINED
+        return self.entries[-1][0] if self.entries else NO_EPOCH
 
     @property
     def unsaved_offset(self) -> int | None:
@@ -73,8 +72,8 @@ class LeaderEpochs:
 
         For an epoch older than the table, return `epoch` and the table's first start offset.
         """
-        if epoch == UNDEFINED or not self.entries or epoch > self.latest:
-            return UNDEFINED, UNDEFINED
+        if epoch == NO_EPOCH or not self.entries or epoch > self.latest:
+            return NO_EPOCH, -1
         if epoch == self.latest:
             return epoch, log_end_offset
         higher = bisect_right(self.entries, epoch, key=lambda entry: entry[0])
@@ -92,4 +91,4 @@ class LeaderEpochs:
     def epoch_at(self, offset: int) -> int:
         """Return the leader epoch of the record at `offset`, or -1 if it is unknown."""
         index = bisect_right(self.entries, offset, key=lambda entry: entry[1])
-        return self.entries[index - 1][0] if index else UNDEFINED
+        return self.entries[index - 1][0] if index else NO_EPOCH

@@ -24,9 +24,9 @@ from ...protocol.batch import (
     read_header,
 )
 from ...protocol.markers import read_marker
+from ...protocol.primitives import NO_EPOCH
 from ..log.scan import MAX_OFFSET, Gaps
 from ..log.segment import Batch
-from .epochs import UNDEFINED
 from .partition import Partition
 
 
@@ -44,7 +44,7 @@ def append_as_follower(
     leader_high_watermark: int,
     leader_log_start: int,
     now_ms: int,
-    leader_purged: int = UNDEFINED,
+    leader_purged: int = -1,
     is_in_isr: bool = False,
 ) -> bool:
     """Write fetched batches; False if there was no room on the disk for all of them.
@@ -56,7 +56,7 @@ def append_as_follower(
     """
     partition.matched_epoch = partition.leader_epoch
     batches = list(_sound_batches(partition, records))
-    if leader_purged == UNDEFINED:
+    if leader_purged == -1:
         leader_purged = 0 if _continues_copy(partition, now_ms) else MAX_OFFSET
     _check_gaps(partition, batches, leader_purged)
     _allow_gaps(partition, batches, leader_high_watermark, is_in_isr)
@@ -117,7 +117,7 @@ def _continues_copy(partition: Partition, now_ms: int) -> bool:
     epoch, fetched_ms = partition.unbroken_copy
     max_pause_ms = max(partition.config.delete_retention_ms, partition.max_lag_ms)
     is_unbroken = epoch == partition.leader_epoch and now_ms - fetched_ms <= max_pause_ms
-    if not is_unbroken and partition.epochs.latest != UNDEFINED:
+    if not is_unbroken and partition.epochs.latest != NO_EPOCH:
         return False
     partition.unbroken_copy = partition.leader_epoch, now_ms
     return True
@@ -198,7 +198,7 @@ def diverging_offset(partition: Partition, epoch: int, end_offset: int) -> int:
     """
     written_offset = partition.log.written_offset
     own_epoch, own_end = partition.epochs.end_offset_for(epoch, written_offset)
-    return min(end_offset, written_offset if own_epoch == UNDEFINED else own_end)
+    return min(end_offset, written_offset if own_epoch == NO_EPOCH else own_end)
 
 
 def may_have_other_history(partition: Partition) -> bool:
@@ -219,7 +219,7 @@ def skips_other_history(partition: Partition, leader_start_offset: int) -> bool:
     Without a leader epoch in its fetch, the leader cannot tell that the offsets are unrelated.
     """
     is_unchecked = (
-        partition.epochs.latest == UNDEFINED and partition.matched_epoch < partition.unclean_epoch
+        partition.epochs.latest == NO_EPOCH and partition.matched_epoch < partition.unclean_epoch
     )
     return is_unchecked and leader_start_offset < partition.log.log_start_offset
 

@@ -11,9 +11,9 @@ The rules for the in-sync replicas are in `in_sync.py`, and the follower's side 
 """
 
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 from ..log.log import OffsetOutOfRange
 from ..log.segment import FileSlice
-from .epochs import UNDEFINED
 from .in_sync import IsrProposal
 from .partition import Partition
 
@@ -26,11 +26,11 @@ def diverging_end(
     `last_fetched_epoch` is the leader epoch of the reader's last record before `fetch_offset`,
     -1 if it has none. Raises OffsetOutOfRange if the epoch is unknown.
     """
-    if last_fetched_epoch == UNDEFINED:
+    if last_fetched_epoch == NO_EPOCH:
         return None
     log = partition.log
     epoch, end_offset = partition.epochs.end_offset_for(last_fetched_epoch, log.written_offset)
-    if epoch == UNDEFINED:
+    if epoch == NO_EPOCH:
         raise OffsetOutOfRange(fetch_offset, log.log_start_offset, log.log_end_offset)
     is_diverging = epoch < last_fetched_epoch or end_offset < fetch_offset
     return (epoch, end_offset) if is_diverging else None

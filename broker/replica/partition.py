@@ -28,7 +28,7 @@ from ...protocol.batch import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
-from ...protocol.primitives import ZERO_UUID
+from ...protocol.primitives import NO_EPOCH, ZERO_UUID
 from ..config.broker import TopicConfig
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.log import FlushMode, Log, LogOptions
@@ -36,7 +36,7 @@ from ..log.recovery import Checksums, Confirmed, first_unconfirmed
 from ..log.scan import Gaps
 from ..log.segment import FileSlice
 from .counters import PartitionCounters
-from .epochs import UNDEFINED, LeaderEpochs
+from .epochs import LeaderEpochs
 from .in_sync import MAX_LAG_MS, InSync, IsrProposal
 from .producers import Producers
 from .purgatory import Watcher
@@ -129,7 +129,7 @@ class Partition:
         self.epochs = epochs
         self.storage = storage
         self.topic_id = ZERO_UUID
-        self.leader_id, self.leader_epoch = NO_LEADER, UNDEFINED
+        self.leader_id, self.leader_epoch = NO_LEADER, NO_EPOCH
         self.replicas: tuple[int, ...] = ()
         self.adding: tuple[int, ...] = ()
         """The replicas that a reassignment is adding to the partition."""
@@ -173,16 +173,16 @@ class Partition:
         self.staged: list[AppendResult] = []
         """The results that turn into errors if the next `write` fails."""
         self.is_suspended = False
-        self.unclean_epoch = UNDEFINED
+        self.unclean_epoch = NO_EPOCH
         """The leader epoch that began with the last unclean election."""
-        self.matched_epoch = UNDEFINED
+        self.matched_epoch = NO_EPOCH
         """The last leader epoch in which a fetch has shown that the leader has all our records."""
-        self.unbroken_copy: tuple[int, int] = UNDEFINED, 0
+        self.unbroken_copy: tuple[int, int] = NO_EPOCH, 0
         """Leader epoch and time (ms) of the last fetch of a series that began with an empty log."""
         self._isr: tuple[int, ...] = ()
-        self._partition_epoch = UNDEFINED
+        self._partition_epoch = NO_EPOCH
         self._epoch_start = 0
-        self._led_since_epoch = UNDEFINED
+        self._led_since_epoch = NO_EPOCH
 
     def configure(self, config: TopicConfig) -> None:
         """Use these topic options for further appends."""
@@ -219,7 +219,7 @@ class Partition:
             self._epoch_start = self.log.log_end_offset
             if not self.is_suspended:
                 self.epochs.assign(image.leader_epoch, self._epoch_start)
-        self.counters.unclean_elections += UNDEFINED < self.leader_epoch < image.unclean_epoch
+        self.counters.unclean_elections += NO_EPOCH < self.leader_epoch < image.unclean_epoch
         self._take_image(image)
         if len(image.replicas) == 1:
             self.in_sync = None
@@ -273,7 +273,7 @@ class Partition:
 
         `known_epoch` is -1 if the request has no leader epoch (KIP-320).
         """
-        if known_epoch != self.leader_epoch and known_epoch != UNDEFINED:
+        if known_epoch != self.leader_epoch and known_epoch != NO_EPOCH:
             if known_epoch < self.leader_epoch:
                 return ErrorCode.FENCED_LEADER_EPOCH
             return ErrorCode.UNKNOWN_LEADER_EPOCH
@@ -414,7 +414,7 @@ class Partition:
         A single replica may have been copied from Kafka, with epochs that restart at 0 here.
         """
         epoch = self.epochs.epoch_at(header.last_offset)
-        if epoch in (header.partition_leader_epoch, UNDEFINED):
+        if epoch in (header.partition_leader_epoch, NO_EPOCH):
             return True
         return len(self.replicas) == 1 and header.partition_leader_epoch <= self.epochs.latest
 

@@ -26,6 +26,7 @@ from types import MappingProxyType
 
 from ...protocol.batch import MAX_SEQUENCE
 from ...protocol.lazy_dataclass import dataclass
+from ...protocol.primitives import NO_EPOCH
 from ..config.broker import TopicConfig
 from ..log import checkpoints, last_run
 from ..log.checkpoints import (
@@ -51,7 +52,7 @@ from ..log.recovery import Confirmed
 from ..log.scan import PROGRESS_BATCHES, Expectations, Gaps
 from ..log.segment import Segment
 from ..runtime.process import WallClock
-from .epochs import UNDEFINED, LeaderEpochs
+from .epochs import LeaderEpochs
 from .in_sync import MAX_LAG_MS
 from .partition import Partition, checksums_of, log_options
 from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
@@ -295,7 +296,7 @@ class PartitionStore:
         row = partition.confirmed
         if checksums_of(partition.log, saved, row) != row.checksums:
             self._report(f"{directory}/{checkpoints.LEADER_EPOCHS} does not match the log")
-            epochs.saved_epoch = UNDEFINED
+            epochs.saved_epoch = NO_EPOCH
 
     def has_room(self) -> bool:
         """Return whether TRIAL_BYTES can be written. The free space would not show a quota."""

@@ -25,12 +25,12 @@ from typing import Any, NamedTuple
 
 from ...protocol.control import ShareWindow, WindowRun
 from ...protocol.errors import ErrorCode, Refusal
+from ...protocol.primitives import NO_EPOCH
 from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import FileSlice
-from ..replica.epochs import UNDEFINED
 from ..replica.partition import Partition
 from . import reading
 from .dead_letters import DeadLetters
@@ -421,11 +421,11 @@ class SharePartition:
         That happens in an unclean election. The group would skip the new records at these offsets.
         """
         persister, partition, common_end = self._host.persister, self.partition, NO_OFFSET
-        if partition.unclean_epoch != UNDEFINED:
+        if partition.unclean_epoch != NO_EPOCH:
             last = await persister.summarize(self.key)
             if isinstance(last, ErrorCode):
                 return last
-            if UNDEFINED < last.leader_epoch < partition.unclean_epoch:
+            if NO_EPOCH < last.leader_epoch < partition.unclean_epoch:
                 log_end_offset = partition.log.log_end_offset
                 _, common_end = partition.epochs.end_offset_for(last.leader_epoch, log_end_offset)
         state = await persister.read(self.key, self._leader_epoch)

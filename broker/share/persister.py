@@ -16,6 +16,7 @@ from ...protocol.api import read_share_group_state_summary as summary_api
 from ...protocol.api import response_class
 from ...protocol.api import write_share_group_state as write_api
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 from ...protocol.schema import schema_of
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.outcome import outcome
@@ -24,7 +25,7 @@ from ..coordinator.shard import partition_of
 from ..replica.partition import NO_LEADER
 from .coordinator import ShareCoordinator
 from .records import batches_as, batches_of
-from .state import NO_EPOCH, SharePartitionKey, ShareState, ShareSummary, StateBatch
+from .state import SharePartitionKey, ShareState, ShareSummary, StateBatch
 
 TIMEOUT_MS = 30_000
 FIRST_BACKOFF_MS = 5

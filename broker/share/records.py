@@ -16,8 +16,8 @@ from typing import NamedTuple, Protocol, TypeVar
 
 from ...protocol.codec import array, field, message, struct
 from ...protocol.consumer_protocol import decode_versioned, encode_versioned
-from ...protocol.primitives import INT8, INT16, INT32, INT64, STRING, UUID
-from .state import NO_EPOCH, SharePartitionKey, ShareState, StateBatch
+from ...protocol.primitives import INT8, INT16, INT32, INT64, NO_EPOCH, STRING, UUID
+from .state import SharePartitionKey, ShareState, StateBatch
 
 _NO_KEY = -1
 SNAPSHOT, UPDATE = 0, 1

@@ -23,10 +23,10 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 
 NO_OFFSET = -1
 """The start offset until the first leader applies `share.auto.offset.reset`."""
-NO_EPOCH = -1
 
 
 class SharePartitionKey(NamedTuple):

@@ -25,6 +25,7 @@ from functools import partial
 from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import Done
@@ -32,13 +33,7 @@ from ..coordinator.table import NO_PRODUCER_ID
 from ..replica.partition import Partition
 from .markers import MarkerWriter
 from .shard import IdState, TransactionShard, log_failure
-from .transaction import (
-    NO_EPOCH,
-    ProducerEpoch,
-    TopicPartition,
-    TransactionMetadata,
-    TransactionStateMachine,
-)
+from .transaction import ProducerEpoch, TopicPartition, TransactionMetadata, TransactionStateMachine
 
 NO_PRODUCER = ProducerEpoch(NO_PRODUCER_ID, NO_EPOCH)
 IDS_PER_BATCH = 30

@@ -45,9 +45,9 @@ from typing import NamedTuple, TypeAlias
 
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import EPOCH_PER_TRANSACTION
+from ...protocol.primitives import NO_EPOCH
 from ..coordinator.table import NO_PRODUCER_ID
 
-NO_EPOCH = -1
 NO_TIME = -1
 LAST_EPOCH = 2**15 - 2
 """The last epoch that a producer gets; the one after it only fences that producer."""

@@ -43,7 +43,7 @@ from ...protocol.api.offset_for_leader_epoch import EpochEndOffset, OffsetForLea
 from ...protocol.batch import OldFormat, crc_matches, iterate_batches, read_header
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES
 from ...protocol.errors import ErrorCode, KafkaError
-from ...protocol.primitives import ProtocolError
+from ...protocol.primitives import NO_EPOCH, ProtocolError
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ...transport.errors import AuthenticationFailed, NetworkException
@@ -54,7 +54,6 @@ from ..network.reactions import FETCH, OFFSET_FOR_LEADER_EPOCH, Reaction, Reacti
 from ..network.tasks import BackgroundTask, task_error
 from .positions import Positions, PositionSettings
 from .subscription import (
-    NO_EPOCH,
     AbortedTransactions,
     Deserializer,
     PartitionState,

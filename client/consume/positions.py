@@ -19,6 +19,7 @@ from typing import Final
 
 from ...protocol.api.offset_for_leader_epoch import EpochEndOffset
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ..errors import LogTruncation, NoOffset
 from ..group.coordinator import Coordinator
@@ -27,7 +28,7 @@ from ..group.offsets import fetch_committed
 from ..network.network import Network
 from ..network.requests import LATEST, OffsetAndTimestamp, list_offsets
 from ..network.tasks import task_error
-from .subscription import NO_EPOCH, PartitionState, Subscription
+from .subscription import PartitionState, Subscription
 from .truncation import leader_epoch
 
 log = logging.getLogger(__name__)

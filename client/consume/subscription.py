@@ -27,21 +27,19 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain, islice, repeat
-from typing import Any, Final
+from typing import Any
 
 from ...protocol.api.fetch import AbortedTransaction
 from ...protocol.batch import BatchHeader
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES, TooLarge
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.markers import read_marker
-from ...protocol.primitives import ProtocolError
+from ...protocol.primitives import NO_EPOCH, ProtocolError
 from ...protocol.records import iterate_columns
 from ...protocol.topic_partition import TopicPartition
 from ..delay.steps import PREFIX as DELAY_PREFIX
 from ..network.metadata import TopicInfo
 from ..record import CREATE_TIME, LOG_APPEND_TIME, ConsumerRecord, OffsetAndMetadata
-
-NO_EPOCH: Final = -1
 
 
 class Subscription:

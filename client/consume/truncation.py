@@ -19,9 +19,10 @@ from ...protocol.api.offset_for_leader_epoch import (
     OffsetForLeaderEpochRequestPartition,
     OffsetForLeaderEpochRequestTopic,
 )
+from ...protocol.primitives import NO_EPOCH
 from ...transport.connection import Connection
 from ..network.metadata import Metadata
-from .subscription import NO_EPOCH, PartitionState
+from .subscription import PartitionState
 
 CONSUMER_REPLICA_ID: Final = -1
 _FIRST_VERSION: Final = 3

@@ -36,7 +36,7 @@ from weakref import WeakKeyDictionary
 from ...broker.group.classic.group import Group
 from ...broker.group.consumer.group import ConsumerGroup
 from ...broker.group.kind import AnyGroup, Identity, MemberDescription
-from ...broker.group.offsets import NO_EPOCH, Change, CommittedOffset, TopicPartition
+from ...broker.group.offsets import Change, CommittedOffset, TopicPartition
 from ...broker.group.shard import GroupState
 from ...broker.handlers.shared.topics import find_topic
 from ...broker.metadata.image import TopicImage
@@ -54,7 +54,7 @@ from ...protocol.consumer_protocol import (
     encode_versioned,
 )
 from ...protocol.errors import ErrorCode, Refusal
-from ...protocol.primitives import ProtocolError
+from ...protocol.primitives import NO_EPOCH, ProtocolError
 from ..faults import Stage
 from ..json_client import JsonClient
 from ..json_server import BadInput

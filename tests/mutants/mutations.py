@@ -512,7 +512,7 @@ MUTATIONS = (
     _mutation(
         "no leader epoch check on fetch",
         "broker/replica/partition.py",
-        "        if known_epoch != self.leader_epoch and known_epoch != UNDEFINED:\n",
+        "        if known_epoch != self.leader_epoch and known_epoch != NO_EPOCH:\n",
         "        if False:\n",
         REPLICATION,
     ),

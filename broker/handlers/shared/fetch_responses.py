@@ -21,7 +21,6 @@ from .topics import LeaderHints, unreadable
 MAX_WAIT_MS = 3_600_000
 FIRST_VERSION_WITH_ENDPOINTS = 16
 NO_OFFSET = -1
-NO_EPOCH = -1
 READ_ERRORS = (OffsetOutOfRange, CorruptLog, StorageError)
 _OTHER_LEADER = frozenset(
     map(int, (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH))

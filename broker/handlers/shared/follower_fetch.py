@@ -24,6 +24,7 @@ from ....protocol.api.fetch import (
     SnapshotId,
 )
 from ....protocol.errors import ErrorCode
+from ....protocol.primitives import NO_EPOCH
 from ...log.log import OffsetOutOfRange
 from ...replica import leading
 from ...replica.fetch_sessions import INITIAL_EPOCH, NO_SESSION
@@ -33,15 +34,7 @@ from ...replica.partition import Partition
 from ...requests.context import Context
 from ...requests.exchange import Exchange
 from ...requests.permissions import CLUSTER, CLUSTER_ACTION, FULL_ACCESS
-from .fetch_responses import (
-    MAX_WAIT_MS,
-    NO_EPOCH,
-    READ_ERRORS,
-    add_leaders,
-    diverging,
-    failed_read,
-    refusal,
-)
+from .fetch_responses import MAX_WAIT_MS, READ_ERRORS, add_leaders, diverging, failed_read, refusal
 from .topics import find_replica, find_topic
 
 Answers = list[tuple[FollowedPartition, FetchResponsePartition]]

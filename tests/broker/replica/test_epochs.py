@@ -3,9 +3,10 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.replica.epochs import UNDEFINED, LeaderEpochs
+from minikafka.broker.replica.epochs import LeaderEpochs
+from minikafka.protocol.primitives import NO_EPOCH
 
-NOBODY_KNOWS = (UNDEFINED, UNDEFINED)
+NOBODY_KNOWS = (NO_EPOCH, -1)
 
 
 class NaiveLog:
@@ -27,7 +28,7 @@ class NaiveLog:
     def end_offset_for(self, epoch: int) -> tuple[int, int]:
         """Find the end of an epoch by scanning all entries."""
         starts = self.starts
-        if epoch == UNDEFINED or not starts or epoch > starts[-1][0]:
+        if epoch == NO_EPOCH or not starts or epoch > starts[-1][0]:
             return NOBODY_KNOWS
         later = [start for each, start in starts if each > epoch]
         end = later[0] if later else len(self.epochs)
@@ -72,9 +73,9 @@ def test_truncation_removes_the_lost_epochs(steps: list[tuple[int, int]], end_of
 
 def test_an_empty_table_has_no_epochs() -> None:
     epochs = LeaderEpochs()
-    assert epochs.latest == UNDEFINED
+    assert epochs.latest == NO_EPOCH
     assert epochs.end_offset_for(0, 5) == NOBODY_KNOWS
-    assert epochs.epoch_at(0) == UNDEFINED
+    assert epochs.epoch_at(0) == NO_EPOCH
 
 
 def test_epoch_0_is_valid() -> None:
@@ -88,7 +89,7 @@ def test_an_epoch_before_the_table_ends_at_its_first_start() -> None:
     epochs = LeaderEpochs([(3, 100), (5, 200)])
     assert epochs.end_offset_for(1, 300) == (1, 100)
     assert epochs.end_offset_for(4, 300) == (3, 200)
-    assert epochs.epoch_at(99) == UNDEFINED
+    assert epochs.epoch_at(99) == NO_EPOCH
 
 
 def test_known_and_older_epochs_are_not_assigned() -> None:
