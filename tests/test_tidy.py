@@ -58,6 +58,7 @@ LINK = re.compile(r"(?<![!\w])\[[^\]]*\]\(([^)\s]+)\)")
 TESTED_ELSEWHERE = {
     "broker/log/manifest": "tests/broker/log/test_offset_checkpoints.py",
     "broker/log/salvage": "tests/broker/log/test_repair.py",
+    "broker/log/topic_partition": "tests/broker/log/test_offset_checkpoints.py",
     "broker/replica/appending": "tests/broker/replica/test_partition.py",
     "broker/replica/batch_checks": "tests/broker/replica/test_partition.py",
     "broker/replica/deleting": "tests/broker/replica/test_housekeeping.py",

@@ -17,6 +17,7 @@ from itertools import islice
 from ...protocol.control import LogEnd
 from ...protocol.errors import ErrorCode
 from ..config.broker import BrokerConfig
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from ..raft.records import MetadataRecord
@@ -26,9 +27,6 @@ from .partitions import Election, all_partitions, change_records, rules_of, upda
 
 MAX_ELECTIONS = 1000
 """Maximum number of elections in one call of `balance`; the next call holds the others."""
-
-TopicPartition = tuple[str, int]
-"""A topic's name, and a partition's index."""
 
 
 def elect_leaders(

@@ -19,11 +19,11 @@ from dataclasses import replace
 
 from ...protocol.errors import ErrorCode, Refusal
 from ..config.broker import BrokerConfig
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .command import CommandResult
-from .elections import TopicPartition
 from .partitions import (
     Election,
     PartitionRules,

@@ -10,9 +10,10 @@ from collections.abc import Sequence
 from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import Done
+from ..log.topic_partition import TopicPartition
 from . import records
 from .kind import Identity, loggable
-from .offsets import Change, TopicPartition
+from .offsets import Change
 from .shard import FindShard, GroupShard, GroupState
 
 OFFSETS_PER_BATCH = 30

@@ -13,11 +13,10 @@ delete an offset while a newer one is committed.
 """
 
 from collections.abc import Container
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from ..coordinator.table import NO_PRODUCER_ID, Table
-
-TopicPartition: TypeAlias = tuple[str, int]
+from ..log.topic_partition import TopicPartition
 
 
 class CommittedOffset(NamedTuple):

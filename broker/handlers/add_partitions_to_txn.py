@@ -19,10 +19,11 @@ from ...protocol.api.add_partitions_to_txn import (
 )
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import INTERNAL_TOPICS
+from ..log.topic_partition import TopicPartition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import TOPIC, WRITE
-from ..transaction.transaction import ProducerEpoch, TopicPartition
+from ..transaction.transaction import ProducerEpoch
 from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_MANY = 4

@@ -13,8 +13,8 @@ from ...protocol.api.alter_partition_reassignments import (
 )
 from ...protocol.errors import ErrorCode, Refusal
 from ..controller.command import CommandResult
-from ..controller.elections import TopicPartition
 from ..controller.reassignments import alter_reassignments
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange

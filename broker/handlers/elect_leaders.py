@@ -17,8 +17,9 @@ from ...protocol.api.elect_leaders import (
 from ...protocol.errors import ErrorCode
 from ..controller.command import CommandResult
 from ..controller.controller import Controller
-from ..controller.elections import TopicPartition, elect_leaders
+from ..controller.elections import elect_leaders
 from ..controller.partitions import Election
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange

@@ -7,8 +7,8 @@ from ...protocol.api.list_partition_reassignments import (
     OngoingTopicReassignment,
 )
 from ..controller.command import CommandResult
-from ..controller.elections import TopicPartition
 from ..controller.reassignments import list_reassignments
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import PartitionImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange

@@ -10,7 +10,7 @@ from ...protocol.api.offset_delete import (
 )
 from ...protocol.errors import ErrorCode
 from ..group.coordinator import GroupCoordinator
-from ..group.offsets import TopicPartition
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange

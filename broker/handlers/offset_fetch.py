@@ -23,7 +23,8 @@ from ...protocol.api.offset_fetch import (
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import NO_EPOCH, ZERO_UUID
 from ..group.kind import Identity
-from ..group.offsets import CommittedOffset, Offsets, TopicPartition
+from ..group.offsets import CommittedOffset, Offsets
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, TopicImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange

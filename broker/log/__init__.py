@@ -1,6 +1,7 @@
 """The log of one partition: segment files with their indexes, and the small files beside them.
 
 log                 appends, reads, flushes (see `--flush`), truncates and deletes records
+topic_partition     the name of a partition, and so of its log
 segment             one .log file with its indexes
 index               from an offset or a timestamp to a position, in Kafka's formats
 aborted             the aborted transactions, with Kafka's transaction index

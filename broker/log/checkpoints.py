@@ -58,6 +58,7 @@ from typing import NamedTuple, TypeAlias, TypeVar, cast
 
 from ...protocol.crc32c import crc32c
 from .files import CorruptLog, Files
+from .topic_partition import TopicPartition
 
 RECOVERY_POINT = "recovery-point-offset-checkpoint"
 HIGH_WATERMARK = "replication-offset-checkpoint"
@@ -68,7 +69,7 @@ PARTITION_METADATA = "partition.metadata"
 META_PROPERTIES = "meta.properties"
 CLEAN_SHUTDOWN = ".kafka_cleanshutdown"
 
-PartitionOffsets: TypeAlias = Mapping[tuple[str, int], int]
+PartitionOffsets: TypeAlias = Mapping[TopicPartition, int]
 """One offset for each partition, by (topic, index)."""
 Content = TypeVar("Content")
 
@@ -184,7 +185,7 @@ def encode_offsets(offsets: PartitionOffsets) -> bytes:
     return _encode_lines([f"{topic} {partition} {offset}" for (topic, partition), offset in rows])
 
 
-def decode_offsets(data: bytes) -> dict[tuple[str, int], int]:
+def decode_offsets(data: bytes) -> dict[TopicPartition, int]:
     """Return the offsets in an offset checkpoint, by (topic, partition)."""
     rows = _decode_lines(data, _OFFSET_LINE)
     return {(row[1], int(row[2])): int(row[3]) for row in rows}

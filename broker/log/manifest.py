@@ -18,13 +18,14 @@ from ...protocol.crc32c import crc32c
 from .checkpoints import CorruptCheckpoint
 from .recovery import Checksums, Confirmed
 from .scan import Gaps
+from .topic_partition import TopicPartition
 
 MANIFEST: Final = "checkpoint-manifest"
 _VERSION: Final = 1
 _CRC_BYTES: Final = 4
 
 
-def encode_manifest(rows: Mapping[tuple[str, int], Confirmed]) -> bytes:
+def encode_manifest(rows: Mapping[TopicPartition, Confirmed]) -> bytes:
     """Return the content of the manifest."""
     body = cast(
         "bytes", cast(Any, msgpack).packb([_VERSION, [name + row for name, row in rows.items()]])
@@ -32,7 +33,7 @@ def encode_manifest(rows: Mapping[tuple[str, int], Confirmed]) -> bytes:
     return crc32c(body).to_bytes(_CRC_BYTES) + body
 
 
-def decode_manifest(data: bytes) -> dict[tuple[str, int], Confirmed]:
+def decode_manifest(data: bytes) -> dict[TopicPartition, Confirmed]:
     """Return the rows of a manifest; raises CorruptCheckpoint."""
     body = data[_CRC_BYTES:]
     if not body or crc32c(body) != int.from_bytes(data[:_CRC_BYTES]):

@@ -20,7 +20,7 @@ deleted in the meantime, `forget` writes the current offsets, and `save` discard
 
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TypeAlias, TypeVar
+from typing import TypeVar
 
 from . import checkpoints
 from .checkpoints import (
@@ -35,20 +35,19 @@ from .files import TEMPORARY_ENDING, CorruptLog, File, Files
 from .manifest import MANIFEST, decode_manifest, encode_manifest
 from .recovery import Confirmed
 from .scan import Gaps
+from .topic_partition import TopicPartition
 
 _CHECKPOINTS = (RECOVERY_POINT, HIGH_WATERMARK, LOG_START, CLEANER)
 """In the order of the fields of `Confirmed`."""
 _NO_OFFSETS = checkpoints.encode_offsets({})
 """What a missing checkpoint stands for."""
 
-LogName: TypeAlias = tuple[str, int]
-"""The name of a partition's log: (topic, partition)."""
 Content = TypeVar("Content")
 
 log = logging.getLogger("minikafka.store")
 
 
-def directory_name(name: LogName) -> str:
+def directory_name(name: TopicPartition) -> str:
     """Return the name of a log's directory, as in Kafka: "orders-0"."""
     return f"{name[0]}-{name[1]}"
 
@@ -69,17 +68,19 @@ class OffsetCheckpoints:
         self._must_compare = True
         """Whether a file may differ from `_saved_rows`."""
 
-    def find(self, name: LogName) -> Confirmed:
+    def find(self, name: TopicPartition) -> Confirmed:
         """Return what the checkpoints say about a log; the defaults if it is unknown or empty."""
         row = self._rows.get(name, Confirmed())
         # The files of Kafka or of a backup may have been copied into an empty log.
         return row if row.end_offset else Confirmed(*row.offsets)
 
-    def saved_start(self, name: LogName) -> int:
+    def saved_start(self, name: TopicPartition) -> int:
         """Return the log start offset that is on disk."""
         return self._saved_rows.get(name, Confirmed()).log_start_offset
 
-    async def save(self, rows: Mapping[LogName, Confirmed], unopened: Iterable[LogName]) -> None:
+    async def save(
+        self, rows: Mapping[TopicPartition, Confirmed], unopened: Iterable[TopicPartition]
+    ) -> None:
         """Save the offsets of all logs, without blocking the event loop.
 
         The `unopened` logs keep their offsets in the checkpoints.
@@ -94,24 +95,26 @@ class OffsetCheckpoints:
             if temporary:
                 await self._files.flush([self._data_dir])
 
-    def save_now(self, rows: Mapping[LogName, Confirmed], unopened: Iterable[LogName]) -> None:
+    def save_now(
+        self, rows: Mapping[TopicPartition, Confirmed], unopened: Iterable[TopicPartition]
+    ) -> None:
         """Do the same as `save`, but block until the files are flushed: for the shutdown."""
         self._replace(rows, unopened)
         self._write()
 
-    def update(self, rows: Mapping[LogName, Confirmed]) -> None:
+    def update(self, rows: Mapping[TopicPartition, Confirmed]) -> None:
         """Save new rows of some logs, blocking."""
         self._rows |= rows
         self._write()
 
-    def lower(self, name: LogName, end_offset: int) -> None:
+    def lower(self, name: TopicPartition, end_offset: int) -> None:
         """Lower the offsets of a log that are above `end_offset`, blocking."""
         row, saved = self.find(name), self._saved_rows.get(name, Confirmed())
         if max(*row.offsets, *saved.offsets) > end_offset:
             lowered = Confirmed.of(min(offset, end_offset) for offset in row.offsets)
             self.update({name: lowered._replace(gaps=row.gaps, topic_id=row.topic_id)})
 
-    def forget(self, names: Iterable[LogName]) -> None:
+    def forget(self, names: Iterable[TopicPartition]) -> None:
         """Remove deleted logs from the checkpoints, blocking.
 
         A new topic of the same name must not get their offsets.
@@ -121,7 +124,7 @@ class OffsetCheckpoints:
                 self._rows.pop(name, None)
             self._write()
 
-    def forget_fingerprints(self, names: Iterable[LogName] | None = None) -> None:
+    def forget_fingerprints(self, names: Iterable[TopicPartition] | None = None) -> None:
         """Prepare for a command that rewrites segments of these logs, by default of any log."""
         rows = {name: self._rows[name] for name in names or self._rows if name in self._rows}
         if any(row.fingerprints for row in rows.values()):
@@ -142,7 +145,9 @@ class OffsetCheckpoints:
                     self._report(f"{self._path(name)} has changed since it was written")
                 self._written[name], self._must_compare = None, True
 
-    def _replace(self, rows: Mapping[LogName, Confirmed], unopened: Iterable[LogName]) -> None:
+    def _replace(
+        self, rows: Mapping[TopicPartition, Confirmed], unopened: Iterable[TopicPartition]
+    ) -> None:
         kept = {name: self._rows[name] for name in unopened if name in self._rows}
         self._rows = {**kept, **rows}
         self._changes += 1
@@ -171,7 +176,7 @@ class OffsetCheckpoints:
         self.damaged_files += 1
         log.warning("%s; the node does without it, and writes it again", problem)
 
-    def _load(self) -> dict[LogName, Confirmed]:
+    def _load(self) -> dict[TopicPartition, Confirmed]:
         """Return the rows of the manifest if it is valid and up to date, else those of the rest."""
         rows = self._decode(MANIFEST, decode_manifest)
         if rows is not None:
@@ -223,7 +228,7 @@ class OffsetCheckpoints:
         self._must_compare = None in self._written.values()
 
 
-def _encode_checkpoints(rows: Mapping[LogName, Confirmed]) -> dict[str, bytes]:
+def _encode_checkpoints(rows: Mapping[TopicPartition, Confirmed]) -> dict[str, bytes]:
     """Return the content of each of Kafka's checkpoints, by file name."""
     items = rows.items()
     offsets = {
@@ -236,8 +241,8 @@ def _encode_checkpoints(rows: Mapping[LogName, Confirmed]) -> dict[str, bytes]:
 
 
 def _allow_later_removals(
-    rows: dict[LogName, Confirmed], others: Mapping[str, PartitionOffsets]
-) -> dict[LogName, Confirmed]:
+    rows: dict[TopicPartition, Confirmed], others: Mapping[str, PartitionOffsets]
+) -> dict[TopicPartition, Confirmed]:
     """Allow the gaps that a differing checkpoint explains: it may be newer than the manifest."""
     starts, cleaned = others.get(LOG_START, {}), others.get(CLEANER, {})
     for name in (starts.keys() | cleaned.keys()) & rows.keys():

@@ -33,7 +33,7 @@ from typing import NamedTuple
 from . import checkpoints, last_run, salvage
 from .checkpoints import LEADER_EPOCHS, PARTITION_METADATA, CorruptCheckpoint
 from .files import CorruptLog, Files
-from .offset_checkpoints import LogName, OffsetCheckpoints, directory_name
+from .offset_checkpoints import OffsetCheckpoints, directory_name
 from .recovery import (
     Damage,
     bytes_after,
@@ -45,6 +45,7 @@ from .recovery import (
 )
 from .scan import Expectations
 from .segment import Segment, add_to_fingerprint
+from .topic_partition import TopicPartition
 
 
 class Finding(NamedTuple):
@@ -61,7 +62,9 @@ class LogRepair:
     Creating the object checks the log, and `mend` repairs it.
     """
 
-    def __init__(self, files: Files, data_dir: str, name: LogName, *, skips: bool = False) -> None:
+    def __init__(
+        self, files: Files, data_dir: str, name: TopicPartition, *, skips: bool = False
+    ) -> None:
         """Check the log. With `skips`, the repair keeps the records after the damage."""
         self._files = files
         self._data_dir = data_dir

@@ -22,11 +22,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from ...protocol.batch import HEADER_BYTES, read_header
 from ..group.lag import lag_of
-from ..group.offsets import TopicPartition
 from ..group.shard import GroupState
 from ..log.files import CorruptLog, StorageError
 from ..log.index import NO_TIMESTAMP
 from ..log.log import OffsetOutOfRange
+from ..log.topic_partition import TopicPartition
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from . import families

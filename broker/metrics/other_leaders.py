@@ -29,7 +29,7 @@ from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ..config.addresses import peer_address
 from ..config.broker import Address
-from ..group.offsets import TopicPartition
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image
 from ..raft.messages import NO_NODE
 from .unread import Batch

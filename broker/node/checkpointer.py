@@ -12,8 +12,9 @@ from contextlib import suppress
 
 from ..controller.controller import Controller
 from ..log.files import DiskFull, StorageError, StorageFailed
-from ..log.offset_checkpoints import LogName, OffsetCheckpoints
+from ..log.offset_checkpoints import OffsetCheckpoints
 from ..log.recovery import Confirmed
+from ..log.topic_partition import TopicPartition
 from ..metadata.live_config import LiveConfig
 from ..raft.metadata_log import METADATA_LOG
 from ..replica.manager import ReplicaManager
@@ -49,7 +50,7 @@ class Checkpointer:
         self._replica_host = replica_host
         self._expiration_clock = expiration_clock
         self._fail = fail
-        self._opening: list[LogName] = []
+        self._opening: list[TopicPartition] = []
         """The `others` of the latest `save_now`, which a regular checkpoint must not drop."""
         self._is_due = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
@@ -93,7 +94,7 @@ class Checkpointer:
         """Save the offsets of all open logs; raises StorageError."""
         await self._checkpoints.save(self._rows(), [*self._replicas.unserved, *self._opening])
 
-    def save_now(self, others: Mapping[LogName, Confirmed] | None = None) -> None:
+    def save_now(self, others: Mapping[TopicPartition, Confirmed] | None = None) -> None:
         """Like `save`, but block the event loop; `others` are logs that are about to be opened."""
         self._opening = list(others or ())
         self._checkpoints.save_now({**self._rows(), **(others or {})}, self._replicas.unserved)
@@ -118,7 +119,7 @@ class Checkpointer:
             self._is_due.clear()
             await self.checkpoint()
 
-    def _rows(self) -> dict[LogName, Confirmed]:
+    def _rows(self) -> dict[TopicPartition, Confirmed]:
         partitions = self._replicas.partitions.items()
         rows = {name: partition.confirmed for name, partition in partitions}
         return {METADATA_LOG: self._controller.confirmed, **rows}

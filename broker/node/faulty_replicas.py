@@ -18,7 +18,7 @@ from ...protocol.control import Done, FaultyReplica, ReportFaults
 from ...protocol.control_frame import MAX_ELEMENTS
 from ..controller.controller import Controller
 from ..log.files import StorageFailed
-from ..log.offset_checkpoints import LogName
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import PartitionImage
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import NO_NODE
@@ -82,14 +82,14 @@ class FaultyReplicas:
                 self._host.replace_damaged([name for name in names if faulty[name]])
         return bool(faulty) or self._counts_as_full
 
-    def _unwritable(self) -> list[LogName]:
+    def _unwritable(self) -> list[TopicPartition]:
         """Return the replicas that could not be opened, or written in their present role."""
         replicas = self._replicas
         partitions = replicas.partitions.items() if replicas.faults.is_full else ()
         failed = [name for name, each in partitions if each.full_in_epoch == each.leader_epoch]
         return [*replicas.unserved, *failed]
 
-    def _describe(self, name: LogName, is_damaged: bool) -> FaultyReplica | None:
+    def _describe(self, name: TopicPartition, is_damaged: bool) -> FaultyReplica | None:
         """Return the entry for a report; None if the controller could do nothing."""
         topic = self._controller.image.topics.get(name[0])
         partition = topic.partitions.get(name[1]) if topic else None

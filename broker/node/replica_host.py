@@ -23,7 +23,8 @@ from ..config.broker import TopicConfig
 from ..coordinator.coordinators import Coordinators
 from ..log.checkpoints import CorruptCheckpoint
 from ..log.files import CorruptLog, StorageError, StorageFailed
-from ..log.offset_checkpoints import LogName, directory_name
+from ..log.offset_checkpoints import directory_name
+from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..metadata.live_config import LiveConfig
 from ..metadata.records import (
@@ -81,7 +82,7 @@ class ReplicaHost:
         self._replicas = replicas
         self._coordinators = coordinators
         self._fail = fail
-        self._replaced_ms: dict[LogName, int] = {}
+        self._replaced_ms: dict[TopicPartition, int] = {}
         replicas.on_damage = self._on_damage
 
     async def remove_deleted(
@@ -192,7 +193,7 @@ class ReplicaHost:
             await asyncio.sleep(0)
         self._store.forget(names)
 
-    def _is_placed_here(self, name: LogName) -> bool:
+    def _is_placed_here(self, name: TopicPartition) -> bool:
         """Return whether the partition exists and has a replica on this node."""
         topic = self._image.topics.get(name[0])
         partition = None if topic is None else topic.partitions.get(name[1])
@@ -242,7 +243,7 @@ class ReplicaHost:
         else:
             self._open_and_add(topic, image, self._live.of_topic(topic))
 
-    def _remove(self, name: LogName) -> None:
+    def _remove(self, name: TopicPartition) -> None:
         self._coordinators.resign_partition(*name)
         removed = self._replicas.remove(*name)
         if removed is not None:
@@ -287,13 +288,13 @@ class ReplicaHost:
             self.fetcher.forget(partition)
         self._replicas.faults.has_news.set()
 
-    def _mark_damaged(self, name: LogName, error: Exception, replica_count: int) -> None:
+    def _mark_damaged(self, name: TopicPartition, error: Exception, replica_count: int) -> None:
         directory = self._store.directory(name)
         command = f"stop the node, then run `minikafka log repair --dry-run {directory}`"
         remedy = command if replica_count == 1 else f"{SELF_REPAIR}. If none does, {command}"
         self._mark_unavailable(name, ErrorCode.CORRUPT_MESSAGE, f"{error}; {remedy}")
 
-    def replace_damaged(self, names: Sequence[LogName]) -> None:
+    def replace_damaged(self, names: Sequence[TopicPartition]) -> None:
         """Set damaged replicas aside and fetch them again, except those that could become leader.
 
         If a replica has been open, the controller must have fenced its fetches first (see
@@ -336,11 +337,11 @@ class ReplicaHost:
         """Return whether the disk takes writes; raises StorageFailed."""
         return self._store.has_room()
 
-    def _is_known(self, name: LogName) -> bool:
+    def _is_known(self, name: TopicPartition) -> bool:
         """Return whether this node has a replica of the partition, available or not."""
         return name in self._replicas.partitions or name in self._replicas.unserved
 
-    def _is_damaged(self, name: LogName) -> bool:
+    def _is_damaged(self, name: TopicPartition) -> bool:
         unserved = self._replicas.unserved.get(name)
         return unserved is not None and unserved.error_code is ErrorCode.CORRUPT_MESSAGE
 
@@ -361,7 +362,7 @@ class ReplicaHost:
             self.fetcher.assign(partition)
         self._coordinators.role_changed(partition, len(topic.partitions))
 
-    def _mark_unavailable(self, name: LogName, code: ErrorCode, reason: str) -> None:
+    def _mark_unavailable(self, name: TopicPartition, code: ErrorCode, reason: str) -> None:
         message = f"partition {directory_name(name)} is unavailable: {reason}"
         unserved = Unserved(code, message)
         if self._replicas.unserved.get(name) != unserved:  # Retries are not logged.
@@ -377,7 +378,7 @@ class ReplicaHost:
                 self._update_partition(topic, topic.partitions[index])
 
 
-def _summary(names: Sequence[LogName]) -> str:
+def _summary(names: Sequence[TopicPartition]) -> str:
     """Return the number of partitions and the first names, such as "2 (orders-0, orders-1)"."""
     first = ", ".join(map(directory_name, names[:MAX_NAMES_LOGGED]))
     return f"{len(names)} ({first}{', ...' if len(names) > MAX_NAMES_LOGGED else ''})"

@@ -27,6 +27,7 @@ from ...protocol.primitives import Buffer
 from ..durations import Durations
 from ..log.files import CorruptLog, DiskFull, Files, StorageFailed
 from ..log.log import FlushPoint
+from ..log.topic_partition import TopicPartition
 from ..runtime.process import stopwatch_s
 from ..runtime.refusal_log import RefusalLog
 from . import appending, leading
@@ -88,8 +89,8 @@ class ReplicaManager:
         loop: asyncio.AbstractEventLoop,
         on_failure: Callable[[StorageFailed], None] = _raise_failure,
     ) -> None:
-        self.partitions: dict[tuple[str, int], Partition] = {}
-        self.unserved: dict[tuple[str, int], Unserved] = {}
+        self.partitions: dict[TopicPartition, Partition] = {}
+        self.unserved: dict[TopicPartition, Unserved] = {}
         """Partitions that could not be opened: damaged, or no room on the disk."""
         self.on_failure = on_failure
         self.on_isr_proposal: Callable[[Partition], None] = _ignore_partition
@@ -478,7 +479,7 @@ class ReplicaManager:
             partition.log.distrust()
             self._loop.call_soon(self.on_damage, partition)  # The caller may be in a request.
 
-    def damaged(self) -> list[tuple[str, int]]:
+    def damaged(self) -> list[TopicPartition]:
         """Return the names of the damaged replicas, open or not."""
         unserved = self.unserved.items()
         names = [name for name, each in unserved if each.error_code is ErrorCode.CORRUPT_MESSAGE]

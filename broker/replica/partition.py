@@ -35,6 +35,7 @@ from ..log.log import FlushMode, Log, LogOptions
 from ..log.recovery import Checksums, Confirmed, first_unconfirmed
 from ..log.scan import Gaps
 from ..log.segment import FileSlice
+from ..log.topic_partition import TopicPartition
 from .counters import PartitionCounters
 from .epochs import LeaderEpochs
 from .in_sync import MAX_LAG_MS, InSync, IsrProposal
@@ -196,7 +197,7 @@ class Partition:
         return f"{self.topic}-{self.index}"
 
     @property
-    def log_name(self) -> tuple[str, int]:
+    def log_name(self) -> TopicPartition:
         """The name of the partition's log: (topic, index)."""
         return self.topic, self.index
 

@@ -47,10 +47,11 @@ from ..log.files import (
     StorageFailed,
 )
 from ..log.log import FlushMode, Log
-from ..log.offset_checkpoints import LogName, OffsetCheckpoints, directory_name
+from ..log.offset_checkpoints import OffsetCheckpoints, directory_name
 from ..log.recovery import Confirmed
 from ..log.scan import PROGRESS_BATCHES, Expectations, Gaps
 from ..log.segment import Segment
+from ..log.topic_partition import TopicPartition
 from ..runtime.process import WallClock
 from .epochs import LeaderEpochs
 from .in_sync import MAX_LAG_MS
@@ -81,7 +82,7 @@ class PartitionIdentity:
     index: int
 
     @property
-    def log_name(self) -> LogName:
+    def log_name(self) -> TopicPartition:
         """The name of the partition's log in the checkpoints: (topic, index)."""
         return self.topic, self.index
 
@@ -243,18 +244,18 @@ class PartitionStore:
         if opened.seal() and opened.log_end_offset > 0:
             self._save_producers(opened, partition.producers, opened.log_end_offset)
 
-    def delete(self, names: Sequence[LogName]) -> None:
+    def delete(self, names: Sequence[TopicPartition]) -> None:
         """Delete the data of partitions, open or not; call `forget` afterwards."""
         own = [name for name in names if self._find_other_owner(name) is None]
         delete_logs(self._files, [self.directory(name) for name in own])
 
-    def forget(self, names: Iterable[LogName]) -> None:
+    def forget(self, names: Iterable[TopicPartition]) -> None:
         """Remove deleted partitions from the checkpoints, which may need the space they used."""
         self.checkpoints.forget(names)
 
     def save_log_starts(self, partitions: Iterable[Partition]) -> None:
         """Write the log start offsets of partitions to the checkpoints, durably."""
-        rows: dict[LogName, Confirmed] = {}
+        rows: dict[TopicPartition, Confirmed] = {}
         for each in partitions:
             row = self.checkpoints.find(each.log_name)
             rows[each.log_name] = each.complete(
@@ -324,23 +325,23 @@ class PartitionStore:
         names = self._files.list_directory(self._data_dir)
         return [name for name in names if name.endswith(DAMAGED_ENDING)]
 
-    def names_on_disk(self) -> list[LogName]:
+    def names_on_disk(self) -> list[TopicPartition]:
         """Return the names of all logs in the data directory, whether the node uses them or not."""
         found = map(_PARTITION_NAME.fullmatch, self._files.list_directory(self._data_dir))
         return [(match[1], int(match[2])) for match in found if match]
 
-    def find_topic_id(self, name: LogName) -> bytes | None:
+    def find_topic_id(self, name: TopicPartition) -> bytes | None:
         """Return the topic id in the directory of a log; None if it is missing or unreadable."""
         try:
             return self._load_topic_id(self.directory(name))
         except (CorruptCheckpoint, StorageError):
             return None
 
-    def directory(self, name: LogName) -> str:
+    def directory(self, name: TopicPartition) -> str:
         """Return the path of a partition's directory."""
         return f"{self._data_dir}/{directory_name(name)}"
 
-    def set_aside(self, name: LogName, ending: str = DAMAGED_ENDING) -> str:
+    def set_aside(self, name: TopicPartition, ending: str = DAMAGED_ENDING) -> str:
         """Rename a partition's directory, if it exists, so that an empty replica can replace it."""
         directory = self.directory(name)
         aside = free_name(self._files, directory, ending)
@@ -392,12 +393,12 @@ class PartitionStore:
         doomed = [f"{self._data_dir}/{name}" for name in names if name.endswith(DELETED_ENDING)]
         remove_in_background(self._files, doomed)
 
-    def _find_other_owner(self, name: LogName) -> str | None:
+    def _find_other_owner(self, name: TopicPartition) -> str | None:
         """Return the other existing topic to which the directory of a log belongs, if any."""
         owner = self._topic_names.get(self.find_topic_id(name) or b"")
         return None if owner == name[0] else owner
 
-    def _set_stray_aside(self, name: LogName) -> None:
+    def _set_stray_aside(self, name: TopicPartition) -> None:
         """Rename a directory that has the name of a partition, but not its data."""
         log.warning(
             "moved %s to %s: its data is from a deleted topic, or from before the partition moved "

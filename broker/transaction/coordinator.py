@@ -30,10 +30,11 @@ from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import Done
 from ..coordinator.table import NO_PRODUCER_ID
+from ..log.topic_partition import TopicPartition
 from ..replica.partition import Partition
 from .markers import MarkerWriter
 from .shard import IdState, TransactionShard, log_failure
-from .transaction import ProducerEpoch, TopicPartition, TransactionMetadata, TransactionStateMachine
+from .transaction import ProducerEpoch, TransactionMetadata, TransactionStateMachine
 
 NO_PRODUCER = ProducerEpoch(NO_PRODUCER_ID, NO_EPOCH)
 IDS_PER_BATCH = 30

@@ -30,11 +30,12 @@ from ...protocol.api.write_txn_markers import (
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ..coordinator.brokers import Brokers
+from ..log.topic_partition import TopicPartition
 from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from ..runtime.process import WallClock
-from .transaction import ProducerEpoch, TopicPartition, TransactionMetadata, indexes_by_topic
+from .transaction import ProducerEpoch, TransactionMetadata, indexes_by_topic
 
 if TYPE_CHECKING:
     from ..metadata.image import Image

@@ -22,8 +22,9 @@ from ...protocol.errors import ErrorCode
 from ..coordinator.coordinators import Coordinators
 from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..coordinator.shard import partition_of
+from ..log.topic_partition import TopicPartition
 from .markers import Results
-from .transaction import ProducerEpoch, TopicPartition, indexes_by_topic
+from .transaction import ProducerEpoch, indexes_by_topic
 
 if TYPE_CHECKING:
     from .coordinator import TransactionCoordinator

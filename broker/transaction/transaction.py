@@ -41,18 +41,17 @@ The epoch is a 16-bit number. When it is exhausted, the producer gets another id
 
 from collections.abc import Collection, Iterable
 from enum import Enum
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import EPOCH_PER_TRANSACTION
 from ...protocol.primitives import NO_EPOCH
 from ..coordinator.table import NO_PRODUCER_ID
+from ..log.topic_partition import TopicPartition
 
 NO_TIME = -1
 LAST_EPOCH = 2**15 - 2
 """The last epoch that a producer gets; the one after it only fences that producer."""
-
-TopicPartition: TypeAlias = tuple[str, int]
 
 
 class State(Enum):

@@ -9,8 +9,8 @@ from ...broker.config.broker import BrokerConfig
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command, Controller
 from ...broker.coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
+from ...broker.log.topic_partition import TopicPartition
 from ...broker.metadata.image import Image
 from ...broker.metadata.records import PartitionCreated, TopicDeleted
 from ...broker.network.server import Server
@@ -70,7 +70,7 @@ class TestedNode(Node):
         self.timers = GroupTimers(self.clock)
         await super().start()
 
-    def save_checkpoints(self, rows: Mapping[LogName, Confirmed]) -> None:
+    def save_checkpoints(self, rows: Mapping[TopicPartition, Confirmed]) -> None:
         """Save the offsets of logs that will be opened now, beside those of the open ones."""
         self._checkpointer.save_now(rows)
 

@@ -36,9 +36,10 @@ from weakref import WeakKeyDictionary
 from ...broker.group.classic.group import Group
 from ...broker.group.consumer.group import ConsumerGroup
 from ...broker.group.kind import AnyGroup, Identity, MemberDescription
-from ...broker.group.offsets import Change, CommittedOffset, TopicPartition
+from ...broker.group.offsets import Change, CommittedOffset
 from ...broker.group.shard import GroupState
 from ...broker.handlers.shared.topics import find_topic
+from ...broker.log.topic_partition import TopicPartition
 from ...broker.metadata.image import TopicImage
 from ...broker.requests.context import Context
 from ...broker.requests.error_response import error_response

@@ -15,9 +15,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from ...broker.log import checkpoints
-from ...broker.log.offset_checkpoints import LogName, directory_name
+from ...broker.log.offset_checkpoints import directory_name
 from ...broker.log.recovery import Confirmed
 from ...broker.log.segment import INDEX_SUFFIXES
+from ...broker.log.topic_partition import TopicPartition
 from ...broker.metadata.records import PartitionCreated
 from ...broker.raft.records import MetadataRecord
 from ...broker.replica.producers import NO_TRANSACTION
@@ -74,7 +75,7 @@ def place_logs(
     records: Sequence[MetadataRecord],
     context: Context,
     data_dir: str,
-    save_checkpoints: Callable[[Mapping[LogName, Confirmed]], None],
+    save_checkpoints: Callable[[Mapping[TopicPartition, Confirmed]], None],
 ) -> None:
     """Place the logs of new partitions whose records name a snapshot."""
     restored = [each for each in records if isinstance(each, PartitionCreated) and each.snapshot]

@@ -17,8 +17,9 @@ from typing import Any
 from minikafka.broker.config.broker import TopicConfig
 from minikafka.broker.log import checkpoints, last_run, unflushed
 from minikafka.broker.log.files import CorruptLog, StorageError, StorageFailed
-from minikafka.broker.log.offset_checkpoints import LogName, OffsetCheckpoints
+from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.log.topic_partition import TopicPartition
 from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import appending, deleting
 from minikafka.broker.replica.partition import AppendResult, Partition
@@ -86,7 +87,7 @@ class Started:
     offset_checkpoints: OffsetCheckpoints
 
     @property
-    def rows(self) -> dict[LogName, Confirmed]:
+    def rows(self) -> dict[TopicPartition, Confirmed]:
         """The offsets for the checkpoints."""
         return {IDENTITY.log_name: self.partition.confirmed}
 

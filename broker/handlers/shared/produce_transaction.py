@@ -21,13 +21,14 @@ from typing import NamedTuple, TypeAlias
 from ....protocol.api.produce import ProduceRequest, ProduceRequestPartition, ProduceRequestTopic
 from ....protocol.batch import HEADER_BYTES, read_header
 from ....protocol.errors import ErrorCode
+from ...log.topic_partition import TopicPartition
 from ...replica.partition import AppendResult, Partition
 from ...replica.producers import Producer
 from ...requests.context import Context
 from ...requests.exchange import Exchange
 from ...transaction.markers import Results
 from ...transaction.participation import Participation
-from ...transaction.transaction import ProducerEpoch, TopicPartition
+from ...transaction.transaction import ProducerEpoch
 from .topics import find_replica, find_topic
 from .transactions import NO_VERSION, for_client
 

@@ -7,10 +7,11 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
+from minikafka.broker.log.topic_partition import TopicPartition
 from minikafka.broker.network import server as server_module
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers
 from minikafka.broker.transaction.participation import Participation
-from minikafka.broker.transaction.transaction import ProducerEpoch, TopicPartition
+from minikafka.broker.transaction.transaction import ProducerEpoch
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.produce import ProduceRequest, ProduceResponsePartition
 from minikafka.protocol.errors import ErrorCode

@@ -9,8 +9,9 @@ import pytest
 
 from minikafka.broker.config.broker import Address
 from minikafka.broker.coordinator.brokers import Brokers
+from minikafka.broker.log.topic_partition import TopicPartition
 from minikafka.broker.transaction.markers import MarkerWriter
-from minikafka.broker.transaction.transaction import State, TopicPartition, TransactionMetadata
+from minikafka.broker.transaction.transaction import State, TransactionMetadata
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
 from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate_batches, read_header

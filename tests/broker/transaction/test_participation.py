@@ -8,11 +8,12 @@ from typing import Any, cast
 import pytest
 
 from minikafka.broker.coordinator.brokers import Brokers
+from minikafka.broker.log.topic_partition import TopicPartition
 from minikafka.broker.metadata.image import PartitionImage, TopicImage
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.broker.transaction.markers import Results
 from minikafka.broker.transaction.participation import Participation
-from minikafka.broker.transaction.transaction import ProducerEpoch, TopicPartition
+from minikafka.broker.transaction.transaction import ProducerEpoch
 from minikafka.protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnPartitionResult,
     AddPartitionsToTxnRequest,
