@@ -13,7 +13,7 @@
 Nodes also send these requests; those below the line only to the active controller:
 
     Hello               ->  Challenge            mutual authentication, if there is a cluster secret
-    Proof               ->  Proof                (see broker/raft/cluster_secret.py)
+    Proof               ->  Proof                (see protocol/node_proof.py)
     WhoVotes            ->  Voters               the node's id and the list of voters
     ------------------------------------------
     RegisterBroker      ->  Registered           register a broker at its start

@@ -64,12 +64,12 @@ from ...protocol.control_frame import (
     payload_size,
 )
 from ...protocol.lazy_dataclass import dataclass
+from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
 from ..controller.controller import Controller
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import Segment as LogSegment
 from ..metadata.records import public_fields
-from ..raft.cluster_secret import ClusterSecret
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import RaftFetchRequest, VoteRequest
 from ..replica.manager import ReplicaManager
@@ -77,11 +77,11 @@ from ..replica.movements import WatchedPartitions
 from ..replica.partition import Partition
 from ..runtime.events import RecentEvents
 from ..runtime.process import first_refused_descriptor
+from ..security.control_access import PeerAccess
 from ..security.problems import SecurityProblems
-from .control_access import PeerAccess
 
 if TYPE_CHECKING:
-    from .control_security import ControlSecurity
+    from ..security.control_security import ControlSecurity
 
 MAX_CONNECTIONS = 100
 """Maximum number of connections, of nodes and clients together."""

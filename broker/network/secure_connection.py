@@ -18,8 +18,8 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.sasl import Refused
 from ..requests.exchange import ANONYMOUS, Exchange, Route
 from ..requests.routes import find_route
+from ..security.admission import Admission
 from ..security.authentication import Authentication, State
-from .admission import Admission
 from .connection import Connection
 
 AUTHENTICATION_TIMEOUT_S: Final = 10.0

@@ -20,8 +20,8 @@ from .connection import Connection
 from .scheduler import Scheduler
 
 if TYPE_CHECKING:
-    from ..raft.cluster_secret import ClusterSecret
-    from .admission import Admission
+    from ...protocol.node_proof import ClusterSecret
+    from ..security.admission import Admission
 
 SWEEP_INTERVAL_S = 1.0
 """Time between two checks for connections that are idle or too slow."""
@@ -61,7 +61,7 @@ class Server:
         """None if no listener has TLS or SASL, not even that of the control port."""
         names = dict.fromkeys([*secure_listeners(config), control_listener(config)])
         if names := [name for name in names if security_protocol(config, name) != PLAINTEXT]:
-            from . import admission  # Imported on use: most nodes need none of it.
+            from ..security import admission  # Imported on use: most nodes need none of it.
 
             self.admission = admission.Admission(config, names, self.refused_from, secret)
         self._loop = loop

@@ -37,6 +37,7 @@ from random import Random, SystemRandom
 from typing import TYPE_CHECKING, cast
 
 from ...protocol.control import Forward, RegisterBroker, SupportedFeature
+from ...protocol.node_proof import ClusterSecret, read_secret
 from ...transport.connector import Connector
 from ..config.addresses import (
     check_cluster_options,
@@ -63,7 +64,6 @@ from ..metadata.live_config import LiveConfig
 from ..metadata.records import BrokerConfigsChanged, BrokerState, FormatUpgraded
 from ..network.control_port import ControlContext, ControlServer
 from ..network.server import Server
-from ..raft.cluster_secret import ClusterSecret, read_secret
 from ..raft.leader import CHECK_QUORUM_MS
 from ..raft.messages import UnknownRecord
 from ..raft.metadata_log import METADATA_LOG, REMEDY
@@ -90,7 +90,7 @@ from .replica_host import ReplicaHost
 if TYPE_CHECKING:
     from ..controller.broker_lifecycle import BrokerLifecycle
     from ..metrics.endpoints import Endpoints
-    from ..network.control_security import ControlSecurity
+    from ..security.control_security import ControlSecurity
     from .cluster_member import ClusterMember
 
 _DAMAGED = (CorruptLog, checkpoints.CorruptCheckpoint, UnknownRecord)
@@ -482,7 +482,7 @@ class Node:
 
     def _secure_control_port(self, context: Context) -> None:
         if has_security(self.config):
-            from ..network.control_security import ControlSecurity  # Imported on use.
+            from ..security.control_security import ControlSecurity  # Imported on use.
 
             self._control_security = ControlSecurity(context, self._server.admission)
 

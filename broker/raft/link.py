@@ -19,11 +19,7 @@ from typing import Any, TypeVar
 
 from ...protocol.control import NODE_ANSWERS, Challenge, Hello, Proof, Refused, Voters, WhoVotes
 from ...protocol.control_frame import Known, message_type
-from ...transport.connector import Connector
-from ...transport.control_connection import ControlConnection
-from ...transport.errors import AuthenticationFailed
-from ..config.broker import Address, format_address
-from .cluster_secret import (
+from ...protocol.node_proof import (
     CLIENT_ROLE,
     NONCE_BYTES,
     SERVER_ROLE,
@@ -31,6 +27,10 @@ from .cluster_secret import (
     Handshake,
     channel_binding,
 )
+from ...transport.connector import Connector
+from ...transport.control_connection import ControlConnection
+from ...transport.errors import AuthenticationFailed
+from ..config.broker import Address, format_address
 from .messages import RaftFetchResponse, VoteResponse
 
 CONNECT_MS = 10_000

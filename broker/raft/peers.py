@@ -18,10 +18,10 @@ from typing import Any, Final, TypeVar
 
 from ...protocol.control import AlterPartition, Heartbeat, RegisterBroker, Voters, WhoVotes
 from ...protocol.lazy_dataclass import dataclass
+from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
 from ...transport.connector import PLAINTEXT, Connector
 from ..config.broker import Address, format_address
-from .cluster_secret import ClusterSecret
 from .link import ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
 from .messages import (
     RaftFetchRequest,

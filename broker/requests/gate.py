@@ -22,7 +22,7 @@ from ...protocol.codec import schema_of
 from ...protocol.control_frame import CONTROL_LISTENER
 from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import ZERO_UUID
-from ..security.authorizer import Authorizer, configured_authorizer, super_users_of
+from .authorizer import Authorizer, configured_authorizer, super_users_of
 from .context import Context
 from .dispatcher import Dispatcher
 from .error_response import add_failed_element, error_response

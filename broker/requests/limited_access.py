@@ -19,8 +19,8 @@ from ...protocol.acls import CLUSTER_NAME, AclOperation, ResourceType
 from ...protocol.errors import ErrorCode
 from ..config.options import shown
 from ..runtime.refusal_log import INTERVAL_S, RefusalLog
-from ..security.acl_command import allow_command
-from ..security.authorizer import Authorizer
+from .acl_command import allow_command
+from .authorizer import Authorizer
 from .exchange import Session
 from .permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, WRITE, Access, T
 

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from random import Random
 
-from minikafka.broker.raft.cluster_secret import ClusterSecret
 from minikafka.broker.raft.link import ControllerUnavailable, Link
 from minikafka.protocol.control import CreateOffsetsTopic, Done
+from minikafka.protocol.node_proof import ClusterSecret
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connector import Connector

@@ -12,16 +12,9 @@ import pytest_asyncio
 
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
-from minikafka.broker.network.control_access import FAILURE_DELAY_S
 from minikafka.broker.node.node import Node
-from minikafka.broker.raft.cluster_secret import (
-    CLIENT_ROLE,
-    NONCE_BYTES,
-    SERVER_ROLE,
-    ClusterSecret,
-    Handshake,
-)
 from minikafka.broker.raft.messages import EpochAndOffset, RaftFetchRequest, ReplicaKey, VoteRequest
+from minikafka.broker.security.control_access import FAILURE_DELAY_S
 from minikafka.protocol.control import (
     AutoCreateTopics,
     Challenge,
@@ -37,6 +30,13 @@ from minikafka.protocol.control import (
     WhoVotes,
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
+from minikafka.protocol.node_proof import (
+    CLIENT_ROLE,
+    NONCE_BYTES,
+    SERVER_ROLE,
+    ClusterSecret,
+    Handshake,
+)
 
 from ...parts import parts_of
 from ...waiting import until

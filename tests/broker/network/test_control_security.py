@@ -12,9 +12,9 @@ import pytest
 
 from minikafka import Acl, AclFilter, AdminClient, Cluster, KafkaError, NewTopic
 from minikafka.broker.config.broker import NODE_USER, STANDARD_AUTHORIZER
-from minikafka.broker.network import control_port, control_security
-from minikafka.broker.raft.cluster_secret import CLIENT_ROLE, ClusterSecret, Handshake
+from minikafka.broker.network import control_port
 from minikafka.broker.raft.link import RESPONSES, Link, WrongPeer
+from minikafka.broker.security import control_security
 from minikafka.protocol.acls import AclOperation
 from minikafka.protocol.control import (
     ANSWERS,
@@ -32,6 +32,7 @@ from minikafka.protocol.control import (
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.node_proof import CLIENT_ROLE, ClusterSecret, Handshake
 from minikafka.protocol.sasl import plain_message
 from minikafka.transport.connector import Connector
 from minikafka.transport.control_connection import ControlConnection

@@ -8,7 +8,7 @@ import pytest
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER, BrokerConfig
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.metadata.acl_table import AclTable
-from minikafka.broker.security.authorizer import Authorizer, configured_authorizer
+from minikafka.broker.requests.authorizer import Authorizer, configured_authorizer
 from minikafka.protocol.acls import Acl, AclOperation, AclPermission, PatternType, ResourceType
 
 READ, WRITE, DESCRIBE = AclOperation.READ, AclOperation.WRITE, AclOperation.DESCRIBE

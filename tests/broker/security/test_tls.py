@@ -8,8 +8,8 @@ from random import Random
 import pytest
 import trustme
 
-from minikafka.broker.network import admission, server
-from minikafka.broker.security import keystore
+from minikafka.broker.network import server
+from minikafka.broker.security import admission, keystore
 from minikafka.protocol.api.fetch import FetchRequest
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest

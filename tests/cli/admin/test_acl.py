@@ -9,7 +9,7 @@ import pytest
 
 from minikafka import Acl, AclFilter, sync
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER
-from minikafka.broker.security.acl_command import allow_command
+from minikafka.broker.requests.acl_command import allow_command
 from minikafka.client.delay.steps import PREFIX
 from minikafka.protocol.acls import AclOperation, ResourceType
 from minikafka.testing.broker import Broker

@@ -10,13 +10,13 @@ from contextlib import suppress
 from dataclasses import asdict
 
 from ..config.options import shown
+from ..controller.command import CommandResult
+from ..controller.controller import Controller
+from ..controller.features import with_needed_format
 from ..log.files import StorageError
 from ..metadata.image import Image
 from ..metadata.records import UserCredentialChanged
-from ..security.users import Credentials
-from .command import CommandResult
-from .controller import Controller
-from .features import with_needed_format
+from .users import Credentials
 
 log = logging.getLogger("minikafka.security")
 

@@ -10,16 +10,16 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
+from ...protocol.node_proof import ClusterSecret
 from ...protocol.sasl import PLAIN
 from ...protocol.scram import HASHES
 from ..config.broker import BrokerConfig
 from ..config.options import ConfigError
 from ..controller.controller import Controller
-from ..controller.first_user import FirstUser
-from ..raft.cluster_secret import ClusterSecret
-from ..security.listeners import ListenerSecurity, listener_security
-from ..security.users import Users, read_first_user
-from .connection import Connection
+from ..network.connection import Connection
+from .first_user import FirstUser
+from .listeners import ListenerSecurity, listener_security
+from .users import Users, read_first_user
 
 MAX_UNAUTHENTICATED: Final = 1000
 READ_BYTES: Final = 64 << 10

@@ -24,8 +24,8 @@ import stat
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ...protocol.lazy_dataclass import dataclass
-from ..config.options import ConfigError
+from ..broker.config.options import ConfigError
+from .lazy_dataclass import dataclass
 
 if TYPE_CHECKING:
     from ssl import SSLObject

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from ...protocol.control import Authenticate, Authenticated, Challenge, Hello, Proof, Refused
-from ..raft.cluster_secret import CLIENT_ROLE, NONCE_BYTES, SERVER_ROLE, ClusterSecret, Handshake
+from ...protocol.node_proof import CLIENT_ROLE, NONCE_BYTES, SERVER_ROLE, ClusterSecret, Handshake
 
 FAILURE_DELAY_S: Final = 0.1
 """Delay of the response to a wrong proof of the cluster secret, which slows down guessing (as in

@@ -25,22 +25,22 @@ from ...protocol.control import (
     Refused,
     WatchPartition,
 )
+from ...protocol.node_proof import ClusterSecret, channel_binding
 from ...protocol.primitives import ProtocolError
 from ..config.addresses import admits_anonymous, control_entrance, is_guarded
 from ..metadata.image import Image
-from ..raft.cluster_secret import ClusterSecret, channel_binding
+from ..network.secure_connection import AUTHENTICATION_TIMEOUT_S
+from ..requests.authorizer import Authorizer, configured_authorizer, super_users_of
 from ..requests.context import Context
 from ..requests.exchange import ANONYMOUS, Session
 from ..requests.limited_access import Denials, LimitedAccess
 from ..requests.permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, Access
 from ..runtime.refusal_log import RefusalLog
-from ..security.authentication import Authentication, State
-from ..security.authorizer import Authorizer, configured_authorizer, super_users_of
-from ..security.listeners import ListenerSecurity
-from ..security.users import Users
 from .admission import Admission
+from .authentication import Authentication, State
 from .control_access import PeerAccess, Streams, log, not_authorized
-from .secure_connection import AUTHENTICATION_TIMEOUT_S
+from .listeners import ListenerSecurity
+from .users import Users
 
 TLS_HANDSHAKE: Final = 0x16
 """The first byte of TLS. That of a frame is 0, because no frame has 16 MiB."""
