@@ -3,15 +3,15 @@
 node/         creates all parts, starts and stops them, and connects them to the cluster
 metrics/      Prometheus metrics and health checks
 network/      accepts connections, reads requests, and sends responses in order
+security/     who may connect: TLS, SASL, users and the cluster secret
 handlers/     one module per Kafka API
-requests/     the way from a request to its handler: routes, permissions, the response
+requests/     the way from a request to its handler: routes, permissions and ACLs, the response
 group/        groups of each kind, and their committed offsets
 share/        share groups: the delivery of single records, and its durable state
 transaction/  transactional producers
 coordinator/  the registry of coordinators; loads and stores their state
 controller/   decides on topics, brokers, leaders and options
 replica/      partitions: appending, replication, retention, and waiting requests
-security/     authentication, and the authorizer that decides with ACLs
 metadata/     the state of the cluster, and the records that change it
 raft/         replicates the metadata log between the controllers
 log/          the files of a partition: segments, indexes, recovery, compaction

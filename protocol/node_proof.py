@@ -19,12 +19,8 @@ nor encrypted: an attacker who can change packets between two nodes does not nee
 """
 
 import hmac
-import logging
-import stat
-from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..broker.config.options import ConfigError
 from .lazy_dataclass import dataclass
 
 if TYPE_CHECKING:
@@ -101,22 +97,3 @@ class ClusterSecret:
     def __repr__(self) -> str:
         """Return a text that does not contain the secret, for logs."""
         return "ClusterSecret(...)"
-
-
-_OTHERS = stat.S_IRWXG | stat.S_IRWXO
-log = logging.getLogger("minikafka.node")
-
-
-def read_secret(path: str, *, is_optional: bool = False) -> ClusterSecret:
-    """Return the secret in a file, without surrounding white space; raises ConfigError."""
-    file = Path(path)
-    try:
-        content, mode = file.read_bytes(), file.stat().st_mode
-        secret = ClusterSecret(content, is_optional=is_optional)
-    except OSError as error:
-        raise ConfigError(f"--cluster-secret-file {path}: {error.strerror}") from error
-    except ValueError as error:
-        raise ConfigError(f"--cluster-secret-file {path}: {error}") from None
-    if mode & _OTHERS:
-        log.warning("other users can access %s, the cluster secret: run chmod 600 on it", path)
-    return secret

@@ -43,14 +43,16 @@ import click
 import pytest
 
 from minikafka.broker.config import addresses
-from minikafka.broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
+from minikafka.broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes
 from minikafka.broker.config.group import GroupConfig
 from minikafka.broker.config.options import OptionRule, option_rules, option_text, option_texts
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.group.classic import group
 from minikafka.broker.metrics.families import all_families
 from minikafka.broker.raft import raft
 from minikafka.broker.requests.permissions import Permissions
 from minikafka.broker.requests.routes import APIS
+from minikafka.broker.security.exposure import check_exposure, check_membership
 from minikafka.broker.transaction import transaction
 from minikafka.cli import main
 from minikafka.cli.inspect.api import list_row
@@ -168,7 +170,7 @@ def options_read() -> set[str]:
     """The options that some code reads; a node's also by way of a topic's or a group's."""
     paths = [path for folder in ("broker", "cli") for path in (ROOT / folder).rglob("*.py")]
     read = {name for path in paths for name in OPTION_READ.findall(path.read_text())}
-    for path in ("broker/config/broker.py", "broker/config/group.py"):
+    for path in ("broker/config/broker.py", "broker/config/topic.py", "broker/config/group.py"):
         read.update(OPTION_READ_BY_PROPERTY.findall((ROOT / path).read_text()))
     for name, node_name in (node_options_of(TopicConfig) | node_options_of(GroupConfig)).items():
         if name.replace(".", "_") in read:
@@ -456,7 +458,8 @@ def test_the_file_of_a_cluster_node_is_valid(tmp_path: Path):
     config = build_config({}, {}, str(file))
     addresses.check_listeners(config)
     addresses.check_cluster_options(config)
-    addresses.check_exposure(config)
+    check_membership(config)
+    check_exposure(config)
     assert len(config.voter_addresses) == 3
     assert config.voter_addresses[config.node_id] == addresses.control_address(config)
 

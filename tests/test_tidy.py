@@ -71,6 +71,7 @@ TESTED_ELSEWHERE = {
     "history/evidence": "tests/history/test_operation.py",
     "history/finding": "tests/history/test_timeline.py",
     "history/group_value": "tests/history/test_operation.py",
+    "protocol/node_proof": "tests/broker/network/test_cluster_secret.py",
     "protocol/batch": "tests/protocol/test_records.py",
     "protocol/compiler": "tests/protocol/test_api_oracle.py",
     "protocol/header": "tests/protocol/test_codec_tables.py",

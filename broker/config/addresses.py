@@ -14,10 +14,8 @@ In a cluster (--voters or --join) all clients of a listener get the same address
 one that only another client can reach: the advertised address, else that of the listener.
 
 A start with unusable options is refused before anything is bound: without an advertised address
-when listening on all interfaces, with a voter at another address than in the list of voters, or
-with a control port open to other machines but without a cluster secret. Kafka's option
-`controller.listener.names` together with --insecure-listen allows the last one. A node that
-authenticates clients or has ACLs accepts only proven nodes, so it needs a way to prove itself.
+when listening on all interfaces, or with a voter at another address than in the list of voters.
+`security/exposure.py` checks who else can reach the addresses.
 """
 
 import logging
@@ -65,19 +63,6 @@ class Listener(NamedTuple):
     name: str
     host: str
     port: int
-
-
-class _Gap(NamedTuple):
-    """What a listener lacks, and what others can therefore do."""
-
-    missing: str
-    danger: str
-
-
-_UNPROTECTED = _Gap("encryption or authentication", "read and write without a password")
-_UNAUTHENTICATED = _Gap("authentication", "read and write without a password or a certificate")
-_UNENCRYPTED = _Gap("encryption", "read and change the traffic, unless you use SASL_SSL")
-_OPEN_PASSWORDS = _Gap("encryption", "read the passwords of PLAIN, unless you use SASL_SSL")
 
 
 def client_listeners(config: BrokerConfig) -> list[Listener]:
@@ -142,70 +127,6 @@ def secure_listeners(config: BrokerConfig) -> list[str]:
     """Return the names of the listeners for clients that have TLS or SASL."""
     names = (each.name for each in client_listeners(config))
     return [name for name in names if security_protocol(config, name) != PLAINTEXT]
-
-
-def is_authenticating(config: BrokerConfig, listener: str) -> bool:
-    """Return whether every client of a listener has to prove who it is."""
-    protocol = security_protocol(config, listener)
-    if protocol == "SSL":
-        return listener_config(config, listener).ssl_client_auth == "required"
-    return protocol != PLAINTEXT
-
-
-def has_security(config: BrokerConfig) -> bool:
-    """Return whether the node has TLS, SASL or ACLs anywhere."""
-    is_plain = security_protocol(config, control_listener(config)) == PLAINTEXT
-    return bool(config.authorizer_class_name or secure_listeners(config) or not is_plain)
-
-
-def is_guarded(config: BrokerConfig) -> bool:
-    """Return whether the node authenticates or has ACLs, which a false node could get around."""
-    names = [control_listener(config), *secure_listeners(config)]
-    return bool(config.authorizer_class_name) or any(is_authenticating(config, n) for n in names)
-
-
-def control_entrance(config: BrokerConfig, *, has_tls: bool) -> list[str]:
-    """Return the listeners whose clients can use the control port with TLS, or without it.
-
-    The first one has the certificate, and the first one with SASL the mechanisms. The port takes
-    TLS if any listener has it. Without TLS, it must not have TLS itself, or be told to accept both.
-    """
-    own = control_listener(config)
-    names = [own, *(each.name for each in client_listeners(config))]
-    found = [name for name in names if security_protocol(config, name).endswith("SSL") == has_tls]
-    if own in found:
-        return found
-    if has_tls:  # This entrance must not be the easier one.
-        return [n for n in found if is_authenticating(config, n) >= is_authenticating(config, own)]
-    return (found or [PLAINTEXT]) if config.controller_accept_plaintext else []
-
-
-def admits_anonymous(config: BrokerConfig, entrance: list[str]) -> bool:
-    """Return whether a `control_entrance` serves anonymous clients: only if a listener does too."""
-    is_open = any(not is_authenticating(config, each.name) for each in client_listeners(config))
-    return is_open and not is_authenticating(config, entrance[0])
-
-
-def control_weaknesses(config: BrokerConfig) -> list[str]:
-    """Return a sentence for each way in which the control port is only partly secured."""
-    found: list[str] = []
-    if config.cluster_secret_optional:
-        found.append(
-            "the control port accepts nodes without the cluster secret: remove "
-            "cluster.secret.optional when all nodes have the secret"
-        )
-    if control_entrance(config, has_tls=True) and control_entrance(config, has_tls=False):
-        if security_protocol(config, control_listener(config)).endswith("SSL"):
-            found.append(
-                "the control port also accepts connections without TLS: remove "
-                "controller.accept.plaintext when all nodes use TLS"
-            )
-        elif config.is_clustered:
-            found.append(
-                "the nodes exchange their metadata, which has the users' credentials, without TLS: "
-                f"listener {control_listener(config)} gives the control port its protocol"
-            )
-    return found
 
 
 def listener_config(config: BrokerConfig, listener: str) -> BrokerConfig:
@@ -317,43 +238,6 @@ def check_cluster_options(config: BrokerConfig) -> None:
                 f"other nodes cannot connect to {host}: add {option}HOST:PORT with an "
                 "address that clients and the other nodes can reach"
             )
-    control_host, _ = control_address(config)
-    if is_guarded(config):
-        _check_proof_of_nodes(config)
-    if _keeps_false_nodes_out(config) or is_loopback(control_host):
-        return
-    # Kafka's options name a controller listener and its protocol, and --insecure-listen allows it.
-    if not (config.insecure_listen and config.controller_listener_names):
-        raise ConfigError(
-            f"listening on {control_host} lets any machine join this cluster as a node: add "
-            "--cluster-secret-file FILE with the same secret on every node"
-        )
-
-
-def _keeps_false_nodes_out(config: BrokerConfig) -> bool:
-    has_secret = bool(config.cluster_secret_file) and not config.cluster_secret_optional
-    return has_secret or is_guarded(config)
-
-
-def _check_proof_of_nodes(config: BrokerConfig) -> None:
-    """Raise ConfigError if the nodes of a guarded cluster could never accept each other."""
-    if config.cluster_secret_optional:
-        raise ConfigError(
-            "cluster.secret.optional would let anyone get around authentication and ACLs: first "
-            "give all nodes the secret, then add security"
-        )
-    if config.cluster_secret_file or not config.needs_other_nodes:
-        return
-    name = control_listener(config)
-    protocol = security_protocol(config, name)
-    has_certificates = protocol == "SSL" and listener_config(config, name).ssl_client_auth != "none"
-    has_principals = has_certificates or protocol.startswith("SASL")
-    if not has_principals or not (config.super_users or config.join):
-        raise ConfigError(
-            "with authentication or ACLs, the nodes must prove to each other that they are nodes: "
-            "add --cluster-secret-file FILE with the same secret on every node"
-            + (", or put their principals into super.users" if has_principals else "")
-        )
 
 
 def _bound_listeners(config: BrokerConfig) -> list[Listener]:
@@ -457,63 +341,6 @@ def _warn_of_unused_security(config: BrokerConfig, protocols: set[str]) -> None:
                 option,
                 part,
             )
-
-
-def check_exposure(config: BrokerConfig) -> None:
-    """Raise ConfigError for an address that other machines can reach, without --insecure-listen."""
-    control_host, listeners = control_address(config)[0], client_listeners(config)
-    hosts = {control_host, *(each.host for each in listeners)}
-    gaps = [(each.host, _gap(config, each.name)) for each in listeners]
-    for host, gap in dict.fromkeys([*gaps, (control_host, _control_gap(config))]):
-        if gap is None or is_loopback(host):
-            continue
-        if not config.insecure_listen:
-            raise ConfigError(
-                f"listening on {host} lets other machines {gap.danger}; "
-                "add --insecure-listen to allow it"
-            )
-        log.warning("INSECURE: listening on %s without %s", host, gap.missing)
-    if config.metrics:
-        _check_metrics_exposure(config)
-    for weakness in control_weaknesses(config):
-        log.warning("INSECURE: %s", weakness)
-    is_local = all(map(is_loopback, hosts))
-    if config.is_clustered and not is_local and not _keeps_false_nodes_out(config):
-        log.warning(
-            "INSECURE: any machine can join as a node: set cluster.secret.file, with the same "
-            "secret on every node"
-        )
-
-
-def _gap(config: BrokerConfig, listener: str) -> _Gap | None:
-    """Return what a listener lacks; None if it has TLS and authentication."""
-    protocol = security_protocol(config, listener)
-    if protocol.endswith("SSL"):
-        return None if is_authenticating(config, listener) else _UNAUTHENTICATED
-    if protocol == PLAINTEXT:
-        return _UNPROTECTED
-    mechanisms = split_list(listener_config(config, listener).sasl_enabled_mechanisms)
-    return _OPEN_PASSWORDS if "PLAIN" in mechanisms else _UNENCRYPTED
-
-
-def _control_gap(config: BrokerConfig) -> _Gap | None:
-    """Return what the weaker entrance of the control port lacks."""
-    if plain := control_entrance(config, has_tls=False):
-        return _UNPROTECTED if admits_anonymous(config, plain) else _UNENCRYPTED
-    is_open = admits_anonymous(config, control_entrance(config, has_tls=True))
-    return _UNAUTHENTICATED if is_open else None
-
-
-def _check_metrics_exposure(config: BrokerConfig) -> None:
-    host, _ = parse_address(config.metrics, "metrics")
-    if is_loopback(host):
-        return
-    if not config.insecure_listen:
-        raise ConfigError(
-            f"metrics on {host} let other machines read the names of topics and groups without a "
-            "password; add --insecure-listen to allow it"
-        )
-    log.warning("INSECURE: metrics on %s without encryption or authentication", host)
 
 
 def local_address(address: Address) -> Address:

@@ -14,7 +14,6 @@ command            what a command returns; the commands are in
   users            change the SCRAM credentials of users
   acls             create and delete ACLs
   voters           give the vote of a node to its disk
-first_user         stores the user that a node's options name, if there has never been one
 partitions         chooses leader, ISR and ELR after each change, also when a broker fails
 log_ends           which replica has the longest log, if none is in sync
 faults             takes damaged and full replicas out of the ISR

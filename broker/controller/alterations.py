@@ -22,7 +22,7 @@ from ...protocol.api.describe_configs import ConfigResourceType
 from ...protocol.api.incremental_alter_configs import AlterConfigOperation
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
-from ..config.broker import BrokerConfig, BrokerFacts, CoarseTimes, TopicConfig
+from ..config.broker import BrokerConfig, BrokerFacts, CoarseTimes
 from ..config.group import GroupConfig
 from ..config.options import (
     ConfigError,
@@ -34,6 +34,7 @@ from ..config.options import (
     shown,
     unknown_option,
 )
+from ..config.topic import TopicConfig
 from ..metadata.image import ALL_BROKERS, Image
 from ..metadata.records import BrokerConfigsChanged, GroupConfigsChanged, TopicConfigsChanged
 from ..raft.records import MetadataRecord

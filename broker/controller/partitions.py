@@ -39,8 +39,9 @@ from dataclasses import field, fields, replace
 from enum import Enum
 
 from ...protocol.lazy_dataclass import dataclass
-from ..config.broker import BrokerConfig, TopicConfig
+from ..config.broker import BrokerConfig
 from ..config.options import read_valid_options
+from ..config.topic import TopicConfig
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..metadata.records import PartitionChanged
 from ..raft.messages import NO_NODE, EpochAndOffset

@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
-from ..config.broker import BrokerConfig, TopicConfig
+from ..config.broker import BrokerConfig
 from ..config.options import ConfigError, canonical_texts
+from ..config.topic import TopicConfig
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..metadata.image import ALL_BROKERS, Image, PartitionImage
 from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted

@@ -13,8 +13,8 @@ from ...protocol.api.create_topics import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..config.broker import TopicConfig
 from ..config.options import shown, warn_of_no_effect
+from ..config.topic import TopicConfig
 from ..controller.command import CommandResult
 from ..controller.topics import NewTopic, create_topic
 from ..metadata.image import Image, TopicImage

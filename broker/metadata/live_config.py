@@ -9,8 +9,9 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ..config.broker import MAX_INT32, MEBIBYTE, BrokerConfig, TopicConfig, default_texts
+from ..config.broker import MAX_INT32, MEBIBYTE, BrokerConfig, default_texts
 from ..config.options import option_name, option_text, read_valid_options
+from ..config.topic import TopicConfig
 from .image import ALL_BROKERS, Image, TopicImage
 
 if TYPE_CHECKING:

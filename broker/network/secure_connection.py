@@ -18,15 +18,16 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.sasl import Refused
 from ..requests.exchange import ANONYMOUS, Exchange, Route
 from ..requests.routes import find_route
-from ..security.admission import Admission
+from ..security.admission import (
+    AUTHENTICATION_TIMEOUT_S,
+    EARLY_APIS,
+    EARLY_READ_BYTES,
+    MAX_EARLY_REQUESTS,
+    Admission,
+)
 from ..security.authentication import Authentication, State
 from .connection import Connection
 
-AUTHENTICATION_TIMEOUT_S: Final = 10.0
-"""Time for the handshake of TLS and for SASL together."""
-MAX_EARLY_REQUESTS: Final = 16
-EARLY_READ_BYTES: Final = 4 << 10
-_EARLY_APIS: Final = (ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE)
 _DETAILS: Final = re.compile(r"['\"(\d].*")
 """What a client can vary in a reason."""
 _HINTS: Final = {"wrong version number": "the client does not use TLS"}
@@ -48,6 +49,7 @@ class SecureConnection(Connection):
         """Whether the client has never been authenticated."""
         self._valid_until_s = -math.inf
         self._early_requests = 0
+        self._sasl: Authentication | None = None
         self._closing: asyncio.TimerHandle | None = None
         """Sends the response to a failed authentication."""
         self._receiver.limit(self._listener.config.sasl_server_max_receive_size, is_pooled=False)
@@ -73,14 +75,16 @@ class SecureConnection(Connection):
             self._admission.enter(self)
         if self._listener.mechanisms:
             users, host = self._admission.users, self.session.peer_host
-            self.session.authentication = Authentication(self._listener, users, self, host)
+            self._sasl = Authentication(self._listener, users, self, host)
+            self.session.authentication = self._sasl
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Called by asyncio: release everything."""
         self._admission.leave(self)
         if self._closing is not None:
             self._closing.cancel()
-        self.session.authentication = None  # A reference cycle would keep the connection's memory.
+        # A reference cycle would keep the connection's memory.
+        self._sasl = self.session.authentication = None
         self._valid_until_s = -math.inf
         super().connection_lost(exc)
 
@@ -125,7 +129,7 @@ class SecureConnection(Connection):
     @property
     def _is_authenticated(self) -> bool:
         """Whether the requests of the last read may run."""
-        sasl = self.session.authentication
+        sasl = self._sasl
         is_in_time = self._timeouts.last_active_at < self._valid_until_s
         return is_in_time and (sasl is None or sasl.state is State.DONE)
 
@@ -157,14 +161,14 @@ class SecureConnection(Connection):
             raise ProtocolError(f"more than {MAX_EARLY_REQUESTS} requests before authentication")
         if len(frame) > self._listener.config.sasl_server_max_receive_size:
             raise ProtocolError("a request during a re-authentication is too large")
-        sasl = self.session.authentication
+        sasl = self._sasl
         if sasl is not None and sasl.is_raw and sasl.state is State.STARTED:
             exchange = Exchange(self, cast(Route, find_route(ApiKey.SASL_AUTHENTICATE, 0)), 0)
             self.flow.begin(exchange)
             self.run(_answer_raw(exchange, sasl, bytes(frame)))
             return
         api_key = decode_request_start(frame).api_key
-        if api_key not in _EARLY_APIS:
+        if api_key not in EARLY_APIS:
             has_expired = sasl is not None and sasl.state is State.DONE
             when = "after connections.max.reauth.ms" if has_expired else "before authentication"
             raise ProtocolError(f"a request {when} ({api_name(api_key)})")

@@ -37,16 +37,9 @@ from random import Random, SystemRandom
 from typing import TYPE_CHECKING, cast
 
 from ...protocol.control import Forward, RegisterBroker, SupportedFeature
-from ...protocol.node_proof import ClusterSecret, read_secret
+from ...protocol.node_proof import ClusterSecret
 from ...transport.connector import Connector
-from ..config.addresses import (
-    check_cluster_options,
-    check_exposure,
-    check_listeners,
-    control_weaknesses,
-    has_security,
-    is_authenticating,
-)
+from ..config.addresses import check_cluster_options, check_listeners
 from ..config.broker import Address, BrokerConfig
 from ..config.options import ConfigError, warn_of_no_effect
 from ..controller.brokers import register_broker
@@ -81,6 +74,9 @@ from ..requests.forwarding import answer_forwarded
 from ..runtime.events import DECIDED_BY, RecentEvents
 from ..runtime.process import ExpirationClock, WallClock
 from ..runtime.refusal_log import RefusalLog
+from ..security.cluster_secret import read_secret
+from ..security.entrances import control_weaknesses, has_security, is_authenticating
+from ..security.exposure import check_exposure, check_membership
 from ..security.problems import SecurityProblems
 from .checkpointer import Checkpointer
 from .data_dir import CannotLock, DataDir, data_dir_of
@@ -673,6 +669,7 @@ def _check_options(config: BrokerConfig) -> None:
         log.warning("options contradict each other: %s", problem)
     check_listeners(config)
     check_cluster_options(config)
+    check_membership(config)
     check_exposure(config)
 
 

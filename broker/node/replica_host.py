@@ -19,7 +19,7 @@ from collections.abc import Awaitable, Callable, Sequence, Set
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
-from ..config.broker import TopicConfig
+from ..config.topic import TopicConfig
 from ..coordinator.coordinators import Coordinators
 from ..log.checkpoints import CorruptCheckpoint
 from ..log.files import CorruptLog, StorageError, StorageFailed

@@ -11,5 +11,4 @@ driver           runs the state machine with timers, disk and network
 metadata_log     the log on disk
 quorum_state     the vote on disk, and how much of the log was acknowledged
 peers, link      connections to the other nodes
-cluster_secret   mutual authentication of the nodes
 """

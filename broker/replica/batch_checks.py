@@ -14,7 +14,8 @@ from ...protocol.compression import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from ..config.broker import MAX_INT32, TopicConfig
+from ..config.broker import MAX_INT32
+from ..config.topic import TopicConfig
 from ..log.index import NO_TIMESTAMP
 from ..log.scan import MAX_OPENED_BYTES, open_batch
 from .partition import AppendResult

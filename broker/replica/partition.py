@@ -29,7 +29,7 @@ from ...protocol.batch import (
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ...protocol.primitives import NO_EPOCH, ZERO_UUID
-from ..config.broker import TopicConfig
+from ..config.topic import TopicConfig
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.log import FlushMode, Log, LogOptions
 from ..log.recovery import Checksums, Confirmed, first_unconfirmed

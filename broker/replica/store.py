@@ -27,7 +27,7 @@ from types import MappingProxyType
 from ...protocol.batch import MAX_SEQUENCE
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import NO_EPOCH
-from ..config.broker import TopicConfig
+from ..config.topic import TopicConfig
 from ..log import checkpoints, last_run
 from ..log.checkpoints import (
     CorruptCheckpoint,

@@ -8,7 +8,7 @@ Route      the decoder, the handler and the encoder of the request's API and ver
 
 from collections.abc import Callable, Coroutine
 from dataclasses import field
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from ...protocol.codec import Decoder, Encoder
 from ...protocol.header import encode_response
@@ -17,10 +17,22 @@ from ...transport.outbox import Chunk
 from .api import Api
 from .permissions import FULL_ACCESS, Access
 
-if TYPE_CHECKING:
-    from ..security.authentication import Authentication
-
 ANONYMOUS = "User:ANONYMOUS"
+
+
+class Sasl(Protocol):
+    """What the two handlers of SASL use of `security/authentication.py::Authentication`."""
+
+    mechanisms: tuple[str, ...]
+    lifetime_ms: int
+
+    def start(self, mechanism: str, *, is_raw: bool) -> None:
+        """Begin an exchange; raises Refused."""
+        ...
+
+    async def answer(self, message: bytes) -> bytes:
+        """Return the answer to a message of the client; raises Refused."""
+        ...
 
 
 @dataclass(slots=True)
@@ -42,7 +54,7 @@ class Session:
     """Who the client is, such as "User:alice". Only authentication sets it."""
     is_node: bool = False
     """Whether the client has proved that it is a node of this cluster, which may do everything."""
-    authentication: "Authentication | None" = None
+    authentication: Sasl | None = None
     """The state of SASL; None if the listener has none."""
     access: Access = FULL_ACCESS
     """What the client may do. The gate sets it before the first request that needs a permission."""

@@ -1,16 +1,23 @@
-"""Security: who a client is, and what it may do.
+"""Who may connect, and as whom. `requests/` decides what a principal may then do.
 
+exposure          refuses a start that would let strangers in
+entrances         which ports authenticate their peers
 listeners         the security of a listener, from the node's options
+admission         what a client may do until it is authenticated, and how many may wait
+authentication    SASL on one connection
+users             the users that SASL accepts, and the check of a password
+first_user        stores the user that a node's options name, if there has never been one
 keystore          a listener's certificates, and their renewal
 x509              the subject and the dates of a certificate
 principal_rules   from the subject of a certificate to the name of a user
-authentication    SASL on one connection
-users             the users that SASL accepts, and the check of a password
+
+cluster_secret    the secret with which nodes recognize each other
+control_access    whether a peer of the control port is a node
+control_security  the same with TLS, SASL or ACLs
 node_connector    this node's connections to the secured listeners of other nodes
-authorizer        decides whether a principal may perform an operation
-acl_command       the `minikafka acl add` command that would allow a denied request
+problems          what is wrong with the security between nodes, for `doctor`
+
 certificates      creates an authority and the certificates of nodes
 directory         the files of `--secure`
 client_settings   the settings of a client, as the usual clients spell them
-problems           what is wrong with the security between nodes, for `doctor`
 """

@@ -8,22 +8,39 @@ oldest.
 import secrets
 from collections import Counter
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, Protocol
 
+from ...protocol.api import ApiKey
 from ...protocol.node_proof import ClusterSecret
 from ...protocol.sasl import PLAIN
 from ...protocol.scram import HASHES
 from ..config.broker import BrokerConfig
 from ..config.options import ConfigError
 from ..controller.controller import Controller
-from ..network.connection import Connection
+from ..requests.exchange import Session
 from .first_user import FirstUser
 from .listeners import ListenerSecurity, listener_security
 from .users import Users, read_first_user
 
+AUTHENTICATION_TIMEOUT_S: Final = 10.0
+"""Time for the handshake of TLS and for SASL together."""
+MAX_EARLY_REQUESTS: Final = 16
+EARLY_READ_BYTES: Final = 4 << 10
+EARLY_APIS: Final = (ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE)
+"""The only requests that pass before authentication."""
 MAX_UNAUTHENTICATED: Final = 1000
 READ_BYTES: Final = 64 << 10
 """The most encrypted bytes that one read from a socket takes."""
+
+
+class Stranger(Protocol):
+    """A connection that is not authenticated yet."""
+
+    session: Session
+
+    def fail(self, reason: str) -> None:
+        """Close the connection; the reason is for the log."""
+        ...
 
 
 class Admission:
@@ -50,7 +67,7 @@ class Admission:
         self._node_id = config.node_id
         self._first_user = read_first_user(config.sasl_first_user_file)
         self._limit = min(MAX_UNAUTHENTICATED, max_sockets // 2)
-        self._waiting: dict[str, dict[Connection, None]] = {}
+        self._waiting: dict[str, dict[Stranger, None]] = {}
         """The unauthenticated connections of each host, the oldest first."""
         self._waiting_count = 0
 
@@ -73,14 +90,14 @@ class Admission:
         usable = HASHES if PLAIN in listener.mechanisms else listener.mechanisms
         return bool(listener.plain_users) or any(map(self.users.has_any, usable))
 
-    def enter(self, connection: Connection) -> None:
+    def enter(self, connection: Stranger) -> None:
         """Count a new connection as unauthenticated."""
         if self._waiting_count >= self._limit:
             self.make_room()
         self._waiting.setdefault(connection.session.peer_host, {})[connection] = None
         self._waiting_count += 1
 
-    def leave(self, connection: Connection) -> None:
+    def leave(self, connection: Stranger) -> None:
         """Stop counting a connection, because it is authenticated or closed."""
         host = connection.session.peer_host
         if connection in self._waiting.get(host, ()):

@@ -5,7 +5,7 @@
                                    nothing ──────────────> User:ANONYMOUS, or closed after 10 s
 
 The port has one address for the clients of all listeners. So it has two entrances, with and without
-TLS, and each takes its security from the listeners of its kind (`addresses.control_entrance`).
+TLS, and each takes its security from the listeners of its kind (`entrances.py`).
 
 Until the node has loaded the metadata, it knows neither users nor ACLs. It then serves no clients,
 and only the secret or a super user makes a peer a node.
@@ -27,18 +27,17 @@ from ...protocol.control import (
 )
 from ...protocol.node_proof import ClusterSecret, channel_binding
 from ...protocol.primitives import ProtocolError
-from ..config.addresses import admits_anonymous, control_entrance, is_guarded
 from ..metadata.image import Image
-from ..network.secure_connection import AUTHENTICATION_TIMEOUT_S
 from ..requests.authorizer import Authorizer, configured_authorizer, super_users_of
 from ..requests.context import Context
 from ..requests.exchange import ANONYMOUS, Session
 from ..requests.limited_access import Denials, LimitedAccess
 from ..requests.permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, Access
 from ..runtime.refusal_log import RefusalLog
-from .admission import Admission
+from .admission import AUTHENTICATION_TIMEOUT_S, Admission
 from .authentication import Authentication, State
 from .control_access import PeerAccess, Streams, log, not_authorized
+from .entrances import admits_anonymous, control_entrance, is_guarded
 from .listeners import ListenerSecurity
 from .users import Users
 

@@ -1,7 +1,7 @@
 """The users that SASL accepts, and the check of a password.
 
     the image              SCRAM credentials, for SCRAM and for PLAIN
-    sasl.first.user.file   until the cluster has had a user, see `controller/first_user.py`
+    sasl.first.user.file   until the cluster has had a user, see `first_user.py`
     sasl.jaas.config       for PLAIN on one listener, see `listeners.py`
     the cluster secret     NODE_USER, and nothing else gives that name a credential
 

@@ -10,9 +10,10 @@ from typing import Any, Final, NamedTuple
 
 import click
 
-from ...broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes, TopicConfig
+from ...broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes
 from ...broker.config.group import GroupConfig
 from ...broker.config.options import OptionRule, option_rules, option_text, unknown_option
+from ...broker.config.topic import TopicConfig
 from ..command import output_option
 from ..node.node_options import ENVIRONMENT_PREFIX
 from ..terminal.table import show

@@ -36,6 +36,7 @@ from ...broker.node.node import Node
 from ...broker.raft.peers import ForeignDirectory
 from ...broker.security.client_settings import MECHANISM, client_settings, keywords
 from ...broker.security.directory import SecurityDirectory
+from ...broker.security.exposure import check_membership
 from ...broker.security.listeners import MECHANISMS
 from ...broker.security.users import read_name_and_password
 from ..failure import Failure
@@ -58,6 +59,7 @@ class SecuredNode:
         self.config = config = _with_options(config, files)
         addresses.check_listeners(config)
         addresses.check_cluster_options(config)
+        check_membership(config)
         if not files.is_complete and (config.join or len(config.voter_addresses) > 1):
             raise ConfigError(
                 f"all nodes of a cluster need the same authority, but {files.authority} is "

@@ -3,8 +3,9 @@
 from contextlib import suppress
 from random import Random
 
-from minikafka.broker.config.broker import BrokerConfig, TopicConfig, parse_address
+from minikafka.broker.config.broker import BrokerConfig, parse_address
 from minikafka.broker.config.options import ConfigError, option_rules, option_texts
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.controller.topics import NewTopic, create_topic, refuse_topic_name
 from minikafka.broker.metadata.image import BrokerImage, Image
 

@@ -807,7 +807,7 @@ MUTATIONS = (
     _mutation(
         "authentication: any request passes before authentication",
         "broker/network/secure_connection.py",
-        "if api_key not in _EARLY_APIS:",
+        "if api_key not in EARLY_APIS:",
         "if False:",
         f"{SASL}::test_no_other_api_passes_before_authentication",
     ),
@@ -925,7 +925,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: an authorizer alone does not guard the control port",
-        "broker/config/addresses.py",
+        "broker/security/entrances.py",
         "return bool(config.authorizer_class_name) or any(",
         "return any(",
         f"{CONTROL_SECURITY}::test_without_a_secret_a_guarded_node_takes_no_stranger_for_a_node",
@@ -953,7 +953,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: the control port serves plaintext beside TLS",
-        "broker/config/addresses.py",
+        "broker/security/entrances.py",
         " if config.controller_accept_plaintext else []",
         "",
         f"{CONTROL_SECURITY}::test_a_node_proves_the_secret_inside_tls",
@@ -981,7 +981,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: the control port serves anonymous clients that no listener serves",
-        "broker/config/addresses.py",
+        "broker/security/entrances.py",
         "return is_open and not",
         "return not",
         f"{CONTROL_SECURITY}::test_a_plaintext_control_port_is_not_open_if_no_listener_is",
@@ -1079,7 +1079,7 @@ MUTATIONS = (
     ),
     _mutation(
         "nodes: a secret that is optional passes for a guard",
-        "broker/config/addresses.py",
+        "broker/security/exposure.py",
         "    if config.cluster_secret_optional:\n        raise",
         "    if False:\n        raise",
         "tests/broker/security/test_node_connector.py"

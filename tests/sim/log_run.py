@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log import checkpoints, last_run, unflushed
 from minikafka.broker.log.files import CorruptLog, StorageError, StorageFailed
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints

@@ -5,9 +5,10 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from ....protocol.errors import ErrorCode
-from ...config.broker import BrokerConfig, TopicConfig
+from ...config.broker import BrokerConfig
 from ...config.group import GroupConfig
 from ...config.options import warn_of_no_effect
+from ...config.topic import TopicConfig
 from ...controller.alterations import Alteration, alter_configs
 from ...controller.command import CommandResult
 from ...controller.features import with_needed_format

@@ -28,6 +28,7 @@ from ...config import broker as config
 from ...config.broker import BrokerConfig
 from ...config.group import GroupConfig
 from ...config.options import OptionRule, Secret, option_rules, option_text, option_texts
+from ...config.topic import TopicConfig
 from ...metadata.image import TopicImage
 from ...metadata.live_config import ConfigLayers, LiveConfig
 
@@ -79,7 +80,7 @@ def topic_entries(live: LiveConfig, topic: TopicImage) -> list[ConfigEntry]:
     own, layers = live.texts_of_topic(topic), live.layers
     in_force = option_texts(live.of_topic(topic))
     entries: list[ConfigEntry] = []
-    for name, rule in option_rules(config.TopicConfig).items():
+    for name, rule in option_rules(TopicConfig).items():
         synonyms = _synonyms(name, {ConfigSource.DYNAMIC_TOPIC_CONFIG: own})
         if rule.inherits:
             synonyms += _synonyms(rule.inherits, _by_source(layers))

@@ -11,6 +11,12 @@ from minikafka.broker.config.addresses import (
 )
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
+from minikafka.broker.security.exposure import check_membership
+
+
+def check_cluster(config: BrokerConfig) -> None:
+    check_cluster_options(config)
+    check_membership(config)
 
 
 @pytest.mark.parametrize(
@@ -92,7 +98,7 @@ def test_in_a_cluster_the_listen_address_is_advertised_by_default():
     ],
 )
 def test_valid_cluster_options_are_accepted(config):
-    check_cluster_options(config)
+    check_cluster(config)
 
 
 @pytest.mark.parametrize(
@@ -128,4 +134,4 @@ def test_valid_cluster_options_are_accepted(config):
 )
 def test_invalid_cluster_options_have_a_message(config, sentence):
     with pytest.raises(ConfigError, match=sentence):
-        check_cluster_options(config)
+        check_cluster(config)

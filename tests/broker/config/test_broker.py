@@ -2,8 +2,9 @@
 
 import pytest
 
-from minikafka.broker.config.broker import BrokerConfig, TopicConfig, parse_address
+from minikafka.broker.config.broker import BrokerConfig, parse_address
 from minikafka.broker.config.options import ConfigError, option_rules
+from minikafka.broker.config.topic import TopicConfig
 
 
 def test_a_topic_inherits_options_that_it_does_not_set():

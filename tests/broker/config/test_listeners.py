@@ -18,6 +18,7 @@ from minikafka.broker.config.options import ConfigError
 from minikafka.broker.metadata.image import Image
 from minikafka.broker.metadata.records import BrokerRegistered
 from minikafka.broker.network.server import Server
+from minikafka.broker.security.exposure import check_membership
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.control import NODE_REQUESTS, ListenerAddress, RegisterBroker
 from minikafka.protocol.control_frame import SIZE, decode, encode
@@ -196,5 +197,5 @@ def test_kafkas_controller_listener_may_be_open_without_a_secret() -> None:
         "voters": "1@kafka-1:9093",
     }
     with pytest.raises(ConfigError, match="any machine"):
-        check_cluster_options(BrokerConfig.parse(options))
-    check_cluster_options(BrokerConfig.parse(options | {"insecure.listen": "true"}))
+        check_membership(BrokerConfig.parse(options))
+    check_membership(BrokerConfig.parse(options | {"insecure.listen": "true"}))

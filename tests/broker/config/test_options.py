@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.broker.config.broker import BrokerConfig, TopicConfig
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import (
     ConfigError,
     canonical_texts,
@@ -11,6 +11,7 @@ from minikafka.broker.config.options import (
     read_options,
     read_valid_options,
 )
+from minikafka.broker.config.topic import TopicConfig
 
 
 def test_a_name_is_the_field_with_dots():

@@ -5,14 +5,9 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.config.broker import (
-    BrokerConfig,
-    BrokerFacts,
-    CoarseTimes,
-    TopicConfig,
-    format_address,
-)
+from minikafka.broker.config.broker import BrokerConfig, BrokerFacts, CoarseTimes, format_address
 from minikafka.broker.config.options import option_rules, option_texts
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.protocol.api.describe_configs import (
     ConfigResourceType,
     ConfigSource,

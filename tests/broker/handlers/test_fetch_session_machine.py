@@ -18,7 +18,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from minikafka.broker.config.broker import BrokerConfig, TopicConfig
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.handlers import fetch
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.log import Log, LogOptions

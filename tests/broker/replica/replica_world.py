@@ -17,7 +17,8 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
-from minikafka.broker.config.broker import BrokerConfig, TopicConfig
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.controller.alterations import Alteration, OptionChange, alter_configs
 from minikafka.broker.controller.brokers import change_broker_state, register_broker
 from minikafka.broker.controller.command import CommandResult

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.compactor import Compactor

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log.files import CorruptLog, DiskFull, StorageError
 from minikafka.broker.replica import deleting, following
 from minikafka.protocol.errors import ErrorCode

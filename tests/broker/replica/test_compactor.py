@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log.compaction import KEY_ENTRY_BYTES
 from minikafka.broker.log.files import DiskFull, File, Files
 from minikafka.broker.replica import following

@@ -11,7 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.config.broker import BrokerConfig, TopicConfig, format_address
+from minikafka.broker.config.broker import BrokerConfig, format_address
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.handlers.shared.follower_fetch import FollowerFetch
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints

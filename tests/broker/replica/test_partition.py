@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log.files import Files, StorageError, StorageFailed
 from minikafka.broker.log.log import OffsetOutOfRange
 from minikafka.broker.replica import appending

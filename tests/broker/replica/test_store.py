@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log import checkpoints
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.deletion import MAX_NAME_BYTES

@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log.cleaner import Round
 from minikafka.broker.log.compaction import NewestOffsets, Survival
 from minikafka.broker.log.files import Files

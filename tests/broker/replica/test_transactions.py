@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.files import File
 from minikafka.broker.metadata.image import PartitionImage

@@ -5,7 +5,7 @@ import os
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from minikafka.broker.config.broker import TopicConfig
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log.files import DiskFull, File, Files, StorageError, StorageFailed
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.scan import Gaps

@@ -10,11 +10,12 @@ import pytest
 import trustme
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer
-from minikafka.broker.config.addresses import check_cluster_options, check_exposure
+from minikafka.broker.config.addresses import check_cluster_options
 from minikafka.broker.config.broker import NODE_USER, BrokerConfig
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.node.node import Node
 from minikafka.broker.security import keystore
+from minikafka.broker.security.exposure import check_exposure, check_membership
 from minikafka.cli.client_config import ClientConfig
 from minikafka.cli.command import Bootstrap
 from minikafka.cli.inspect.doctor import Finding, Status, broker_findings
@@ -210,6 +211,7 @@ async def test_a_secured_cluster_needs_no_insecure_listen(tmp_path):
     options = {"listen": "10.0.0.2:9092", "join": "10.0.0.1:19092"} | secret_file(tmp_path)
     config = BrokerConfig.parse(options | {"security.inter.broker.protocol": "SASL_SSL"})
     check_cluster_options(config)
+    check_membership(config)
     check_exposure(config)
     with pytest.raises(ConfigError):
         check_exposure(replace(config, controller_listener_names="CONTROLLER"))

@@ -7,9 +7,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
-from minikafka.broker.config.addresses import check_exposure, check_listeners, secure_listeners
+from minikafka.broker.config.addresses import check_listeners, secure_listeners
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
+from minikafka.broker.security.exposure import check_exposure
 from minikafka.broker.security.listeners import listener_security
 from minikafka.cli.node.node_options import build_config
 from minikafka.protocol.api.describe_configs import (

@@ -2,9 +2,10 @@
 
 import json
 
-from minikafka.broker.config.broker import BrokerConfig, CoarseTimes, TopicConfig
+from minikafka.broker.config.broker import BrokerConfig, CoarseTimes
 from minikafka.broker.config.group import GroupConfig
 from minikafka.broker.config.options import option_rules
+from minikafka.broker.config.topic import TopicConfig
 from minikafka.cli.inspect.config import DIFFERENCES
 
 from ..conftest import Command

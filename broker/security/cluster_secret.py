@@ -1,0 +1,30 @@
+"""Reads the secret with which the nodes of a cluster recognize each other.
+
+`control_access.py` asks the peers of the control port for it, and `protocol/node_proof.py` has the
+handshake.
+"""
+
+import logging
+import stat
+from pathlib import Path
+
+from ...protocol.node_proof import ClusterSecret
+from ..config.options import ConfigError
+
+_OTHERS = stat.S_IRWXG | stat.S_IRWXO
+log = logging.getLogger("minikafka.node")
+
+
+def read_secret(path: str, *, is_optional: bool = False) -> ClusterSecret:
+    """Return the secret in a file, without surrounding white space; raises ConfigError."""
+    file = Path(path)
+    try:
+        content, mode = file.read_bytes(), file.stat().st_mode
+        secret = ClusterSecret(content, is_optional=is_optional)
+    except OSError as error:
+        raise ConfigError(f"--cluster-secret-file {path}: {error.strerror}") from error
+    except ValueError as error:
+        raise ConfigError(f"--cluster-secret-file {path}: {error}") from None
+    if mode & _OTHERS:
+        log.warning("other users can access %s, the cluster secret: run chmod 600 on it", path)
+    return secret
