@@ -104,6 +104,7 @@ class Gate:
     def _deny(self, exchange: Exchange, request: Any) -> bool:
         """Answer for what is denied, and pass on the rest; return False if nothing is denied."""
         route, access = exchange.route, exchange.session.access
+        is_plain_produce = route.api_key == _PRODUCE and request.transactional_id is None
         refused: list[Refused] = []
         remaining: dict[str, list[Any]] = {}
         for permission, field in _checks(route.api_key, route.version, route.api.requires):
@@ -115,12 +116,12 @@ class Gate:
             if isinstance(named, list):
                 remaining[field] = []
                 for element in named:
-                    if refusal := self._refuse(access, permission, element, request):
+                    if refusal := self._refuse(access, permission, element, is_plain_produce):
                         refused.append(Refused(element, refusal))
                     else:
                         remaining[field].append(element)
             elif named is not None and (
-                refusal := self._refuse(access, permission, named, request)
+                refusal := self._refuse(access, permission, named, is_plain_produce)
             ):
                 response = error_response(route.api_key, route.version, request, refusal)
                 _answer(exchange, request, response, refusal)
@@ -130,7 +131,7 @@ class Gate:
         return bool(refused)
 
     def _refuse(
-        self, access: Access, permission: Permission, element: Any, request: Any
+        self, access: Access, permission: Permission, element: Any, is_plain_produce: bool
     ) -> Refusal | None:
         """Return why the client may not use the resource that a name or an element stands for."""
         resource_type = permission.resource_type
@@ -142,8 +143,7 @@ class Gate:
         if name is None:
             # A handler that waits could find the topic later. That of a produce request without a
             # transaction does not wait, and must see each batch to keep a producer's order.
-            is_left = hasattr(request, "acks") and request.transactional_id is None
-            return None if is_left else Refusal(ErrorCode.UNKNOWN_TOPIC_ID, None)
+            return None if is_plain_produce else Refusal(ErrorCode.UNKNOWN_TOPIC_ID, None)
         error = access.refuse(permission.operation, resource_type, name)
         return Refusal(error, _message(permission.operation, resource_type)) if error else None
 
@@ -169,7 +169,7 @@ class Gate:
         exchange.route = replace(route, encode=encode)
         if has_rest:
             self._dispatcher.dispatch(exchange, rest, route.handle, self._context)
-        if not has_rest or _expects_no_response(rest):
+        if not has_rest or _expects_no_response(route, rest):
             _answer(exchange, rest, _empty_response(route), refused[0].refusal)
 
 
@@ -207,12 +207,12 @@ def _empty_response(route: Route) -> Any:
     return cast(type[Any], response_class(route.api_key))()
 
 
-def _expects_no_response(request: Any) -> bool:
-    return getattr(request, "acks", None) == 0
+def _expects_no_response(route: Route, request: Any) -> bool:
+    return route.api_key == _PRODUCE and request.acks == 0
 
 
 def _answer(exchange: Exchange, request: Any, response: Any, refusal: Refusal) -> None:
-    if _expects_no_response(request):
+    if _expects_no_response(exchange.route, request):
         exchange.close(f"a produce request with acks=0 failed: {refusal.error_code.name}")
     else:
         exchange.answer(response or _empty_response(exchange.route))
