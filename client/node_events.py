@@ -27,13 +27,13 @@ CHAPTERS: Final[Mapping[str, int]] = {
     "broker/handlers/share_": 13,
     "broker/handlers/": 6,
     "broker/share/": 13,
-    "broker/group/share_": 13,
+    "broker/group/share/": 13,
     "broker/group/": 7,
     "broker/coordinator/": 7,
     "broker/replica/": 8,
     "broker/raft/": 9,
     "broker/controller/": 10,
-    "broker/cluster_member": 10,
+    "broker/node/cluster_member": 10,
     "broker/transaction/": 12,
 }
 """The chapter of the tutorials about the subject of a source file, by the start of its path."""

@@ -6,7 +6,7 @@ from minikafka.broker.node.node import Node
 
 
 def _part(name: str) -> property:
-    return property(attrgetter(f"_node.{name}"))
+    return property(attrgetter(f"_node.parts.{name}"))
 
 
 class Parts:
@@ -15,24 +15,28 @@ class Parts:
     def __init__(self, node: Node) -> None:
         self._node = node
 
-    checkpointer = _part("_checkpointer")
-    clock = _part("_clock")
-    connector = _part("_connector")
-    control = _part("_control")
-    control_connector = _part("_control_connector")
-    control_context = _part("_control_context")
-    control_security = _part("_control_security")
-    controller = _part("_controller")
-    coordinators = _part("_coordinators")
-    files = _part("_files")
-    has_parts = _part("_has_parts")
-    housekeeping = _part("_housekeeping")
-    live = _part("_live")
-    member = _part("_member")
-    replica_host = _part("_replica_host")
-    replicas = _part("_replicas")
-    server = _part("_server")
-    store = _part("_store")
+    checkpointer = _part("checkpointer")
+    clock = _part("clock")
+    connector = _part("connector")
+    control = _part("control")
+    control_connector = _part("control_connector")
+    control_context = _part("control_context")
+    control_security = _part("control_security")
+    controller = _part("controller")
+    coordinators = _part("coordinators")
+    files = _part("files")
+    housekeeping = _part("housekeeping")
+    live = _part("live")
+    member = _part("member")
+    replica_host = _part("replica_host")
+    replicas = _part("replicas")
+    server = _part("server")
+    store = _part("store")
+
+    @property
+    def has_parts(self) -> bool:
+        """Whether the start has got far enough to create all parts."""
+        return hasattr(self._node, "parts") and self._node.parts.is_complete
 
 
 def parts_of(node: Node) -> Parts:

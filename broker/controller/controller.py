@@ -101,6 +101,8 @@ class Controller:
         self.replica_limits = ReplicaLimits()
         self.prepare: Callable[[Sequence[MetadataRecord]], Awaitable[None]] = _no_preparation
         """Awaited with a few committed records, before the listeners are called for them."""
+        self.amend: Callable[[CommandResult], CommandResult] | None = None
+        """Changes the result of each command, for the test kit."""
         self.listeners: list[Listener] = []
         """Called for each committed metadata record, in order, after the image has applied it."""
         self.on_activated: list[Callable[[], None]] = []
@@ -470,7 +472,10 @@ class Controller:
         await self._wait_for(lambda: self.is_active or not quorum.is_leader)
         if not self.is_active:
             return self._refuse()
-        result = self.replica_limits.check(self.image, command(self.image))
+        result = command(self.image)
+        if self.amend is not None:
+            result = self.amend(result)
+        result = self.replica_limits.check(self.image, result)
         if not result.records:
             return result
         if is_too_large(result.records):

@@ -1,6 +1,8 @@
 """One node: its parts, its data directory, and its place in a cluster.
 
-node             creates all parts, and starts and stops them
+node             starts, stops and restarts a node
+parts            creates its parts, and starts and stops them in order
+hooks            what the test kit changes in them
 node_process     runs a node as a process: signals and exit status
 ports            binds the node's addresses
 data_dir         its lock, identity and markers

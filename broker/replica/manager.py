@@ -97,6 +97,8 @@ class ReplicaManager:
         """Called when a partition has a new `isr_proposal` for the controller."""
         self.on_damage: Callable[[Partition], None] = _ignore_partition
         """Called once for each replica that turns out to be damaged."""
+        self.before_append: Callable[[memoryview], None] | None = None
+        """May change each batch in place, for the test kit."""
         self.faults = Faults()
         self.lacks_metadata: Callable[[], bool] = lambda: False
         """Whether this node cannot store new metadata, which may name other leaders."""
@@ -151,6 +153,8 @@ class ReplicaManager:
         """Check and stage a batch, which `settle` writes; `now_ms` is wall clock time."""
         if self._lease_timer is not None:  # Saves a node without a cluster the look at the clock.
             self.check_lease()
+        if self.before_append is not None:
+            self.before_append(batch)
         result = appending.append(partition, batch, now_ms, acks)
         self._staged[partition] = None
         if result.error_code:

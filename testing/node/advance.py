@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from ...broker.group.consumer.group import ConsumerMember
 from ..json_server import BadInput
-from .clock import stamp_records, wait_for_writes, wait_until
+from .clock import wait_for_writes, wait_until
 from .members import members_of
 from .node import TestedNode
 
@@ -46,7 +46,6 @@ async def advance(node: TestedNode, body: dict[str, Any]) -> dict[str, float]:
             if share.window is not None:
                 share.window.extend_locks(end_ms, None if share.key.group_id in kept else start_ms)
 
-    stamp_records(context.replicas, node.clock)
     first_ms = min(FIRST_ROUND_MS, advance_ms)
     await context.housekeeping.stop()
     try:

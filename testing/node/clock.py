@@ -32,8 +32,6 @@ from ..clock_file import read_ahead_s, write_ahead_s
 from ..json_server import BadInput
 
 if TYPE_CHECKING:
-    from ...broker.replica.manager import ReplicaManager
-    from ...broker.replica.partition import AppendResult, Partition
     from ...broker.requests.context import Context as NodeContext
 
 MAX_DELIVERY_MS: Final = 120_000
@@ -67,6 +65,16 @@ class AdjustableClock(WallClock):
         if ahead_s or self.ahead_s:
             write_ahead_s(self._data_dir, ahead_s)
         self.ahead_s = ahead_s
+
+    def stamp(self, batch: memoryview) -> None:
+        """Give this clock's time to the records of a batch that a client has stamped just now."""
+        if self.ahead_s and len(batch) >= HEADER_BYTES:
+            header = read_header(batch)
+            age_ms = self.real_ms() - header.max_timestamp
+            if -MAX_SKEW_MS <= age_ms <= MAX_DELIVERY_MS and crc_matches(batch, header):
+                ahead_ms = round(self.ahead_s * 1000)
+                base, newest = header.base_timestamp + ahead_ms, header.max_timestamp + ahead_ms
+                write_header(batch, header._replace(base_timestamp=base, max_timestamp=newest))
 
 
 class GroupTimers(asyncio.AbstractEventLoop):
@@ -190,22 +198,3 @@ async def wait_until(condition: Callable[[], bool]) -> None:
                 "start or resume the brokers that are down"
             )
         await asyncio.sleep(0.0002)
-
-
-def stamp_records(replicas: "ReplicaManager", clock: AdjustableClock) -> None:
-    """Give the broker's time to records that a client's clock stamps from now on."""
-    append = type(replicas).append
-
-    def append_stamped(
-        partition: "Partition", batch: memoryview, now_ms: int, acks: int = -1
-    ) -> "AppendResult":
-        if clock.ahead_s and len(batch) >= HEADER_BYTES:
-            header = read_header(batch)
-            age_ms = clock.real_ms() - header.max_timestamp
-            if -MAX_SKEW_MS <= age_ms <= MAX_DELIVERY_MS and crc_matches(batch, header):
-                ahead_ms = round(clock.ahead_s * 1000)
-                base, newest = header.base_timestamp + ahead_ms, header.max_timestamp + ahead_ms
-                write_header(batch, header._replace(base_timestamp=base, max_timestamp=newest))
-        return append(replicas, partition, batch, now_ms, acks)
-
-    replicas.append = append_stamped

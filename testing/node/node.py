@@ -7,17 +7,15 @@ from typing import TYPE_CHECKING
 
 from ...broker.config.broker import BrokerConfig
 from ...broker.controller.command import CommandResult
-from ...broker.controller.controller import Command, Controller
 from ...broker.coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...broker.log.recovery import Confirmed
 from ...broker.log.topic_partition import TopicPartition
-from ...broker.metadata.image import Image
 from ...broker.metadata.records import PartitionCreated, TopicDeleted
 from ...broker.network.server import Server
+from ...broker.node.hooks import Hooks
 from ...broker.node.node import Node
 from ...broker.raft.records import MetadataRecord
-from ...broker.runtime.process import ExpirationClock, WallClock
-from .clock import AdjustableClock, GroupTimers, stamp_records
+from .clock import AdjustableClock, GroupTimers
 from .outgoing_connections import OutgoingConnections
 from .saved_logs import place_logs
 from .system_calls import ReplaceableCalls
@@ -34,9 +32,18 @@ class TestedNode(Node):
     def __init__(self, config: BrokerConfig) -> None:
         self.system_calls = ReplaceableCalls()
         self.clock = AdjustableClock(config.data_dir)
-        super().__init__(
-            config, files=files_for(config.data_dir, self.system_calls), clock=self.clock
+        hooks = Hooks(
+            compares_clocks=False,  # An advance reaches the nodes one by one.
+            group_loop=lambda: self.timers,
+            # Tests write records with old timestamps, which must not disappear soon after a start.
+            first_retention_check_ms=config.log_retention_check_interval_ms,
+            before_serving=self._before_serving,
+            prepare=self._prepare,
+            amend=self._with_epochs,
+            before_append=self.clock.stamp,
         )
+        files = files_for(config.data_dir, self.system_calls)
+        super().__init__(config, files=files, clock=self.clock, hooks=hooks)
         self.connections: OutgoingConnections | None = None
         """The connections to other nodes; None for a standalone node."""
         self.timers: GroupTimers
@@ -47,21 +54,22 @@ class TestedNode(Node):
         """Whether groups have the members that they had in a snapshot."""
         self.first_epoch = 0
         """The leader epoch of new partitions, see `snapshots`."""
+        self._is_reset = False
 
     @property
     def server(self) -> Server:
         """The port for clients; its `context` holds the other parts of the broker."""
-        return self._server
+        return self.parts.server
 
     @property
     def groups(self) -> "GroupCoordinator | None":
         """The group coordinator, once it was needed."""
-        return self._coordinators.find(OFFSETS_TOPIC)
+        return self.parts.coordinators.find(OFFSETS_TOPIC)
 
     @property
     def transactions(self) -> "TransactionCoordinator | None":
         """The transaction coordinator, once it was needed."""
-        return self._coordinators.find(TRANSACTIONS_TOPIC)
+        return self.parts.coordinators.find(TRANSACTIONS_TOPIC)
 
     async def start(self) -> None:
         """Start the broker."""
@@ -72,40 +80,25 @@ class TestedNode(Node):
 
     def save_checkpoints(self, rows: Mapping[TopicPartition, Confirmed]) -> None:
         """Save the offsets of logs that will be opened now, beside those of the open ones."""
-        self._checkpointer.save_now(rows)
+        self.parts.checkpointer.save_now(rows)
 
-    def _new_expiration_clock(self, system: WallClock) -> ExpirationClock:
-        """Do not compare the clock with others: an advance reaches the nodes one by one."""
-        return ExpirationClock(system)
-
-    async def _open_partitions(self) -> None:
-        await super()._open_partitions()
-        self._controller.prepare = self._prepare
-        self._controller.submit = self._submit
-        # Tests write records with old timestamps, which must not disappear soon after the start.
-        self._housekeeping.first_check_ms = self.config.log_retention_check_interval_ms
-        if self.clock.ahead_s:
-            stamp_records(self._replicas, self.clock)
+    def _before_serving(self) -> None:
+        """Give new parts what tests have changed in the previous ones."""
+        self.parts.coordinators.parts.is_reset = self._is_reset
 
     async def _prepare(self, records: Sequence[MetadataRecord]) -> None:
         """Prepare like any node; end the share sessions at a reset, and copy a snapshot's logs."""
         if any(isinstance(each, TopicDeleted) and each.reset for each in records):
-            self.first_epoch = self._controller.committed_offset
-            self._coordinators.parts.is_reset = True
-            if self._coordinators.shares is not None:
-                await self._coordinators.shares.clear()
-        await self._replica_host.prepare(records)
+            self.first_epoch = self.parts.controller.committed_offset
+            self._is_reset = self.parts.coordinators.parts.is_reset = True
+            if self.parts.coordinators.shares is not None:
+                await self.parts.coordinators.shares.clear()
+        await self.parts.replica_host.prepare(records)
         place_logs(records, self.server.context, self.data_dir, self.save_checkpoints)
 
-    async def _submit(self, command: Command) -> CommandResult:
-        """Execute a command of the controller; new partitions begin with `first_epoch`."""
-
-        def execute(image: Image) -> CommandResult:
-            result = command(image)
-            records = [self._with_epoch(record) for record in result.records]
-            return replace(result, records=records)
-
-        return await Controller.submit(self._controller, execute)
+    def _with_epochs(self, result: CommandResult) -> CommandResult:
+        """Let the partitions that a command creates begin with `first_epoch`."""
+        return replace(result, records=[self._with_epoch(each) for each in result.records])
 
     def _with_epoch(self, record: MetadataRecord) -> MetadataRecord:
         if isinstance(record, PartitionCreated) and record.snapshot is None:
@@ -113,7 +106,3 @@ class TestedNode(Node):
             fields["leader_epoch"] = self.first_epoch
             return PartitionCreated(**fields)
         return record
-
-    @property
-    def _group_loop(self) -> asyncio.AbstractEventLoop:
-        return self.timers

@@ -57,7 +57,7 @@ from ...broker.replica.fetcher import CLIENT_ID_END
 from ...protocol.errors import ErrorCode
 from ..json_server import BadInput, NotFound
 from . import users
-from .clock import stamp_records, wait_for_writes, wait_until
+from .clock import wait_for_writes, wait_until
 from .node import TestedNode
 from .saved_logs import DESCRIPTION, DIRECTORY, describe_offsets, save_log
 from .transactions import abort_open, list_open
@@ -149,7 +149,6 @@ async def restore(node: TestedNode, body: dict[str, Any], name: str) -> dict[str
     has_transactions = any(topic["name"] == TRANSACTIONS_TOPIC for topic in saved["topics"])
     async with held(node):
         await _submit(node, partial(_delete_all, node, keeps_transactions=not has_transactions))
-        stamp_records(node.server.context.replicas, node.clock)
         node.timers.set_ahead(saved["ahead_s"])
         epoch = node.server.context.controller.end_offset  # Larger than any leader epoch so far.
         records = list(_restored_records(saved, name, epoch))

@@ -162,16 +162,16 @@ MUTATIONS = (
     ),
     Mutation(
         "clean marker deleted late",
-        "broker/node/node.py",
+        "broker/node/parts.py",
         (
             (
                 "previous_epoch = self._dir.take_clean_marker()",
                 "previous_epoch = None",
             ),
             (
-                "        if self.stopping.done():\n            raise NodeError(",
+                "        if self._node.stopping.done():\n            raise NodeError(",
                 "        self._dir.take_clean_marker()\n"
-                "        if self.stopping.done():\n            raise NodeError(",
+                "        if self._node.stopping.done():\n            raise NodeError(",
             ),
         ),
         (LOADING,),

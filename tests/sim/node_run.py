@@ -10,7 +10,8 @@ from random import Random
 
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.log.files import StorageError
-from minikafka.broker.node.node import Node, NodeError
+from minikafka.broker.node.node import Node
+from minikafka.broker.node.parts import NodeError
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode

@@ -8,7 +8,8 @@ from minikafka.broker.config.broker import BrokerConfig, format_address
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.metrics.endpoints import Endpoints
 from minikafka.broker.network.server import Server
-from minikafka.broker.node.node import Node, NodeError
+from minikafka.broker.node.node import Node
+from minikafka.broker.node.parts import NodeError
 from minikafka.testing.ports import ReservedPorts
 
 from ...agreement import Cluster

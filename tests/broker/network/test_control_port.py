@@ -18,7 +18,8 @@ from minikafka.broker.network.control_port import (
     ControlContext,
     PeerAccess,
 )
-from minikafka.broker.node.node import Node, NodeError
+from minikafka.broker.node.node import Node
+from minikafka.broker.node.parts import NodeError
 from minikafka.protocol.control import (
     DescribeSegments,
     Events,

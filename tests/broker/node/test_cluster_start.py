@@ -18,7 +18,8 @@ import pytest
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.log.last_run import LAST_RUN
 from minikafka.broker.node import cluster_member
-from minikafka.broker.node.node import Node, NodeError
+from minikafka.broker.node.node import Node
+from minikafka.broker.node.parts import NodeError
 from minikafka.protocol.api.create_topics import CreateTopicsRequest, CreateTopicsRequestTopic
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker

@@ -16,8 +16,9 @@ from minikafka.broker.log.checkpoints import (
 )
 from minikafka.broker.log.last_run import LAST_RUN
 from minikafka.broker.node.cluster_member import BrokerIdTaken
-from minikafka.broker.node.node import Node, NodeError
+from minikafka.broker.node.node import Node
 from minikafka.broker.node.node_process import run_until_stopped
+from minikafka.broker.node.parts import NodeError
 from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse

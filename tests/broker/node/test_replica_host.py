@@ -11,7 +11,7 @@ from minikafka.broker.controller.controller import Controller
 from minikafka.broker.log import checkpoints
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.last_run import LAST_RUN, LastRun, load
-from minikafka.broker.node.node import NodeError
+from minikafka.broker.node.parts import NodeError
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.replica.fetcher import ReplicaFetcher
 from minikafka.broker.replica.partition import Partition
