@@ -2,6 +2,7 @@
 
 from operator import attrgetter
 
+from minikafka.broker.node.cluster_member import ClusterMember
 from minikafka.broker.node.node import Node
 
 
@@ -27,11 +28,15 @@ class Parts:
     files = _part("files")
     housekeeping = _part("housekeeping")
     live = _part("live")
-    member = _part("member")
     replica_host = _part("replica_host")
     replicas = _part("replicas")
     server = _part("server")
     store = _part("store")
+
+    @property
+    def member(self) -> ClusterMember | None:
+        """None until the node has begun to join its cluster."""
+        return self._node.parts.member if hasattr(self._node, "parts") else None
 
     @property
     def has_parts(self) -> bool:
