@@ -27,6 +27,8 @@ from .mutations import MUTATIONS, STATES, Mutation
 ROOT = Path(__file__).parent.parent.parent
 COPIED = (
     "__init__.py",
+    "serializers.py",
+    "sync.py",
     "pyproject.toml",
     "protocol",
     "transport",
