@@ -390,9 +390,9 @@ members that are only slow. Most clients use 45 s.
 
 ## The full broker
 
-`broker/group/classic/group.py::Group` has the same task as your `Group`. It uses no clock and no sockets:
-each method receives the time, and returns the responses to send. So tests can run through every
-order of events in milliseconds. It does more than yours:
+`broker/group/classic/group.py::ClassicGroup` has the same task as your `Group`. It uses no clock
+and no sockets: each method receives the time, and returns the responses to send. So tests can run
+through every order of events in milliseconds. It does more than yours:
 
 - It waits for a moment before the first generation, so that members that start together need only
   one rebalance.

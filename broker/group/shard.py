@@ -18,7 +18,7 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..runtime.process import WallClock
 from . import records
-from .classic.group import Group
+from .classic.group import ClassicGroup
 from .kind import AnyGroup
 from .offsets import Change, Offsets
 
@@ -85,7 +85,7 @@ class GroupShard(CompactedShard):
         replicas: ReplicaManager,
         clock: WallClock,
         loop: asyncio.AbstractEventLoop,
-        new_group: Callable[[str], Group],
+        new_group: Callable[[str], ClassicGroup],
         restore_modern: Callable[[GroupState, records.ModernKey, bytes], None],
     ) -> None:
         super().__init__(partition, replicas, clock, loop)

@@ -10,7 +10,7 @@ from ...protocol.api.describe_groups import (
     DescribeGroupsResponseMember,
 )
 from ...protocol.errors import ErrorCode
-from ..group.classic.group import Group, State
+from ..group.classic.group import ClassicGroup, State
 from ..group.kind import MemberDescription
 from ..requests.context import Context
 from ..requests.exchange import Exchange
@@ -36,7 +36,7 @@ def _describe(group_id: str, version: int, context: Context) -> DescribeGroupsRe
     found = context.groups.find(group_id)
     if isinstance(found, ErrorCode):
         return _absent(group_id, "", found)
-    if found is None or not isinstance(found.group, Group):
+    if found is None or not isinstance(found.group, ClassicGroup):
         error = ErrorCode.NONE
         if version >= FIRST_VERSION_WITH_NOT_FOUND:
             error = ErrorCode.GROUP_ID_NOT_FOUND

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 
 from ...broker.coordinator.registry import OFFSETS_TOPIC
-from ...broker.group.classic.group import Group, Joined
+from ...broker.group.classic.group import ClassicGroup, Joined
 from ...broker.group.consumer.group import ConsumerGroup
 from ...broker.group.coordinator import GroupCoordinator
 from ...broker.group.kind import AnyGroup, Identity
@@ -81,7 +81,7 @@ def rebalance(coordinator: GroupCoordinator, group: AnyGroup) -> bool:
     A new epoch alone would be invisible to the members of a consumer group (KIP-848), so they give
     up their partitions. The next heartbeat stores the epoch.
     """
-    if isinstance(group, Group):
+    if isinstance(group, ClassicGroup):
         return _join_and_leave(coordinator, group)
     if group.is_empty:
         return False
@@ -92,7 +92,7 @@ def rebalance(coordinator: GroupCoordinator, group: AnyGroup) -> bool:
     return True
 
 
-def _join_and_leave(coordinator: GroupCoordinator, group: Group) -> bool:
+def _join_and_leave(coordinator: GroupCoordinator, group: ClassicGroup) -> bool:
     """Let a member like the others join and leave at once; return False if there are no others."""
     answers: list[Joined] = []
     join = group.join_like_others(answers.append, CLIENT_ID)

@@ -33,7 +33,7 @@ from http.client import HTTPException
 from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
-from ...broker.group.classic.group import Group
+from ...broker.group.classic.group import ClassicGroup
 from ...broker.group.consumer.group import ConsumerGroup
 from ...broker.group.kind import AnyGroup, Identity, MemberDescription
 from ...broker.group.offsets import NO_EPOCH, Change, CommittedOffset, TopicPartition
@@ -167,10 +167,14 @@ class RedeliverFault(Fault):
         found = context.groups.find(group_id) if self._covers(group_id) else None
         return found if isinstance(found, GroupState) else None
 
-    def _find_crash(self, group_id: str, context: Context) -> tuple[Group, Crash] | None:
+    def _find_crash(self, group_id: str, context: Context) -> tuple[ClassicGroup, Crash] | None:
         """Return a classic group whose redelivery has begun."""
         state = self._find(group_id, context)
-        if state is None or not isinstance(state.group, Group) or state.group not in self._crashes:
+        if (
+            state is None
+            or not isinstance(state.group, ClassicGroup)
+            or state.group not in self._crashes
+        ):
             return None
         return state.group, self._crashes[state.group]
 
@@ -197,7 +201,7 @@ class RedeliverFault(Fault):
             self._reach(message.group_id, Stage.NO_SUBSCRIPTION)
             return False
         state = self._find(message.group_id, request.context)
-        if state is None or not isinstance(group := state.group, Group | ConsumerGroup):
+        if state is None or not isinstance(group := state.group, ClassicGroup | ConsumerGroup):
             return False
         crash = self._crashes.get(group)
         if crash is None:
@@ -217,7 +221,7 @@ class RedeliverFault(Fault):
         return False
 
     async def _crash_at_progress(
-        self, request: Request, state: GroupState, group: Group | ConsumerGroup
+        self, request: Request, state: GroupState, group: ClassicGroup | ConsumerGroup
     ) -> None:
         """Drop this commit and start the rebalance, unless the commit covers no records."""
         message, groups = request.message, request.context.groups
@@ -360,9 +364,9 @@ def _drop(request: Request, state: GroupState, crash: Crash) -> None:
     request.exchange.answer(success or OffsetCommitResponse(topics=[]))
 
 
-def _has_assigned(group: Group | ConsumerGroup, message: OffsetCommitRequest) -> bool:
+def _has_assigned(group: ClassicGroup | ConsumerGroup, message: OffsetCommitRequest) -> bool:
     """Return whether a commit is from a member that has received its partitions."""
-    if isinstance(group, Group):
+    if isinstance(group, ClassicGroup):
         return group.has_assigned(_identity(message))
     return not group.check_commit(_identity(message), (), 0)
 

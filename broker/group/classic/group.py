@@ -15,7 +15,8 @@
     Stable                a new or changed member, a leave, a missed timeout    PreparingRebalance
     any                   another node becomes the coordinator                  Dead
 
-`Group` takes requests and the monotonic time, and returns effects: responses, and records to write.
+`ClassicGroup` takes requests and the monotonic time, and returns effects: responses, and records to
+write.
 Each `Join` and `Sync` leads to exactly one response, at once or later. Its `handle` identifies the
 request: the group keeps the handle of a waiting request with the member, never looks into it, and
 returns it with the response. State that must survive this process is saved before members learn of
@@ -204,7 +205,7 @@ class Member:
         self.joining = join.handle
 
 
-class Group:
+class ClassicGroup:
     """The state machine of the group `group_id`. `new_id(prefix)` returns a unique member id."""
 
     def __init__(self, group_id: str, limits: GroupLimits, new_id: Callable[[str], str]) -> None:

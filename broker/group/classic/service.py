@@ -17,8 +17,8 @@ from ..kind import Identity, loggable
 from ..shard import FindShard, GroupShard, GroupState
 from ..timers import GroupTimers
 from .group import (
+    ClassicGroup,
     Effect,
-    Group,
     GroupLimits,
     Join,
     Joined,
@@ -42,11 +42,11 @@ class _Found(NamedTuple):
 
     shard: GroupShard
     state: GroupState
-    group: Group
+    group: ClassicGroup
 
 
 def _as_classic(shard: GroupShard, state: GroupState | None) -> _Found | None:
-    if state is None or not isinstance(state.group, Group):
+    if state is None or not isinstance(state.group, ClassicGroup):
         return None
     return _Found(shard, state, state.group)
 
@@ -63,9 +63,9 @@ class ClassicGroups:
         self._timers = GroupTimers(parts.group_loop, WAKE_UP_S)
         self._shard_of = shard_of
 
-    def new_group(self, group_id: str) -> Group:
+    def new_group(self, group_id: str) -> ClassicGroup:
         """Return a group without members."""
-        return Group(group_id, self._limits, self.new_id)
+        return ClassicGroup(group_id, self._limits, self.new_id)
 
     def join(self, group_id: str, join: Join) -> None:
         """Add a member to a group; `join.handle` is called with the resulting `Joined`."""
@@ -129,11 +129,11 @@ class ClassicGroups:
         if (found := _as_classic(shard, state)) is not None:
             self._perform(found, found.group.resign())
 
-    def retire(self, shard: GroupShard, state: GroupState, group: Group) -> None:
+    def retire(self, shard: GroupShard, state: GroupState, group: ClassicGroup) -> None:
         """Ask the waiting members of a group that has become a consumer group to join again."""
         self._perform(_Found(shard, state, group), group.resign(ErrorCode.REBALANCE_IN_PROGRESS))
 
-    def take_over(self, shard: GroupShard, state: GroupState, group: Group) -> None:
+    def take_over(self, shard: GroupShard, state: GroupState, group: ClassicGroup) -> None:
         """Serve a group that was a consumer group."""
         self._perform(_Found(shard, state, group), group.elect_leader(self._timers.now_ms()))
 
@@ -163,7 +163,10 @@ class ClassicGroups:
         if line := found.group.take_log_line():
             self._rebalances["classic"] += 1
             log.info(
-                "group %s: %s", loggable(found.group.group_id), line, extra={DECIDED_BY: Group.tick}
+                "group %s: %s",
+                loggable(found.group.group_id),
+                line,
+                extra={DECIDED_BY: ClassicGroup.tick},
             )
         self._schedule_tick(found)
 

@@ -31,7 +31,7 @@ from ....protocol.consumer_protocol import (
 )
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import ProtocolError
-from ..classic.group import Group, Join, Joined, Member, Sync, Synced
+from ..classic.group import ClassicGroup, Join, Joined, Member, Sync, Synced
 from ..kind import Identity
 from ..modern.group import FIRST_EPOCH, JOIN_EPOCH, Refusal
 from ..modern.records import PartitionId
@@ -72,7 +72,7 @@ class MixedGroup(ConsumerGroup):
         """The member ids that clients have got, and have not joined with yet."""
         return deque(maxlen=MAX_OFFERED_IDS)
 
-    def upgrade(self, classic: Group, now_ms: int) -> Refusal | None:
+    def upgrade(self, classic: ClassicGroup, now_ms: int) -> Refusal | None:
         """Take over the members of a classic group with their partitions, if that is possible.
 
         Members that still wait for their first response own nothing, and join again.

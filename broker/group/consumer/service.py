@@ -13,7 +13,7 @@ from ....protocol.errors import ErrorCode
 from ...coordinator.node_parts import NodeParts
 from ...coordinator.shard import Done
 from .. import records
-from ..classic.group import Group, Join, Joined, Sync, Synced
+from ..classic.group import ClassicGroup, Join, Joined, Sync, Synced
 from ..classic.service import ClassicGroups
 from ..kind import Identity, loggable
 from ..modern.group import Refusal, Settings
@@ -110,7 +110,7 @@ class ConsumerGroups(ModernGroups[MixedGroup]):
 
     def _convert(self, state: GroupState) -> MixedGroup | Refusal:
         classic = state.group
-        if not isinstance(classic, Group):
+        if not isinstance(classic, ClassicGroup):
             return self._not_found(state)
         if not classic.is_empty and self._policy not in ("bidirectional", "upgrade"):
             message = f"the group is classic, and group.consumer.migration.policy={self._policy}"
@@ -122,7 +122,7 @@ class ConsumerGroups(ModernGroups[MixedGroup]):
         classic = state.group
         keys = super()._replace(shard, state, group)
         group.needs_first_record = True
-        if isinstance(classic, Group) and not classic.is_empty:
+        if isinstance(classic, ClassicGroup) and not classic.is_empty:
             log.info("group %s: changes to the consumer protocol", loggable(group.group_id))
             self._classic.retire(shard, state, classic)
         return keys

@@ -20,7 +20,7 @@ names (A), which are also the handles of their requests. A client remembers its 
 """
 
 from minikafka.broker.group.classic.group import (
-    Group,
+    ClassicGroup,
     GroupLimits,
     Join,
     Joined,
@@ -39,7 +39,7 @@ class Player:
 
     def __init__(self):
         self.count = 0
-        self.group = Group("g", LIMITS, self.new_id)
+        self.group = ClassicGroup("g", LIMITS, self.new_id)
         self.ids = {}
         self.static = {}
         self.generations = {}
@@ -160,7 +160,7 @@ class Player:
         return [self.group.delete().name]
 
     def limits(self, now_ms, flags, options):
-        self.group = Group("g", GroupLimits(*map(int, flags)), self.new_id)
+        self.group = ClassicGroup("g", GroupLimits(*map(int, flags)), self.new_id)
         return []
 
     def save_later(self, now_ms, flags, options):

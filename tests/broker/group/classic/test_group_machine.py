@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from minikafka.broker.group.classic.group import (
-    Group,
+    ClassicGroup,
     GroupLimits,
     Join,
     Joined,
@@ -57,7 +57,7 @@ class GroupMachine(RuleBasedStateMachine):
         self.group = self.new_group()
 
     def new_group(self):
-        return Group("g", LIMITS, self.new_id)
+        return ClassicGroup("g", LIMITS, self.new_id)
 
     def new_id(self, prefix):
         self.ids += 1

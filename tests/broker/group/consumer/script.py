@@ -21,7 +21,7 @@ A command begins with the time in ms. A client remembers its epoch and its last 
 
 from dataclasses import replace
 
-from minikafka.broker.group.classic.group import Group, GroupLimits, Join, Sync
+from minikafka.broker.group.classic.group import ClassicGroup, GroupLimits, Join, Sync
 from minikafka.broker.group.consumer.group import ConsumerHeartbeat
 from minikafka.broker.group.consumer.mixed import MixedGroup
 from minikafka.broker.group.kind import Identity
@@ -217,7 +217,7 @@ class Player(World):
             member.subscription, member.assignment = subscription(["t"], parse(owned)), assignment
             saved.members.append(member)
             self.epochs[name] = saved.generation
-        classic = Group("g", GroupLimits(10, 0), str)
+        classic = ClassicGroup("g", GroupLimits(10, 0), str)
         classic.replay(saved, now_ms)
         assert self.group.upgrade(classic, now_ms) is None
         return []
