@@ -3,23 +3,22 @@
     key v1      offset commit: group, topic, partition       (v0 is read as well)
       value v3  offset, leader epoch, metadata, time of the commit
     key v2      group metadata: group
-      value v3  protocol, generation, leader, members with subscriptions and assignments
+      value     see `classic/records.py`
 
 Each key and value starts with its version. A null value is a tombstone: the offset or the group was
 deleted. The topic is compacted by key, so only the newest record of each key counts.
 
 This module writes the versions that Kafka 2.1 to 4.0 write, and reads older and newer ones.
-The keys of consumer groups and share groups are here too; see `modern_records.py`. `decode_key`
+The keys of consumer groups and share groups are here too; see `modern/records.py`. `decode_key`
 returns None for other kinds of keys; the log keeps their records unchanged.
 """
 
-from dataclasses import replace
 from struct import Struct
 from typing import NamedTuple
 
-from ...protocol.codec import array, decode, encode, field, message, struct
+from ...protocol.codec import decode, encode, field, message
 from ...protocol.consumer_protocol import decode_versioned, encode_versioned
-from ...protocol.primitives import BYTES, INT32, INT64, STRING, ProtocolError
+from ...protocol.primitives import INT32, INT64, STRING, ProtocolError
 from .offsets import CommittedOffset
 
 _VERSION = Struct(">h")
@@ -57,35 +56,6 @@ class GroupMetadataKey:
     """The format of the key of a record with a group's metadata."""
 
     group: str = field(STRING)
-
-
-@struct
-class MemberMetadata:
-    """The format of one member in the metadata of a group."""
-
-    member_id: str = field(STRING)
-    group_instance_id: str | None = field(STRING, "3+", nullable="3+", default=None, ignorable=True)
-    client_id: str = field(STRING)
-    client_host: str = field(STRING)
-    rebalance_timeout: int = field(INT32, "1+", default=-1, ignorable=True)
-    session_timeout: int = field(INT32)
-    subscription: bytes = field(BYTES)
-    assignment: bytes = field(BYTES)
-
-
-@message(key=_NO_KEY, versions="0-4", flexible="4+")
-class GroupMetadataValue:
-    """The format of a group's metadata; `current_state_timestamp` in ms since 1970.
-
-    That is the start of the generation.
-    """
-
-    protocol_type: str = field(STRING)
-    generation: int = field(INT32)
-    protocol: str | None = field(STRING, nullable="0+")
-    leader: str | None = field(STRING, nullable="0+")
-    current_state_timestamp: int = field(INT64, "2+", default=-1, ignorable=True)
-    members: list[MemberMetadata] = field(array(MemberMetadata))
 
 
 class ModernKey(NamedTuple):
@@ -156,13 +126,3 @@ def decode_offset(data: bytes) -> CommittedOffset:
     """Decode the committed offset in the value of a record; raises ProtocolError."""
     value = decode_versioned(OffsetCommitValue, data)
     return CommittedOffset(value.offset, value.leader_epoch, value.metadata, value.commit_timestamp)
-
-
-def encode_group(group: GroupMetadataValue, timestamp_ms: int) -> bytes:
-    """Encode a group's metadata as the value of a record; `timestamp_ms` is wall time."""
-    return encode_versioned(replace(group, current_state_timestamp=timestamp_ms), _VALUE_VERSION)
-
-
-def decode_group(data: bytes) -> GroupMetadataValue:
-    """Decode the metadata of a group in the value of a record; raises ProtocolError."""
-    return decode_versioned(GroupMetadataValue, data)

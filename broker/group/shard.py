@@ -19,6 +19,7 @@ from ..replica.partition import Partition
 from ..runtime.process import WallClock
 from . import records
 from .classic.group import ClassicGroup
+from .classic.records import decode_group
 from .kind import AnyGroup
 from .offsets import Change, Offsets
 
@@ -164,7 +165,7 @@ class GroupShard(CompactedShard):
                 pass
 
     def _replay_group(self, group_id: str, value: bytes) -> None:
-        saved = records.decode_group(value)
+        saved = decode_group(value)
         state = self.state_of(group_id)
         state.group = group = self._new_group(group_id)
         group.replay(saved, int(self._loop.time() * 1000))

@@ -58,7 +58,8 @@ from ..kind import (
     loggable,
 )
 from ..offsets import Change
-from ..records import GroupMetadataValue, MemberMetadata, group_key
+from ..records import group_key
+from .records import GroupMetadataValue, MemberMetadata
 
 NEW_MEMBER_TIMEOUT_MS = 300_000
 """How long a member may wait for its first response before the group removes it."""

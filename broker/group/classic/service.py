@@ -12,8 +12,8 @@ from typing import NamedTuple
 from ....protocol.errors import ErrorCode
 from ...coordinator.node_parts import NodeParts
 from ...runtime.events import DECIDED_BY
-from .. import records
 from ..kind import Identity, loggable
+from ..records import group_key
 from ..shard import FindShard, GroupShard, GroupState
 from ..timers import GroupTimers
 from .group import (
@@ -28,6 +28,7 @@ from .group import (
     member_name,
     partitions_of,
 )
+from .records import encode_group
 
 MEMBER_ID_BYTES = 16
 MAX_PREFIX_CHARACTERS = 1000
@@ -190,8 +191,8 @@ class ClassicGroups:
                         member_name(member.member_id, member.group_instance_id),
                         loggable(text),
                     )
-        key = records.group_key(found.group.group_id)
-        found.shard.append([(key, records.encode_group(save.group, now_ms))], appended)
+        key = group_key(found.group.group_id)
+        found.shard.append([(key, encode_group(save.group, now_ms))], appended)
 
     def _schedule_tick(self, found: _Found) -> None:
         def tick(now_ms: int) -> None:

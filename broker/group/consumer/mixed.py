@@ -32,10 +32,11 @@ from ....protocol.consumer_protocol import (
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import ProtocolError
 from ..classic.group import ClassicGroup, Join, Joined, Member, Sync, Synced
+from ..classic.records import GroupMetadataValue, MemberMetadata, encode_group
 from ..kind import Identity
 from ..modern.group import FIRST_EPOCH, JOIN_EPOCH, Refusal
 from ..modern.records import PartitionId
-from ..records import GroupMetadataValue, MemberMetadata, encode_group, group_key
+from ..records import group_key
 from .group import MAX_SUBSCRIPTION_BYTES, ConsumerGroup, ConsumerHeartbeat, ConsumerMember
 from .records import ClassicMemberMetadata, ClassicProtocol
 

@@ -12,12 +12,13 @@ from typing import cast
 from ....protocol.errors import ErrorCode
 from ...coordinator.node_parts import NodeParts
 from ...coordinator.shard import Done
-from .. import records
 from ..classic.group import ClassicGroup, Join, Joined, Sync, Synced
+from ..classic.records import encode_group
 from ..classic.service import ClassicGroups
 from ..kind import Identity, loggable
 from ..modern.group import Refusal, Settings
 from ..modern.service import ModernGroups
+from ..records import group_key
 from ..shard import FindShard, GroupShard, GroupState
 from .mixed import MixedGroup, protocols_of
 
@@ -133,8 +134,8 @@ class ConsumerGroups(ModernGroups[MixedGroup]):
         for member_id, member in classic.roster.members.items():
             member.protocols = tuple(protocols_of(group.members[member_id]).items())
         tombstones = [(key, None) for key in state.replace_group(classic)]
-        value = records.encode_group(saved, self._parts.clock.now_ms())
-        shard.save(state, [*tombstones, (records.group_key(group.group_id), value)])
+        value = encode_group(saved, self._parts.clock.now_ms())
+        shard.save(state, [*tombstones, (group_key(group.group_id), value)])
         if group.members:
             log.info("group %s: changes to the classic protocol", loggable(group.group_id))
             self._classic.take_over(shard, state, classic)

@@ -7,16 +7,18 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from minikafka.broker.group.classic.group import restore_member
+from minikafka.broker.group.classic.records import (
+    GroupMetadataValue,
+    MemberMetadata,
+    decode_group,
+    encode_group,
+)
 from minikafka.broker.group.offsets import CommittedOffset
 from minikafka.broker.group.records import (
     GroupMetadataKey,
-    GroupMetadataValue,
-    MemberMetadata,
     OffsetCommitKey,
-    decode_group,
     decode_key,
     decode_offset,
-    encode_group,
     encode_offset,
     group_key,
     offset_key,

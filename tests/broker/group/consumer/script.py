@@ -22,16 +22,13 @@ A command begins with the time in ms. A client remembers its epoch and its last 
 from dataclasses import replace
 
 from minikafka.broker.group.classic.group import ClassicGroup, GroupLimits, Join, Sync
+from minikafka.broker.group.classic.records import GroupMetadataValue, MemberMetadata
 from minikafka.broker.group.consumer.group import ConsumerHeartbeat
 from minikafka.broker.group.consumer.mixed import MixedGroup
 from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.modern.group import Refusal, Settings
 from minikafka.broker.group.offsets import Change
-from minikafka.broker.group.records import (
-    GroupMetadataValue,
-    MemberMetadata,
-    decode_key,
-)
+from minikafka.broker.group.records import decode_key
 from minikafka.broker.metadata.image import Image, TopicImage
 from minikafka.protocol.assignors import partitions_by_topic, partitions_of
 from minikafka.protocol.consumer_protocol import (
