@@ -1,8 +1,8 @@
 """The coordinator of the consumer groups that this node is responsible for.
 
 `GroupCoordinator` has the groups, in one shard for each partition of `__consumer_offsets` that this
-node leads. Requests go to one of its parts: `classic` for the members of classic groups, `modern`
-for those of consumer groups and share groups, `offsets` for the committed offsets of all groups.
+node leads. Requests go to one of its parts: `classic`, `consumer` or `share` for the members of
+that kind of group, `offsets` for the committed offsets of all groups.
 
 When this node stops leading a partition of `__consumer_offsets`, the waiting requests of its groups
 are answered with NOT_COORDINATOR, which makes clients look for the new coordinator. Unfinished
@@ -10,8 +10,7 @@ operations count only if their records are in the log, which the next coordinato
 """
 
 from collections.abc import Iterator
-from functools import partial
-from importlib import import_module
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from ...protocol.errors import ErrorCode
@@ -27,12 +26,7 @@ from .shard import GroupShard, GroupState
 if TYPE_CHECKING:
     from .consumer.service import ConsumerGroups
     from .modern.service import ModernGroups
-
-MODERN_KINDS: dict[str, str] = {
-    "share": ".share.service:ShareGroups",
-    "consumer": ".consumer.service:ConsumerGroups",
-}
-"""The module and the subclass of `ModernGroups` for each type of group."""
+    from .share.service import ShareGroups
 
 
 class GroupCoordinator(Coordinator[GroupShard]):
@@ -47,22 +41,23 @@ class GroupCoordinator(Coordinator[GroupShard]):
         self._retention_ms = parts.config.offsets_retention_minutes * 60_000
         self._parts = parts
         self._modern: dict[str, ModernGroups[Any]] = {}
+        """The parts that were needed so far, by the type of their groups."""
 
-    def modern(self, group_type: str) -> Any:
-        """Return the `ModernGroups` of a type; the first use imports them.
-
-        The caller knows the class, which cannot be named here without importing it.
-        """
-        if group_type not in self._modern:
-            module, name = MODERN_KINDS[group_type].split(":")
-            create = getattr(import_module(module, __package__), name)
-            self._modern[group_type] = create(self._parts, self._shard_of)
-        return self._modern[group_type]
-
-    @property
+    @cached_property
     def consumer(self) -> "ConsumerGroups":
         """Serves the members of consumer groups."""
-        return self.modern("consumer")
+        from .consumer.service import ConsumerGroups  # Imported on use, for a fast start.
+
+        groups = self._modern["consumer"] = ConsumerGroups(self._parts, self._shard_of)
+        return groups
+
+    @cached_property
+    def share(self) -> "ShareGroups":
+        """Serves the members of share groups."""
+        from .share.service import ShareGroups  # Imported on use, for a fast start.
+
+        groups = self._modern["share"] = ShareGroups(self._parts, self._shard_of)
+        return groups
 
     def classic_of(self, group_id: str) -> "ClassicGroups | ConsumerGroups":
         """Return the part that serves a request of the classic protocol for this group."""
@@ -98,7 +93,7 @@ class GroupCoordinator(Coordinator[GroupShard]):
         delete_records = partial(self.offsets.delete_group, group_id)
         state = self.find(group_id)
         if isinstance(state, GroupState) and state.group.summarize().group_type == "share":
-            return await self.modern("share").delete_group(group_id, delete_records)
+            return await self.share.delete_group(group_id, delete_records)
         return await outcome(delete_records)
 
     def is_idle(self) -> bool:
@@ -127,8 +122,8 @@ class GroupCoordinator(Coordinator[GroupShard]):
         return shard
 
     def _restore_modern(self, state: GroupState, key: ModernKey, value: bytes) -> None:
-        if (group_type := GROUP_TYPES[key.record_type]) in MODERN_KINDS:
-            self.modern(group_type).restore(state, key, value)
+        groups = self.share if GROUP_TYPES[key.record_type] == "share" else self.consumer
+        groups.restore(state, key, value)
 
     def _loaded(self, shard: GroupShard) -> None:
         self.classic.loaded(shard)

@@ -20,7 +20,7 @@ def remove_members(coordinator: GroupCoordinator, group: AnyGroup) -> None:
     if group.summarize().group_type == "share":
         for member in members_of(group):
             leave = Heartbeat(member_id=member.member_id, epoch=LEAVE_EPOCH)
-            coordinator.modern("share").heartbeat(group_id, leave, _ignore)
+            coordinator.share.heartbeat(group_id, leave, _ignore)
     else:
         members = [Identity(each.member_id, each.instance_id) for each in group.describe().members]
         coordinator.classic_of(group_id).leave(group_id, members)

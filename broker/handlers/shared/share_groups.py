@@ -19,7 +19,7 @@ def share_groups_for(
         return Refusal(ErrorCode.UNSUPPORTED_VERSION, message)
     if not group_id:
         return Refusal(if_empty, "the group id is empty")
-    return context.groups.modern("share")
+    return context.groups.share
 
 
 def topic_id_of(name: str, image: Image) -> bytes:
