@@ -12,6 +12,7 @@ coordinator/  the registry of coordinators; loads and stores their state
 controller/   decides on topics, brokers, leaders and options
 replica/      partitions: appending, replication, retention, and waiting requests
 security/     authentication, and the authorizer that decides with ACLs
+peers/        how a broker asks another one: which, at which address, over which connection
 metadata/     the state of the cluster, and the records that change it
 raft/         replicates the metadata log between the controllers
 log/          the files of a partition: segments, indexes, recovery, compaction

@@ -40,8 +40,6 @@ from .options import ConfigError, shown
 if TYPE_CHECKING:
     from ipaddress import IPv4Address, IPv6Address
 
-    from ..metadata.image import BrokerImage
-
 CONTROL_PORT_DISTANCE = 10_000
 LAST_PORT = 65_535
 PLAINTEXT: Final = "PLAINTEXT"
@@ -270,22 +268,6 @@ def peer_listener(config: BrokerConfig) -> str:
     Without security the name is empty, and the other broker's choice counts.
     """
     return inter_broker_listener(config) if secure_listeners(config) else ""
-
-
-def peer_address(
-    broker_id: int,
-    brokers: "Mapping[int, BrokerImage]",
-    routes: Mapping[int, Address],
-    listener: str = "",
-) -> Address | None:
-    """Return the address at which this node reaches another broker; None if it is unknown.
-
-    `routes` has addresses that replace those of some brokers. `listener` is a `peer_listener`.
-    """
-    if broker_id in routes:
-        return routes[broker_id]
-    broker = brokers.get(broker_id)
-    return broker.address_for(listener) if broker is not None and broker.host else None
 
 
 def advertised_control_host(config: BrokerConfig) -> str:

@@ -1,11 +1,10 @@
 """What all coordinators have in common, and the registry that connects them to the node.
 
 registry       the coordinators by their internal topic: one row for each
-coordinators   creates them at their first use, and tells them which partitions this node leads
 node_parts     the parts of the node that a coordinator may use
 coordinator    finds the shard of a key, such as a group id; starts and ends shards with leadership
 shard          one partition of an internal topic: loads the state from it, and writes changes to it
 table          the state that a compacted log describes, with open and ended transactions
-brokers        requests to other brokers
-outcome        lets a coroutine wait for a callback
+
+`requests/coordinators.py` creates them at their first use.
 """

@@ -16,9 +16,10 @@ from typing import Generic, TypeVar
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ..log.files import CorruptLog, StorageError
+from ..peers.leaders import partition_of
 from ..replica.partition import Partition
 from .node_parts import NodeParts
-from .shard import Shard, partition_of
+from .shard import Shard
 
 ShardT = TypeVar("ShardT", bound=Shard)
 

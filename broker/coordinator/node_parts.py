@@ -11,15 +11,16 @@ from typing import TYPE_CHECKING, Any
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
 from ...transport.connector import Connector
-from ..config.addresses import peer_address, peer_listener
+from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig
+from ..peers.addresses import peer_address
 from ..replica.manager import ReplicaManager
 from ..runtime.process import ExpirationClock, WallClock
 
 if TYPE_CHECKING:
     from ..config.group import GroupConfig
     from ..metadata.image import Image
-    from .brokers import Brokers
+    from ..peers.brokers import Brokers
 
 
 @dataclass(slots=True, kw_only=True)
@@ -57,7 +58,7 @@ class NodeParts:
     def brokers(self) -> "Brokers":
         """Sends requests to other brokers; the first use creates it."""
         if self._brokers is None:
-            from .brokers import Brokers  # Imported on use, for a fast start.
+            from ..peers.brokers import Brokers  # Imported on use, for a fast start.
 
             brokers, routes = self.image.brokers, self.config.routes
             listener = peer_listener(self.config)

@@ -21,7 +21,6 @@ import asyncio
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from functools import lru_cache
 from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
@@ -276,20 +275,6 @@ class HighWatermarkWait:
         """Raise the error in the task that waits for the high watermark."""
         if not self._over.done():
             self._over.set_exception(error)
-
-
-@lru_cache(maxsize=256)
-def partition_of(key: str, partition_count: int) -> int:
-    """Return the partition that stores the state of a group or transactional id.
-
-    This is Java's String.hashCode modulo the count. Each request of a group or transaction needs
-    the result, so it is cached.
-    """
-    units = key.encode("utf-16-be", "surrogatepass")
-    value = 0
-    for high, low in zip(units[::2], units[1::2], strict=True):
-        value = (value * 31 + (high << 8) + low) & 0xFFFFFFFF
-    return (value & 0x7FFFFFFF) % partition_count
 
 
 def _as_seen_by_clients(error: ErrorCode) -> ErrorCode:

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 from ...protocol.errors import ErrorCode
 from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..replica.partition import Partition
+from ..runtime.outcome import outcome
 from .classic.service import ClassicGroups
 from .offset_manager import OffsetManager
 from .records import GROUP_TYPES, ModernKey

@@ -7,7 +7,7 @@ any other partition.
 from ...protocol.api.add_offsets_to_txn import AddOffsetsToTxnRequest, AddOffsetsToTxnResponse
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import OFFSETS_TOPIC
-from ..coordinator.shard import partition_of
+from ..peers.leaders import partition_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..transaction.transaction import ProducerEpoch

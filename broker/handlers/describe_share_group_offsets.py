@@ -27,7 +27,6 @@ from ...protocol.api.list_offsets import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..coordinator.outcome import outcome
 from ..group.lag import lag_of
 from ..group.modern.group import Refusal
 from ..group.modern.records import PartitionId, by_topic
@@ -35,6 +34,7 @@ from ..group.share.service import ShareGroups
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
+from ..runtime.outcome import outcome
 from ..share.state import NO_OFFSET
 from .shared.share_groups import share_groups_for, topic_id_of
 

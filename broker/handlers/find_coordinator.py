@@ -20,7 +20,7 @@ from ...protocol.api.find_coordinator import (
 from ...protocol.errors import ErrorCode
 from ..controller.topics import refuse_coordinator
 from ..coordinator.registry import find_topic_of
-from ..coordinator.shard import partition_of
+from ..peers.leaders import partition_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from .shared.topics import alive_endpoint, create_internal_topic

@@ -27,10 +27,10 @@ from ...protocol.batch import read_header
 from ...protocol.errors import KafkaError
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..config.addresses import peer_address
 from ..config.broker import Address
 from ..group.offsets import TopicPartition
 from ..metadata.image import Image
+from ..peers.addresses import peer_address
 from ..raft.messages import NO_NODE
 from .unread import Batch
 

@@ -53,7 +53,6 @@ from ..controller.cluster_log import RULES, ClusterLog
 from ..controller.controller import Controller, ControllerUnavailable
 from ..controller.features import SUPPORTED_FEATURES
 from ..controller.producer_ids import ProducerIds
-from ..coordinator.coordinators import Coordinators
 from ..coordinator.node_parts import NodeParts
 from ..installation import how_to_install
 from ..log import checkpoints
@@ -77,6 +76,7 @@ from ..replica.movements import WatchedPartitions
 from ..replica.problems import report_storage
 from ..replica.store import PartitionStore
 from ..requests.context import Context
+from ..requests.coordinators import Coordinators
 from ..requests.forwarding import answer_forwarded
 from ..runtime.events import DECIDED_BY, RecentEvents
 from ..runtime.process import ExpirationClock, WallClock

@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ..config.broker import TopicConfig
-from ..coordinator.coordinators import Coordinators
 from ..log.checkpoints import CorruptCheckpoint
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.offset_checkpoints import LogName, directory_name
@@ -39,6 +38,7 @@ from ..raft.records import MetadataRecord
 from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
 from ..replica.store import PartitionIdentity, PartitionStore
+from ..requests.coordinators import Coordinators
 
 if TYPE_CHECKING:
     from ..replica.fetcher import ReplicaFetcher

@@ -51,9 +51,10 @@ from ...protocol.api.fetch import (
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..config.addresses import peer_address, peer_listener
+from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
+from ..peers.addresses import peer_address
 from ..runtime.process import WallClock
 from . import aside, following
 from .fetch_sessions import INITIAL_EPOCH, MAX_INT32, NO_SESSION

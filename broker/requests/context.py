@@ -9,7 +9,6 @@ from ...protocol.lazy_dataclass import dataclass
 from ..config.broker import BrokerConfig
 from ..controller.controller import Controller
 from ..controller.producer_ids import ProducerIds
-from ..coordinator.coordinators import Coordinators
 from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
 from ..metadata.live_config import LiveConfig
 from ..replica.fetch_sessions import FetchSessions
@@ -18,6 +17,7 @@ from ..replica.manager import ReplicaManager
 from ..replica.store import PartitionStore
 from ..runtime.process import WallClock
 from ..runtime.refusal_log import RefusalLog
+from .coordinators import Coordinators
 from .exchange import Exchange
 
 if TYPE_CHECKING:

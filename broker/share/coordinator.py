@@ -18,9 +18,9 @@ from typing import TypeAlias
 from ...protocol.errors import ErrorCode
 from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..coordinator.shard import CompactedShard, Done
 from ..replica.partition import Partition
+from ..runtime.outcome import outcome
 from . import records
 from .records import Stored
 from .state import SharePartitionKey, ShareState, ShareSummary, StateBatch

@@ -24,13 +24,13 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.records import BatchBuilder, Record, RecordHeader
 from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..coordinator.shard import NO_DEADLINE_MS, AppendWait
 from ..log.files import CorruptLog, StorageError
 from ..log.log import Log
 from ..log.scan import open_batch
 from ..replica.appending import ALL_ACKS
 from ..replica.partition import Partition
+from ..runtime.outcome import outcome
 from ..runtime.refusal_log import RefusalLog
 from .state import SharePartitionKey
 from .window import Run, Status

@@ -27,11 +27,11 @@ from ...protocol.control import ShareWindow, WindowRun
 from ...protocol.errors import ErrorCode
 from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import FileSlice
 from ..replica.epochs import UNDEFINED
 from ..replica.partition import Partition
+from ..runtime.outcome import outcome
 from . import reading
 from .dead_letters import DeadLetters
 from .events import ShareEvents

@@ -18,10 +18,10 @@ from ...protocol.api import write_share_group_state as write_api
 from ...protocol.errors import ErrorCode
 from ...protocol.schema import schema_of
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..coordinator.registry import SHARE_STATE_TOPIC
-from ..coordinator.shard import partition_of
+from ..peers.leaders import partition_of
 from ..replica.partition import NO_LEADER
+from ..runtime.outcome import outcome
 from .coordinator import ShareCoordinator
 from .records import batches_as, batches_of
 from .state import NO_EPOCH, SharePartitionKey, ShareState, ShareSummary, StateBatch

@@ -29,7 +29,7 @@ from ...protocol.api.write_txn_markers import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
-from ..coordinator.brokers import Brokers
+from ..peers.brokers import Brokers
 from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition

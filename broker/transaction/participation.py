@@ -19,9 +19,9 @@ from ...protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnTransaction,
 )
 from ...protocol.errors import ErrorCode
-from ..coordinator.coordinators import Coordinators
 from ..coordinator.registry import TRANSACTIONS_TOPIC
-from ..coordinator.shard import partition_of
+from ..peers.leaders import partition_of
+from ..requests.coordinators import Coordinators
 from .markers import Results
 from .transaction import ProducerEpoch, TopicPartition, indexes_by_topic
 

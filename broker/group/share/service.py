@@ -18,8 +18,8 @@ from weakref import WeakKeyDictionary
 
 from ....protocol.errors import ErrorCode
 from ...coordinator.node_parts import NodeParts
-from ...coordinator.outcome import outcome
 from ...coordinator.shard import Done
+from ...runtime.outcome import outcome
 from ...share.persister import Persister
 from ...share.state import NO_OFFSET, SharePartitionKey, ShareSummary
 from ..kind import loggable

@@ -21,13 +21,13 @@ from ....protocol.api.share_fetch import CLOSE_EPOCH, OPEN_EPOCH, ShareFetchRequ
 from ....protocol.errors import ErrorCode
 from ...controller.features import finalized_version
 from ...controller.topics import NewTopic, create_topic
-from ...coordinator.outcome import outcome
 from ...coordinator.registry import SHARE_VERSION
 from ...replica.manager import Unserved
 from ...replica.partition import NO_LEADER, Partition
 from ...requests.context import Context
 from ...requests.exchange import Exchange
 from ...requests.permissions import READ, TOPIC
+from ...runtime.outcome import outcome
 from ...share.leader import ShareLeader
 from ...share.partition import NO_LOCKS
 from ...share.sessions import ShareSession

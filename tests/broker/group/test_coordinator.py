@@ -9,11 +9,11 @@ from unittest.mock import Mock
 import pytest
 import uvloop
 
-from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.group.classic.group import Join, Joined
 from minikafka.broker.group.coordinator import GroupCoordinator
 from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
+from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.runtime.process import WallClock
 from minikafka.protocol.api.delete_groups import DeleteGroupsRequest
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest

@@ -7,10 +7,11 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from minikafka.broker.coordinator.shard import WRITE_TIMEOUT_MS, partition_of
+from minikafka.broker.coordinator.shard import WRITE_TIMEOUT_MS
 from minikafka.broker.group.coordinator import GroupCoordinator
 from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
+from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.replica import following, leading
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.group.coordinator import GroupCoordinator
 from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
+from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import NO_TRANSACTION
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers

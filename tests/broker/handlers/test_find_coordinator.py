@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from minikafka.broker.coordinator.shard import partition_of
+from minikafka.broker.peers.leaders import partition_of
 from minikafka.protocol.api.find_coordinator import (
     SHARE_GROUP,
     TRANSACTION,

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.coordinator.shard import Done, partition_of
+from minikafka.broker.coordinator.shard import Done
+from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.transaction.coordinator import TransactionCoordinator
 from minikafka.broker.transaction.transaction import ProducerEpoch, State
 from minikafka.protocol.api.add_partitions_to_txn import (

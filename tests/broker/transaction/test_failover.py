@@ -5,8 +5,8 @@ from pathlib import Path
 
 from minikafka import AdminClient, Consumer, Producer, TopicPartition
 from minikafka.broker.config.broker import format_address
-from minikafka.broker.coordinator.shard import partition_of
 from minikafka.broker.node.node import Node
+from minikafka.broker.peers.leaders import partition_of
 from minikafka.client.administration.transactions import TransactionDescription
 
 from ... import agreement

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.config.broker import Address
-from minikafka.broker.coordinator.brokers import Brokers
+from minikafka.broker.peers.brokers import Brokers
 from minikafka.broker.transaction.markers import MarkerWriter
 from minikafka.broker.transaction.transaction import State, TopicPartition, TransactionMetadata
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic

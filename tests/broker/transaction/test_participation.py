@@ -7,8 +7,8 @@ from typing import Any, cast
 
 import pytest
 
-from minikafka.broker.coordinator.brokers import Brokers
 from minikafka.broker.metadata.image import PartitionImage, TopicImage
+from minikafka.broker.peers.brokers import Brokers
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.broker.transaction.markers import Results
 from minikafka.broker.transaction.participation import Participation

@@ -23,7 +23,7 @@ from ...protocol.schema import schema_of
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ..config.broker import Address
-from ..replica.partition import NO_LEADER
+from ..raft.messages import NO_NODE
 from ..runtime.refusal_log import RefusalLog
 
 CONNECT_TIMEOUT_MS = 5_000
@@ -132,7 +132,7 @@ class Brokers:
         return attempt.result()
 
     async def _open(self, broker_id: int) -> Connection:
-        if broker_id == NO_LEADER:
+        if broker_id == NO_NODE:
             raise BrokerNotAvailable("a partition that it needs has no leader at the moment")
         address = self._address_of(broker_id)
         if address is None:

@@ -8,13 +8,13 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from ...protocol.control import Windows
+from ..coordinator.node_parts import NodeParts
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..replica.partition import Partition
-from .node_parts import NodeParts
-from .registry import INTERNAL_TOPICS
 
 if TYPE_CHECKING:
+    from ..coordinator.coordinator import Coordinator
     from ..share.leader import ShareLeader
-    from .coordinator import Coordinator
 
 _BROKER_PACKAGE = __name__.rsplit(".", 2)[0]
 

@@ -5,7 +5,7 @@ import gc
 
 import pytest
 
-from minikafka.broker.coordinator.brokers import Brokers
+from minikafka.broker.peers.brokers import Brokers
 from minikafka.protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnRequest,
     AddPartitionsToTxnResponse,
