@@ -13,7 +13,6 @@ from ...protocol.lazy_dataclass import dataclass
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig
-from ..peers.addresses import peer_address
 from ..replica.manager import ReplicaManager
 from ..runtime.process import ExpirationClock, WallClock
 
@@ -58,7 +57,8 @@ class NodeParts:
     def brokers(self) -> "Brokers":
         """Sends requests to other brokers; the first use creates it."""
         if self._brokers is None:
-            from ..peers.brokers import Brokers  # Imported on use, for a fast start.
+            from ..peers.addresses import peer_address  # Imported on use, for a fast start.
+            from ..peers.brokers import Brokers
 
             brokers, routes = self.image.brokers, self.config.routes
             listener = peer_listener(self.config)

@@ -8,7 +8,6 @@ Only the lag is -1 while the leader is unavailable, or does not know its high wa
 
 import asyncio
 from collections.abc import Sequence
-from functools import partial
 
 from ...protocol.api.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
@@ -34,7 +33,6 @@ from ..group.share.service import ShareGroups
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
-from ..runtime.outcome import outcome
 from ..share.state import NO_OFFSET
 from .shared.share_groups import share_groups_for, topic_id_of
 
@@ -132,17 +130,14 @@ async def _high_watermark(partition: PartitionId, context: Context) -> int | Non
     topic, index = context.controller.image.topic_by_id(partition[0]), partition[1]
     if topic is None:
         return None
-    leader = topic.partitions[index].leader
-    if leader == context.config.node_id:
+    if topic.partitions[index].leader == context.config.node_id:
         replica = context.replicas.find(topic.name, index)
         return replica.high_watermark if replica and replica.is_high_watermark_known else None
     asked = ListOffsetsRequestPartition(partition_index=index, timestamp=LATEST_TIMESTAMP)
     request = ListOffsetsRequest(
         topics=[ListOffsetsRequestTopic(name=topic.name, partitions=[asked])]
     )
-    send = partial(context.coordinators.parts.brokers.send, leader, request, ListOffsetsResponse)
-    response: ListOffsetsResponse | None = await outcome(
-        lambda done: send(done, lambda: topic.partitions[index].leader == leader)
-    )
+    brokers = context.coordinators.parts.brokers
+    response = await brokers.ask_leader(topic, index, request, ListOffsetsResponse)
     found = None if response is None else response.topics[0].partitions[0]
     return None if found is None or found.error_code else found.offset

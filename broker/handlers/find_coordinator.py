@@ -20,7 +20,7 @@ from ...protocol.api.find_coordinator import (
 from ...protocol.errors import ErrorCode
 from ..controller.topics import refuse_coordinator
 from ..coordinator.registry import find_topic_of
-from ..peers.leaders import partition_of
+from ..peers.leaders import coordinator_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from .shared.topics import alive_endpoint, create_internal_topic
@@ -77,11 +77,8 @@ def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coor
     if refused is not None:
         error, message = refused
         return Coordinator(key=key, error_code=error, error_message=message)
-    topic = context.controller.image.topics.get(name or "")
-    endpoint = None
-    if topic is not None:
-        partition = topic.partitions[partition_of(key, len(topic.partitions))]
-        endpoint = alive_endpoint(partition.leader, exchange, context)
+    broker_id = coordinator_of(context.controller.image, name or "", key)
+    endpoint = alive_endpoint(broker_id, exchange, context)
     if endpoint is None:
         error = ErrorCode.COORDINATOR_NOT_AVAILABLE
         return Coordinator(key=key, error_code=error, error_message=error.message)

@@ -58,7 +58,7 @@ class Endpoints:
         """Close the port."""
         await self._http.stop()
         if self._metrics is not None:
-            self._metrics.close()
+            await self._metrics.close()
 
     async def page(self, path: str) -> Response:
         """Return the page at a path."""

@@ -75,9 +75,9 @@ class NodeMetrics:
         await self._add_groups(page)
         return await page.encode()
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Close the connections to other brokers."""
-        self._leaders.close()
+        await self._leaders.close()
 
     async def _add_groups(self, page: Page) -> None:
         context = self._server.context

@@ -8,6 +8,7 @@ import asyncio
 import logging
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from functools import cached_property
 from typing import Final, TypeVar
 
 from ...protocol.api.fetch import (
@@ -24,13 +25,13 @@ from ...protocol.api.list_offsets import (
     ListOffsetsResponse,
 )
 from ...protocol.batch import read_header
-from ...protocol.errors import KafkaError
-from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ..config.broker import Address
 from ..group.offsets import TopicPartition
 from ..metadata.image import Image
 from ..peers.addresses import peer_address
+from ..peers.brokers import Brokers, Purpose
+from ..peers.leaders import leader_of
 from ..raft.messages import NO_NODE
 from .unread import Batch
 
@@ -62,7 +63,6 @@ class OtherLeaders:
         self._connector = connector
         self._image = image
         self._routes, self._listener = routes, listener
-        self._connections: dict[int, Connection] = {}
         self._silent: set[int] = set()
         """Brokers that have not responded, and get no more requests until `end_offsets` is called.
         Otherwise, each request would wait for the timeout."""
@@ -70,9 +70,9 @@ class OtherLeaders:
     async def end_offsets(self, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
         """Return the high watermarks of partitions."""
         self._silent.clear()
-        by_leader: defaultdict[int, list[TopicPartition]] = defaultdict(list)
+        by_leader: defaultdict[int | None, list[TopicPartition]] = defaultdict(list)
         for partition in partitions:
-            by_leader[self._leader_of(partition)].append(partition)
+            by_leader[leader_of(self._image, *partition)].append(partition)
         answers = await asyncio.gather(
             *(
                 self._send(leader_id, _offsets_request(led), ListOffsetsResponse)
@@ -115,41 +115,40 @@ class OtherLeaders:
             isolation_level=isolation_level,
             topics=[FetchRequestTopic(topic=topic, partitions=[asked])],
         )
-        leader_id = self._leader_of(partition)
+        leader_id = leader_of(self._image, *partition)
         answer = await self._send(leader_id, request, FetchResponse, LAST_FETCH_WITH_NAMES)
         return None if answer is None or not answer.responses else answer.responses[0].partitions[0]
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Close all connections."""
-        for connection in self._connections.values():
-            connection.close()
+        await self._brokers.stop()
 
-    def _leader_of(self, partition: TopicPartition) -> int:
-        topic = self._image.topics.get(partition[0])
-        image = None if topic is None else topic.partitions.get(partition[1])
-        return NO_NODE if image is None else image.leader
+    @cached_property
+    def _brokers(self) -> Brokers:
+        """Not those of the coordinators: a page must not wait behind their requests."""
+        purpose = Purpose(CLIENT_ID, TIMEOUT_MS, TIMEOUT_MS, self._failed)
+        loop = asyncio.get_running_loop()
+        return Brokers(NO_NODE, self._address_of, loop, self._connector, purpose)
+
+    def _address_of(self, broker_id: int) -> Address | None:
+        return peer_address(broker_id, self._image.brokers, self._routes, self._listener)
 
     async def _send(
-        self, broker_id: int, request: object, response_class: type[T], version: int | None = None
+        self,
+        broker_id: int | None,
+        request: object,
+        response_class: type[T],
+        version: int | None = None,
     ) -> T | None:
         """Return the response of a broker; None if there is none in time."""
-        address = peer_address(broker_id, self._image.brokers, self._routes, self._listener)
-        if address is None or broker_id in self._silent:
+        if broker_id is None or broker_id in self._silent or self._address_of(broker_id) is None:
             return None
-        connection = self._connections.get(broker_id)
-        try:
-            if connection is None or connection.is_closed:
-                connection = await self._connector.connect(
-                    *address, client_id=CLIENT_ID, timeout_ms=TIMEOUT_MS
-                )
-                self._connections[broker_id] = connection
-            return await connection.request(request, response_class, TIMEOUT_MS, version)
-        except KafkaError as error:
-            log.debug(
-                "broker %d does not report the end offsets of its partitions: %s", broker_id, error
-            )
-            self._silent.add(broker_id)
-            return None
+        return await self._brokers.ask(broker_id, request, response_class, version=version)
+
+    def _failed(self, broker_id: int, reason: object) -> None:
+        message = "broker %d does not report the end offsets of its partitions: %s"
+        log.debug(message, broker_id, reason)
+        self._silent.add(broker_id)
 
 
 def _offsets_request(partitions: Iterable[TopicPartition]) -> ListOffsetsRequest:

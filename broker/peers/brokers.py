@@ -5,7 +5,7 @@ in-sync replicas have the markers. So each API has its own connection to a broke
 slow replica would delay the first batches of all other transactions.
 
 A connection is made when it is needed, and again after a failure. All requests that need it share
-one attempt and its error, so that none of them waits for longer than CONNECT_TIMEOUT_MS. `Brokers`
+one attempt and its error, so that none of them waits for longer than one timeout. `Brokers`
 does not repeat a request without a response: only the caller knows whether that is useful.
 
 A broker that hangs keeps its connections open. When another one has taken over its partitions, its
@@ -15,7 +15,7 @@ requests end without a response, so that the callers can turn to the new leader.
 import asyncio
 import logging
 from collections.abc import Callable
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from ...protocol.api import api_name
 from ...protocol.errors import ErrorCode, KafkaError, error_class
@@ -23,17 +23,30 @@ from ...protocol.schema import schema_of
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ..config.broker import Address
+from ..metadata.image import TopicImage
 from ..raft.messages import NO_NODE
+from ..runtime.outcome import outcome
 from ..runtime.refusal_log import RefusalLog
-
-CONNECT_TIMEOUT_MS = 5_000
-RESPONSE_TIMEOUT_MS = 30_000
-"""Maximum time for a response (Kafka's request.timeout.ms)."""
 
 T = TypeVar("T")
 BrokerNotAvailable = error_class(ErrorCode.BROKER_NOT_AVAILABLE)
 
 log = logging.getLogger("minikafka.coordinator")
+
+
+class Purpose(NamedTuple):
+    """What a set of connections is for, and how long its requests wait."""
+
+    client_id: str
+    """`{node_id}` stands for the id of this node."""
+    connect_timeout_ms: int
+    response_timeout_ms: int
+    on_failure: Callable[[int, object], None] | None = None
+    """Gets the broker's id and the reason, in place of a warning in the log."""
+
+
+COORDINATION = Purpose("broker-{node_id}-coordinators", 5_000, 30_000)
+"""For groups and transactions; the time for a response is Kafka's request.timeout.ms."""
 
 
 class Brokers:
@@ -45,8 +58,10 @@ class Brokers:
         address_of: Callable[[int], Address | None],
         loop: asyncio.AbstractEventLoop,
         connector: Connector = PLAINTEXT,
+        purpose: Purpose = COORDINATION,
     ) -> None:
-        self._client_id = f"broker-{node_id}-coordinators"
+        self._client_id = purpose.client_id.format(node_id=node_id)
+        self._purpose = purpose
         self._connector = connector
         self._address_of = address_of
         self._loop = loop
@@ -64,17 +79,40 @@ class Brokers:
         response_class: type[T],
         done: Callable[[T | None], None],
         is_leader: Callable[[], bool],
+        version: int | None = None,
     ) -> None:
         """Send a request; `done` gets the response, or None if there was none.
 
         `is_leader` returns whether the broker still leads the partitions of the request; see
-        `leaders_changed`.
+        `leaders_changed`. Without `version`, the newest one that both brokers know is used.
         """
         task = self._loop.create_task(
-            self._send(broker_id, request, response_class, done, is_leader)
+            self._send(broker_id, request, response_class, done, is_leader, version)
         )
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+
+    def ask(
+        self,
+        broker_id: int,
+        request: object,
+        response_class: type[T],
+        is_leader: Callable[[], bool] = lambda: True,
+        version: int | None = None,
+    ) -> asyncio.Future[T | None]:
+        """Like `send`, for coroutines. Cancelling the future does not end the request."""
+        return outcome(
+            lambda done: self.send(broker_id, request, response_class, done, is_leader, version)
+        )
+
+    def ask_leader(
+        self, topic: TopicImage, index: int, request: object, response_class: type[T]
+    ) -> asyncio.Future[T | None]:
+        """Ask the current leader of a partition, and wait only while it leads."""
+        leader = topic.partitions[index].leader
+        return self.ask(
+            leader, request, response_class, lambda: topic.partitions[index].leader == leader
+        )
 
     def leaders_changed(self) -> None:
         """Stop waiting for brokers that no longer lead the partitions of their requests.
@@ -104,18 +142,25 @@ class Brokers:
         response_class: type[T],
         done: Callable[[T | None], None],
         is_leader: Callable[[], bool],
+        version: int | None,
     ) -> None:
+        purpose = self._purpose
         response, wait = None, asyncio.timeout(None)
         self._waiting[wait] = is_leader
         try:
             async with wait:
                 connection = await self._connect(broker_id, type(request))
-                response = await connection.request(request, response_class, RESPONSE_TIMEOUT_MS)
+                response = await connection.request(
+                    request, response_class, purpose.response_timeout_ms, version
+                )
         except (KafkaError, TimeoutError) as error:
             replaced = f"another broker has taken over from broker {broker_id}"
             reason = error if isinstance(error, KafkaError) else replaced
-            name = api_name(schema_of(type(request)).key)
-            self._failures.warn(log, broker_id, "%s failed: %s", name, reason)
+            if purpose.on_failure is not None:
+                purpose.on_failure(broker_id, reason)
+            else:
+                name = api_name(schema_of(type(request)).key)
+                self._failures.warn(log, broker_id, "%s failed: %s", name, reason)
         finally:
             self._waiting.pop(wait, None)
         done(response)
@@ -138,7 +183,7 @@ class Brokers:
         if address is None:
             raise BrokerNotAvailable(f"the address of broker {broker_id} is unknown")
         return await self._connector.connect(
-            *address, client_id=self._client_id, timeout_ms=CONNECT_TIMEOUT_MS
+            *address, client_id=self._client_id, timeout_ms=self._purpose.connect_timeout_ms
         )
 
 

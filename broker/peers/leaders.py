@@ -2,6 +2,24 @@
 
 from functools import lru_cache
 
+from ..metadata.image import Image
+from ..raft.messages import NO_NODE
+
+
+def leader_of(image: Image, topic: str, index: int) -> int | None:
+    """Return the leader of a partition; NO_NODE if it has none, None if it does not exist."""
+    found = image.topics.get(topic)
+    partition = None if found is None else found.partitions.get(index)
+    return None if partition is None else partition.leader
+
+
+def coordinator_of(image: Image, topic: str, key: str) -> int:
+    """Return the broker that coordinates a key in an internal topic; NO_NODE if there is none."""
+    found = image.topics.get(topic)
+    if found is None:
+        return NO_NODE
+    return found.partitions[partition_of(key, len(found.partitions))].leader
+
 
 @lru_cache(maxsize=256)
 def partition_of(key: str, partition_count: int) -> int:

@@ -3,4 +3,5 @@
 process      file descriptors, clocks and memory
 events       the latest log lines, for `minikafka events` and the web UI
 refusal_log  log lines for refused requests
+outcome      lets a coroutine wait for a callback
 """

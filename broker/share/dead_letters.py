@@ -133,8 +133,7 @@ class DeadLetters:
 
     async def _produce(self, topic: "TopicImage", index: int, batch: bytearray) -> ErrorCode:
         """Return NONE when all in-sync replicas have the batch."""
-        leader_id = topic.partitions[index].leader
-        if leader_id == self._parts.config.node_id:
+        if topic.partitions[index].leader == self._parts.config.node_id:
             return await self._append(self._parts.replicas.find(topic.name, index), batch)
         data = [ProduceRequestPartition(index=index, records=batch)]
         request = ProduceRequest(
@@ -144,14 +143,7 @@ class DeadLetters:
                 ProduceRequestTopic(name=topic.name, topic_id=topic.topic_id, partition_data=data)
             ],
         )
-
-        def is_leader() -> bool:
-            return topic.partitions[index].leader == leader_id
-
-        send = self._parts.brokers.send
-        response: ProduceResponse | None = await outcome(
-            lambda done: send(leader_id, request, ProduceResponse, done, is_leader)
-        )
+        response = await self._parts.brokers.ask_leader(topic, index, request, ProduceResponse)
         if response is None:
             return ErrorCode.NETWORK_EXCEPTION
         return ErrorCode(response.responses[0].partition_responses[0].error_code)

@@ -19,9 +19,8 @@ from ...protocol.errors import ErrorCode
 from ...protocol.schema import schema_of
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.registry import SHARE_STATE_TOPIC
-from ..peers.leaders import partition_of
+from ..peers.leaders import coordinator_of
 from ..replica.partition import NO_LEADER
-from ..runtime.outcome import outcome
 from .coordinator import ShareCoordinator
 from .records import batches_as, batches_of
 from .state import NO_EPOCH, SharePartitionKey, ShareState, ShareSummary, StateBatch
@@ -144,20 +143,15 @@ class Persister:
                 await self._parts.create_topic(SHARE_STATE_TOPIC)
 
     def _coordinator_id(self, key: SharePartitionKey) -> int:
-        topic = self._parts.image.topics.get(SHARE_STATE_TOPIC)
-        if topic is None:
-            return NO_LEADER
-        return topic.partitions[partition_of(key.coordinator_key, len(topic.partitions))].leader
+        return coordinator_of(self._parts.image, SHARE_STATE_TOPIC, key.coordinator_key)
 
     async def _send(self, node_id: int, key: SharePartitionKey, request: object) -> Any:
         """Return the only partition of the response, or an error."""
         if node_id == NO_LEADER:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
         response_type = cast(type[Any], response_class(schema_of(type(request)).key))
-        response: Any = await outcome(
-            lambda done: self._parts.brokers.send(
-                node_id, request, response_type, done, lambda: self._coordinator_id(key) == node_id
-            )
+        response = await self._parts.brokers.ask(
+            node_id, request, response_type, lambda: self._coordinator_id(key) == node_id
         )
         if response is None:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE

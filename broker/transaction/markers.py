@@ -30,6 +30,7 @@ from ...protocol.api.write_txn_markers import (
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ..peers.brokers import Brokers
+from ..peers.leaders import leader_of
 from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
@@ -178,8 +179,8 @@ class MarkerWriter:
             return
         by_leader: dict[int, list[TopicPartition]] = {}
         for each in partitions:
-            leader = self._leader_of(each)
-            if leader is None:
+            leader = leader_of(self._image, *each)
+            if leader is None:  # The partition was deleted.
                 ending.missing.discard(each)
             else:
                 by_leader.setdefault(leader, []).append(each)
@@ -195,16 +196,9 @@ class MarkerWriter:
                 self._brokers.send(leader, request, WriteTxnMarkersResponse, answered, is_leader)
         self._finish_if_complete(ending)
 
-    def _leader_of(self, partition: TopicPartition) -> int | None:
-        """Return the leader of a partition, or None if the partition was deleted."""
-        name, index = partition
-        topic = self._image.topics.get(name)
-        found = topic.partitions.get(index) if topic is not None else None
-        return None if found is None else found.leader
-
     def _is_leader(self, broker_id: int, partitions: Collection[TopicPartition]) -> bool:
         """Whether a broker leads all of these partitions."""
-        return all(self._leader_of(each) == broker_id for each in partitions)
+        return all(leader_of(self._image, *each) == broker_id for each in partitions)
 
     def _answered(
         self,

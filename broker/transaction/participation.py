@@ -20,7 +20,7 @@ from ...protocol.api.add_partitions_to_txn import (
 )
 from ...protocol.errors import ErrorCode
 from ..coordinator.registry import TRANSACTIONS_TOPIC
-from ..peers.leaders import partition_of
+from ..peers.leaders import coordinator_of
 from ..requests.coordinators import Coordinators
 from .markers import Results
 from .transaction import ProducerEpoch, TopicPartition, indexes_by_topic
@@ -52,12 +52,12 @@ class Participation:
 
         `done` gets NONE or the coordinator's error for each partition, maybe before the return.
         """
-        topic = self._parts.image.topics.get(TRANSACTIONS_TOPIC)
-        if topic is None:
+        image = self._parts.image
+        if TRANSACTIONS_TOPIC not in image.topics:
             done(dict.fromkeys(partitions, ErrorCode.COORDINATOR_NOT_AVAILABLE))
             return
-        index = partition_of(transactional_id, len(topic.partitions))
-        coordinator_id = topic.partitions[index].leader
+        find = partial(coordinator_of, image, TRANSACTIONS_TOPIC, transactional_id)
+        coordinator_id = find()
         if coordinator_id != self._parts.config.node_id:
             request = _request(transactional_id, producer, partitions, is_adding)
             answered = partial(_answered, partitions, done)
@@ -66,7 +66,7 @@ class Participation:
                 request,
                 AddPartitionsToTxnResponse,
                 answered,
-                lambda: topic.partitions[index].leader == coordinator_id,
+                lambda: find() == coordinator_id,
             )
         elif is_adding:
             self._coordinator.add_partitions(

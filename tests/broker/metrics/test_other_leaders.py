@@ -29,7 +29,7 @@ async def test_a_silent_broker_is_asked_once_for_each_page(monkeypatch):
         assert await leaders.end_offsets([ORDERS]) == {}
         assert await leaders.batch_at(ORDERS, 0) is None
         await until(lambda count=page: len(connections) == count)
-    leaders.close()
+    await leaders.close()
     for connection in connections:
         connection.close()
     server.close()
@@ -48,4 +48,4 @@ async def test_the_record_at_the_offset_may_be_deleted(tmp_path):
         deleting.delete_records(node.partition("orders"), 1)
         leaders = OtherLeaders(image_with_leader(2, node.address[1]), {})
         assert (await leaders.batch_at(ORDERS, 0)).header.base_offset == 1
-        leaders.close()
+        await leaders.close()
