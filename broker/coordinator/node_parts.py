@@ -2,11 +2,11 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import field
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
@@ -41,10 +41,10 @@ class NodeParts:
     """Runs the timers of groups; the test kit can advance its time."""
     take_producer_id: Callable[[], Awaitable[int | ErrorCode]]
     """Returns an unused producer id, or an error."""
-    create_topic: Callable[[str], Awaitable[None]]
-    """Creates an internal topic; returns when `image` has it, or after a failure."""
-    coordinator_of: Callable[[str], Any]
-    """Returns this node's coordinator for an internal topic; see `Coordinators.start`."""
+    create_topic: Callable[[str, Mapping[str, str]], Awaitable[None]]
+    """Tries to create a topic with these configs; see `requests/topic_creation.py`."""
+    local_coordinator: Callable[[str], object]
+    """Returns this node's coordinator for an internal topic, and creates it if necessary."""
     metadata_version: int = 0
     """Rises with each change of `image`."""
     is_reset: bool = False

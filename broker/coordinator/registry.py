@@ -1,11 +1,9 @@
 """The coordinators of a node, by the internal topic that stores their state. PURE.
 
-A row of `INTERNAL_TOPICS` is all that the rest of the broker knows of a coordinator:
-
     FindCoordinator   finds the row by the key type, and has the controller create the topic
     the controller    creates it with the row's options; clients cannot write to it or delete it
-    `Coordinators`    imports and creates the class at its first use, and gives it the partitions
-                      of the topic that this node leads
+
+The classes are in higher layers: `requests/coordinators.py` has the one for each topic.
 """
 
 from collections.abc import Callable, Mapping
@@ -46,8 +44,6 @@ class NeededFeature(NamedTuple):
 class InternalTopic:
     """The registration of a coordinator."""
 
-    coordinator: str
-    """The subclass of `Coordinator`, as "module:class"; a relative module starts at `broker`."""
     key_type: int
     """The type of its keys in FindCoordinator."""
     options: Callable[[BrokerConfig], TopicOptions]
@@ -84,11 +80,8 @@ def _share_state_options(config: BrokerConfig) -> TopicOptions:
 
 
 INTERNAL_TOPICS: Final[dict[str, InternalTopic]] = {
-    OFFSETS_TOPIC: InternalTopic(
-        ".group.coordinator:GroupCoordinator", key_type=0, options=_offsets_options
-    ),
+    OFFSETS_TOPIC: InternalTopic(key_type=0, options=_offsets_options),
     TRANSACTIONS_TOPIC: InternalTopic(
-        ".transaction.coordinator:TransactionCoordinator",
         key_type=1,
         options=_transactions_options,
         # This error ends a producer at once; after others, it would retry forever.
@@ -97,7 +90,6 @@ INTERNAL_TOPICS: Final[dict[str, InternalTopic]] = {
         ),
     ),
     SHARE_STATE_TOPIC: InternalTopic(
-        ".share.coordinator:ShareCoordinator",
         key_type=2,
         options=_share_state_options,
         feature=NeededFeature(SHARE_VERSION, "share groups", ErrorCode.COORDINATOR_NOT_AVAILABLE),

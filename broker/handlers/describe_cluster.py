@@ -12,7 +12,8 @@ from ..metadata.records import BrokerState
 from ..raft.messages import NO_NODE
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from .shared.topics import controller_of, endpoint_of
+from ..requests.forwarding import controller_of
+from .shared.topics import endpoint_of
 
 
 def handle(

@@ -23,7 +23,8 @@ from ..coordinator.registry import find_topic_of
 from ..peers.leaders import coordinator_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from .shared.topics import alive_endpoint, create_internal_topic
+from ..requests.topic_creation import create_topic
+from .shared.topics import alive_endpoint
 
 FIRST_VERSION_WITH_KEYS = 4
 SHARE_KEY = r"(?s).+:[\w-]{22}:\d+"
@@ -47,7 +48,7 @@ def handle(
 async def _create_and_answer(
     name: str, exchange: Exchange, request: FindCoordinatorRequest, context: Context
 ) -> FindCoordinatorResponse:
-    await create_internal_topic(name, context)
+    await create_topic(name, {}, context)
     return _answer(exchange, request, context)
 
 

@@ -27,8 +27,9 @@ from ..coordinator.registry import INTERNAL_TOPICS
 from ..metadata.image import PartitionImage, TopicImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..requests.forwarding import controller_of
 from ..requests.permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
-from .shared.topics import alive_endpoints, auto_create, controller_of, find_topic, leader_of
+from .shared.topics import alive_endpoints, auto_create, find_topic, leader_of
 
 ALL_TOPICS_BY_EMPTY_LIST = 0
 FIRST_VERSION_WITH_NULL_NAME = 12

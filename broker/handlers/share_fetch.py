@@ -37,7 +37,7 @@ from ..share.sessions import MAX_UNKNOWN_PARTITIONS, ShareSession
 from ..share.state import SharePartitionKey
 from ..share.window import Refusal
 from .shared.fetch_responses import MAX_WAIT_MS
-from .shared.share_requests import ShareRequest, find_session, share_leader
+from .shared.share_requests import ShareRequest, find_session
 from .shared.topics import unreadable
 
 OVERTIME_MS = 5_000
@@ -58,7 +58,7 @@ def handle(
         if _has_room(session, request, context.controller.image):
             ShareFetch(exchange, request, session, context).start(request)
             return None
-        share_leader(context).close_session(session)
+        context.shares.close_session(session)
         message = f"the session has more than {MAX_UNKNOWN_PARTITIONS} unknown partitions"
         session = Refusal(ErrorCode.SHARE_SESSION_LIMIT_REACHED, message)
     response = ShareFetchResponse(

@@ -105,6 +105,6 @@ def _admit(
             log.producers.admit(producer, known, has_own_epoch=is_adding)
         done(error)
 
-    Participation(context.coordinators).ensure(
+    Participation(context.coordinators.parts, context.coordinators.transactions.start).ensure(
         transactional_id, producer, [log.log_name], is_adding, answered
     )

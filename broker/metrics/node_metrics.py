@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final
 from ...protocol.api.describe_quorum import missing_votes
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener
-from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from ..durations import Durations
 from ..metadata.image import Image, PartitionImage
 from ..metadata.records import BrokerState
@@ -34,8 +33,7 @@ from .other_leaders import OtherLeaders
 from .request_times import RequestTimes
 
 if TYPE_CHECKING:
-    from ..group.coordinator import GroupCoordinator
-    from ..share.coordinator import ShareCoordinator
+    pass
 
 RUNNING: Final = 3
 SHUTTING_DOWN: Final = 6
@@ -82,12 +80,12 @@ class NodeMetrics:
     async def _add_groups(self, page: Page) -> None:
         context = self._server.context
         coordinators, image = context.coordinators, context.controller.image
-        of_groups: GroupCoordinator | None = coordinators.find(OFFSETS_TOPIC)
+        of_groups = coordinators.groups.running
         groups = [] if of_groups is None else of_groups.loaded_groups()
         await add_groups(page, groups, coordinators.parts.rebalances)
-        await add_share_partitions(page, coordinators.shares, image)
+        await add_share_partitions(page, coordinators.shares.running, image)
         readers = await committed_readers(page, groups)
-        of_shares: ShareCoordinator | None = coordinators.find(SHARE_STATE_TOPIC)
+        of_shares = coordinators.share_states.running
         if of_shares is not None:
             readers += await share_readers(page, of_shares.loaded_states(), image.topic_names)
         await self._lag.add(page, readers, context.clock.now_ms())

@@ -29,7 +29,7 @@ starts again in the same process.
 
 import asyncio
 import logging
-from collections.abc import Coroutine, Generator
+from collections.abc import Coroutine, Generator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -429,16 +429,16 @@ class Node:
             loop=self._loop,
             group_loop=self._group_loop,
             take_producer_id=self._producer_ids.take,
-            create_topic=self._create_internal_topic,
-            coordinator_of=lambda topic: self._coordinators.start(topic),
+            create_topic=self._create_topic,
+            local_coordinator=lambda topic: self._coordinators.by_topic[topic].start(),
         )
         self._controller.listeners.append(lambda _record, _offset: parts.metadata_changed())
-        return Coordinators(parts)
+        return Coordinators(parts, self._live)
 
-    async def _create_internal_topic(self, name: str) -> None:
-        from ..handlers.shared.topics import create_internal_topic  # On use, for a fast start.
+    async def _create_topic(self, name: str, configs: Mapping[str, str]) -> None:
+        from ..requests.topic_creation import create_topic  # Imported on use, for a fast start.
 
-        await create_internal_topic(name, self._context)
+        await create_topic(name, configs, self._context)
 
     def _quorum_config(self) -> QuorumConfig:
         config, identity = self.config, self._dir.identity

@@ -9,7 +9,6 @@ from ...protocol.lazy_dataclass import dataclass
 from ..config.broker import BrokerConfig
 from ..controller.controller import Controller
 from ..controller.producer_ids import ProducerIds
-from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
 from ..metadata.live_config import LiveConfig
 from ..replica.fetch_sessions import FetchSessions
 from ..replica.housekeeping import Housekeeping
@@ -23,6 +22,7 @@ from .exchange import Exchange
 if TYPE_CHECKING:
     from ..group.coordinator import GroupCoordinator
     from ..share.coordinator import ShareCoordinator
+    from ..share.leader import ShareLeader
     from ..transaction.coordinator import TransactionCoordinator
 
 
@@ -54,17 +54,22 @@ class Context:
     @property
     def groups(self) -> "GroupCoordinator":
         """The group coordinator; the first use creates it."""
-        return self.coordinators.start(OFFSETS_TOPIC)
+        return self.coordinators.groups.start()
 
     @property
     def transactions(self) -> "TransactionCoordinator":
         """The transaction coordinator; the first use creates it."""
-        return self.coordinators.start(TRANSACTIONS_TOPIC)
+        return self.coordinators.transactions.start()
 
     @property
     def share_states(self) -> "ShareCoordinator":
         """The share coordinator; the first use creates it."""
-        return self.coordinators.start(SHARE_STATE_TOPIC)
+        return self.coordinators.share_states.start()
+
+    @property
+    def shares(self) -> "ShareLeader":
+        """The share partitions and share sessions of this node; the first use creates them."""
+        return self.coordinators.shares.start()
 
     @property
     def config(self) -> BrokerConfig:

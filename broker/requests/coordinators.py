@@ -1,64 +1,95 @@
-"""The running coordinators of a node.
+"""The running coordinators of a node, and its share leader.
 
 A coordinator is imported and created when this node first leads a partition of its internal topic,
 or receives a request for it. So a node that needs none starts faster.
 """
 
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ...protocol.control import Windows
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.registry import INTERNAL_TOPICS
+from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
+from ..metadata.live_config import LiveConfig
 from ..replica.partition import Partition
 
 if TYPE_CHECKING:
     from ..coordinator.coordinator import Coordinator
+    from ..group.coordinator import GroupCoordinator
+    from ..share.coordinator import ShareCoordinator
     from ..share.leader import ShareLeader
+    from ..transaction.coordinator import TransactionCoordinator
 
-_BROKER_PACKAGE = __name__.rsplit(".", 2)[0]
+T_co = TypeVar("T_co", covariant=True)
+
+
+class OnUse(Generic[T_co]):
+    """A part of the node that its first use creates."""
+
+    def __init__(self, create: Callable[[], T_co]) -> None:
+        self._create = create
+        self.running: T_co | None = None
+        """The part; None if the node has not needed it yet."""
+
+    def start(self) -> T_co:
+        """Return the part, and create it if necessary."""
+        if self.running is None:
+            self.running = self._create()
+        return self.running
 
 
 class Coordinators:
-    """Creates the coordinators in the registry on demand, and passes changes of the node on."""
+    """Creates the coordinators on demand, and passes changes of the node on."""
 
-    def __init__(self, parts: NodeParts) -> None:
+    def __init__(self, parts: NodeParts, live: LiveConfig) -> None:
         self.parts = parts
-        self.shares: ShareLeader | None = None
-        """The share partitions that this node leads; None until a member asks for one."""
-        self._running: dict[str, Coordinator[Any]] = {}
+        self._live = live
+        self.groups = OnUse(self._new_groups)
+        self.transactions = OnUse(self._new_transactions)
+        self.share_states = OnUse(self._new_share_states)
+        self.by_topic: dict[str, OnUse[Coordinator[Any]]] = {
+            OFFSETS_TOPIC: self.groups,
+            TRANSACTIONS_TOPIC: self.transactions,
+            SHARE_STATE_TOPIC: self.share_states,
+        }
+        self.shares = OnUse(self._new_shares)
+        """The share partitions that this node leads, and the share sessions."""
 
-    def start(self, topic: str) -> Any:
-        """Return the coordinator of an internal topic, and create it if necessary.
+    def _new_groups(self) -> "GroupCoordinator":
+        from ..group.coordinator import GroupCoordinator
 
-        The caller knows its class, which cannot be named here without importing it.
-        """
-        coordinator = self._running.get(topic)
-        if coordinator is None:
-            module, name = INTERNAL_TOPICS[topic].coordinator.split(":")
-            create = getattr(import_module(module, _BROKER_PACKAGE), name)
-            coordinator = self._running[topic] = create(self.parts)
-        return coordinator
+        return GroupCoordinator(self.parts)
 
-    def find(self, topic: str) -> Any:
-        """Like `start`, but return None if this node has not needed the coordinator yet."""
-        return self._running.get(topic)
+    def _new_transactions(self) -> "TransactionCoordinator":
+        from ..transaction.coordinator import TransactionCoordinator
+
+        return TransactionCoordinator(self.parts)
+
+    def _new_share_states(self) -> "ShareCoordinator":
+        from ..share.coordinator import ShareCoordinator
+
+        return ShareCoordinator(self.parts)
+
+    def _new_shares(self) -> "ShareLeader":
+        from ..share.leader import ShareLeader
+
+        return ShareLeader(self.parts, self._live)
 
     def role_changed(self, partition: Partition, partition_count: int) -> None:
         """Start or stop coordinating the keys of a partition, if its topic is internal."""
         if not partition.is_led_here:
             self.resign_partition(partition.topic, partition.index)
-        elif partition.topic in INTERNAL_TOPICS:
-            self.start(partition.topic).lead(partition, partition_count)
+        elif partition.topic in self.by_topic:
+            self.by_topic[partition.topic].start().lead(partition, partition_count)
 
     def resign_partition(self, topic: str, index: int) -> None:
         """Stop coordinating the keys of a partition, if its topic is internal."""
-        if topic in self._running:
-            self._running[topic].resign_partition(index)
+        if topic in self.by_topic and (coordinator := self.by_topic[topic].running) is not None:
+            coordinator.resign_partition(index)
 
     def forget_deleted_topics(self) -> None:
         """Delete what the coordinators store about topics that no longer exist."""
-        for topic, coordinator in list(self._running.items()):
+        for topic, coordinator in self._running().items():
             if topic in self.parts.image.topics:
                 coordinator.forget_deleted_topics()
             else:  # Clients cannot delete an internal topic; the test kit's `reset` does.
@@ -66,12 +97,17 @@ class Coordinators:
 
     def describe_windows(self, group_id: str) -> Windows:
         """Return the windows of a share group on this node."""
-        return Windows(()) if self.shares is None else self.shares.describe(group_id)
+        shares = self.shares.running
+        return Windows(()) if shares is None else shares.describe(group_id)
 
     async def stop(self) -> None:
         """Stop coordinating, answer the waiting requests, and drop those to other brokers."""
-        if self.shares is not None:
-            await self.shares.stop()
-        for coordinator in list(self._running.values()):
+        if self.shares.running is not None:
+            await self.shares.running.stop()
+        for coordinator in self._running().values():
             coordinator.resign()
         await self.parts.disconnect()
+
+    def _running(self) -> "dict[str, Coordinator[Any]]":
+        parts = self.by_topic.items()
+        return {topic: each.running for topic, each in parts if each.running is not None}

@@ -26,6 +26,7 @@ from ...protocol.control import Forward, Forwarded, Refused
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ..controller.controller import ControllerUnavailable
+from ..raft.messages import NO_NODE
 from ..runtime.process import stopwatch_s
 from .context import Context
 from .dispatcher import Dispatcher
@@ -34,6 +35,20 @@ from .exchange import Exchange, Handle, Session
 FORWARD_TIMEOUT_S = 15.0
 """Maximum time to forward a request; shorter than the request timeout of most clients."""
 RETRY_S = 0.1
+
+
+def controller_of(context: Context) -> int:
+    """Return the broker that clients should use as the controller: the controller if it is alive.
+
+    Any other broker will do, since each one forwards such requests. So a controller that has just
+    lost its contact is not named: librdkafka would wait for that broker until it returns,
+    and try no other one.
+    """
+    controller, own_id = context.controller, context.config.node_id
+    image = controller.image
+    named = image.controller_id if controller.has_leader else own_id
+    candidates = (named, own_id, *sorted(image.brokers))
+    return next((each for each in candidates if image.is_alive(each)), NO_NODE)
 
 
 def forwarding(handle_here: Handle) -> Handle:

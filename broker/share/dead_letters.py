@@ -9,8 +9,8 @@ and tries again. After a crash or a lost response, a dead letter may be written 
 """
 
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...protocol.api.produce import (
     ProduceRequest,
@@ -52,9 +52,6 @@ MAX_LETTERS = 1000
 PRODUCE_TIMEOUT_MS = 25_000
 _MAX_RECORD_OVERHEAD_BYTES, _MAX_HEADER_OVERHEAD_BYTES = 32, 10
 
-CreateTopic: TypeAlias = Callable[[str, Mapping[str, str]], Awaitable[object]]
-"""Tries to create a topic with this name and these configs."""
-
 log = logging.getLogger("minikafka.share")
 
 
@@ -68,10 +65,9 @@ class Written(NamedTuple):
 class DeadLetters:
     """Writes dead letters to partitions on this node and on others."""
 
-    def __init__(self, parts: NodeParts, live: "LiveConfig", create_topic: CreateTopic) -> None:
+    def __init__(self, parts: NodeParts, live: "LiveConfig") -> None:
         self._parts = parts
         self._live = live
-        self._create_topic = create_topic
         self._failures = RefusalLog(parts.loop.time)
 
     async def write(
@@ -118,7 +114,7 @@ class DeadLetters:
         if not name.startswith(prefix):
             return f"its name must start with {prefix!r} (errors.deadletterqueue.topic.name.prefix)"
         if name not in topics and config.errors_deadletterqueue_auto_create_topics_enable:
-            await self._create_topic(name, TOPIC_CONFIGS)
+            await self._parts.create_topic(name, TOPIC_CONFIGS)
         topic = topics.get(name)
         if topic is None:
             return "it does not exist; create it with errors.deadletterqueue.group.enable=true"

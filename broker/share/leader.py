@@ -8,7 +8,7 @@ from ...protocol.control import MAX_ELEMENTS, Windows
 from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
 from ..replica.partition import Partition
-from .dead_letters import CreateTopic, DeadLetters
+from .dead_letters import DeadLetters
 from .events import ShareEvents
 from .partition import Host, SharePartition
 from .persister import Persister
@@ -28,7 +28,7 @@ MAX_DESCRIBED_RUNS = 1000
 class ShareLeader:
     """Keeps a share partition in memory while this node leads it and its group has a session."""
 
-    def __init__(self, parts: NodeParts, live: "LiveConfig", create_topic: CreateTopic) -> None:
+    def __init__(self, parts: NodeParts, live: "LiveConfig") -> None:
         self.sessions = ShareSessions(parts.config.group_share_max_share_sessions)
         self.counters: dict[SharePartitionKey, ShareCounters] = {}
         """The totals since the start of the node, also of share partitions that are closed."""
@@ -39,7 +39,7 @@ class ShareLeader:
         self._host = Host(
             parts,
             Persister(parts),
-            DeadLetters(parts, live, create_topic),
+            DeadLetters(parts, live),
             ShareEvents(parts.group_loop.time, self.sessions),
             self.take_ticket,
             self._start,

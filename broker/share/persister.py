@@ -123,7 +123,8 @@ class Persister:
                 await self._create_topic()
             node_id = self._coordinator_id(key)
             if node_id == parts.config.node_id:
-                result = await call(parts.coordinator_of(SHARE_STATE_TOPIC))
+                local = cast(ShareCoordinator, parts.local_coordinator(SHARE_STATE_TOPIC))
+                result = await call(local)
             else:
                 found = await self._send(node_id, key, request())
                 result = found if isinstance(found, ErrorCode) else read_result(found)
@@ -140,7 +141,7 @@ class Persister:
         is_first = not self._creating_topic.locked()
         async with self._creating_topic:
             if is_first:
-                await self._parts.create_topic(SHARE_STATE_TOPIC)
+                await self._parts.create_topic(SHARE_STATE_TOPIC, {})
 
     def _coordinator_id(self, key: SharePartitionKey) -> int:
         return coordinator_of(self._parts.image, SHARE_STATE_TOPIC, key.coordinator_key)

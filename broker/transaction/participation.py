@@ -19,9 +19,9 @@ from ...protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnTransaction,
 )
 from ...protocol.errors import ErrorCode
+from ..coordinator.node_parts import NodeParts
 from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..peers.leaders import coordinator_of
-from ..requests.coordinators import Coordinators
 from .markers import Results
 from .transaction import ProducerEpoch, TopicPartition, indexes_by_topic
 
@@ -32,13 +32,10 @@ if TYPE_CHECKING:
 class Participation:
     """Asks the coordinator of a transactional id, on this node or on another one."""
 
-    def __init__(self, coordinators: Coordinators) -> None:
-        self._coordinators = coordinators
-        self._parts = coordinators.parts
-
-    @property
-    def _coordinator(self) -> "TransactionCoordinator":
-        return self._coordinators.start(TRANSACTIONS_TOPIC)
+    def __init__(self, parts: NodeParts, local: Callable[[], "TransactionCoordinator"]) -> None:
+        """Take the function that returns the coordinator on this node, which may not exist yet."""
+        self._parts = parts
+        self._local = local
 
     def ensure(
         self,
@@ -69,14 +66,14 @@ class Participation:
                 lambda: find() == coordinator_id,
             )
         elif is_adding:
-            self._coordinator.add_partitions(
+            self._local().add_partitions(
                 transactional_id,
                 producer,
                 partitions,
                 lambda error: done(dict.fromkeys(partitions, error)),
             )
         else:
-            results = self._coordinator.verify(transactional_id, producer, partitions)
+            results = self._local().verify(transactional_id, producer, partitions)
             done(dict(results))
 
 

@@ -42,7 +42,7 @@ async def advance(node: TestedNode, body: dict[str, Any]) -> dict[str, float]:
         await wait_for_writes(context)
         # Before each jump of the clock, because a heartbeat shortens the session again.
         _keep_sessions(node, kept, end_ms)
-        for share in context.coordinators.shares or ():
+        for share in context.coordinators.shares.running or ():
             if share.window is not None:
                 share.window.extend_locks(end_ms, None if share.key.group_id in kept else start_ms)
 

@@ -174,7 +174,7 @@ async def wait_for_writes(context: "NodeContext") -> None:
     """Wait until the groups are loaded, and their changes and dead letters are replicated."""
 
     def is_idle() -> bool:
-        shares = context.coordinators.shares or ()
+        shares = context.coordinators.shares.running or ()
         return context.groups.is_idle() and all(each.is_idle or each.is_stalled for each in shares)
 
     await wait_until(is_idle)

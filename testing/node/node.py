@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from ...broker.config.broker import BrokerConfig
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command, Controller
-from ...broker.coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...broker.log.offset_checkpoints import LogName
 from ...broker.log.recovery import Confirmed
 from ...broker.metadata.image import Image
@@ -56,12 +55,12 @@ class TestedNode(Node):
     @property
     def groups(self) -> "GroupCoordinator | None":
         """The group coordinator, once it was needed."""
-        return self._coordinators.find(OFFSETS_TOPIC)
+        return self._coordinators.groups.running
 
     @property
     def transactions(self) -> "TransactionCoordinator | None":
         """The transaction coordinator, once it was needed."""
-        return self._coordinators.find(TRANSACTIONS_TOPIC)
+        return self._coordinators.transactions.running
 
     async def start(self) -> None:
         """Start the broker."""
@@ -92,8 +91,8 @@ class TestedNode(Node):
         if any(isinstance(each, TopicDeleted) and each.reset for each in records):
             self.first_epoch = self._controller.committed_offset
             self._coordinators.parts.is_reset = True
-            if self._coordinators.shares is not None:
-                await self._coordinators.shares.clear()
+            if self._coordinators.shares.running is not None:
+                await self._coordinators.shares.running.clear()
         await self._replica_host.prepare(records)
         place_logs(records, self.server.context, self.data_dir, self.save_checkpoints)
 

@@ -82,7 +82,7 @@ class ShareRedelivery:
         }
 
     def _window(self, key: SharePartitionKey) -> Window | None:
-        shares = self._node.server.context.coordinators.shares
+        shares = self._node.server.context.coordinators.shares.running
         share = None if shares is None else shares.find(key)
         return None if share is None else share.window
 

@@ -41,7 +41,7 @@ from typing import TYPE_CHECKING, Any, Final
 from ...broker.controller.command import CommandResult
 from ...broker.controller.controller import Command
 from ...broker.controller.features import with_needed_format
-from ...broker.coordinator.registry import SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
+from ...broker.coordinator.registry import TRANSACTIONS_TOPIC
 from ...broker.log.offset_checkpoints import directory_name
 from ...broker.metadata.image import Image
 from ...broker.metadata.records import (
@@ -63,7 +63,7 @@ from .saved_logs import DESCRIPTION, DIRECTORY, describe_offsets, save_log
 from .transactions import abort_open, list_open
 
 if TYPE_CHECKING:
-    from ...broker.share.coordinator import ShareCoordinator
+    pass
 
 ID: Final = re.compile(r"\w{1,100}", re.ASCII)
 OWN_OPTIONS: Final = frozenset(
@@ -292,7 +292,7 @@ async def _fence_share_states(node: TestedNode) -> list[asyncio.Task[object]]:
     A held connection may have another node's write from before the restore, which must fail.
     """
     context = node.server.context
-    coordinator: ShareCoordinator | None = context.coordinators.find(SHARE_STATE_TOPIC)
+    coordinator = context.coordinators.share_states.running
     if coordinator is None or not node.config.is_clustered:
         return []
     await wait_until(lambda: not coordinator.is_loading())

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from minikafka.broker.handlers.shared import topics
+from minikafka.broker.requests import topic_creation
 from minikafka.testing.directories import new_directory
 
 from .in_process import ServedNode, SetClock, serving
@@ -27,7 +27,7 @@ async def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
 
     The first request for a topic creates it, also if the machine stands still for some seconds.
     """
-    monkeypatch.setattr(topics, "CREATION_TIMEOUT_MS", 60_000)
+    monkeypatch.setattr(topic_creation, "CREATION_TIMEOUT_MS", 60_000)
     async with serving(tmp_path / "node", clock=SetClock()) as served:
         yield served
 

@@ -442,9 +442,7 @@ class Nemesis:
 def is_ending_transaction(machine: Machine) -> bool:
     """Whether a transaction coordinator on this machine is writing the end of a transaction."""
     coordinator = (
-        parts_of(machine.node).coordinators.find("__transaction_state")
-        if machine.is_ready
-        else None
+        parts_of(machine.node).coordinators.transactions.running if machine.is_ready else None
     )
     states = coordinator.transactions() if coordinator else ()
     return not isinstance(states, int) and any(each.is_ending for each in states)

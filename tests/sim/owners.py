@@ -11,7 +11,6 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Any
 
-from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.broker.group.consumer.group import ConsumerGroup
 from minikafka.broker.group.shard import GroupState
 from minikafka.protocol.api.consumer_group_heartbeat import STATIC_LEAVE_EPOCH
@@ -92,7 +91,7 @@ class Owners:
     def _group_on(self, machine: Machine) -> Any:
         """Return the group on a node, unless a later coordinator has taken it over."""
         coordinator = (
-            parts_of(machine.node).coordinators.find(OFFSETS_TOPIC) if machine.is_ready else None
+            parts_of(machine.node).coordinators.groups.running if machine.is_ready else None
         )
         shards = () if coordinator is None else coordinator._shards.values()
         for shard in shards:

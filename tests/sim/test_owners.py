@@ -17,7 +17,9 @@ def coordinator(leader_epoch: int, *members: ConsumerMember) -> Any:
     group.members = {each.member_id: each for each in members}
     groups = {"g": SimpleNamespace(group=group)}
     shard = SimpleNamespace(groups=groups, is_current=True, leader_epoch=leader_epoch)
-    coordinators = SimpleNamespace(find=lambda _: SimpleNamespace(_shards={0: shard}))
+    coordinators = SimpleNamespace(
+        groups=SimpleNamespace(running=SimpleNamespace(_shards={0: shard}))
+    )
     node = SimpleNamespace(_coordinators=coordinators)
     return SimpleNamespace(name="node", is_ready=True, node=node)
 

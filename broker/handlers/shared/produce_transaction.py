@@ -114,7 +114,8 @@ class BeginningRequest:
             self._continue(dict.fromkeys(self._first, ErrorCode.INVALID_PRODUCER_ID_MAPPING))
             return
         transactional_id = self._request.transactional_id or ""
-        Participation(self._context.coordinators).ensure(
+        coordinators = self._context.coordinators
+        Participation(coordinators.parts, coordinators.transactions.start).ensure(
             transactional_id, producer, self._first.keys(), self._is_adding, self._continue
         )
         if self._is_waiting:

@@ -5,35 +5,25 @@ After CONFIRM_TIMEOUT_MS it reports REQUEST_TIMED_OUT for those that are not; th
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any, TypeAlias
 
-from ....protocol.api.create_topics import (
-    CreateTopicsRequest,
-    CreateTopicsRequestConfig,
-    CreateTopicsRequestTopic,
-    CreateTopicsResponse,
-)
 from ....protocol.api.share_acknowledge import RENEW, ShareAcknowledgeRequest
 from ....protocol.api.share_fetch import CLOSE_EPOCH, OPEN_EPOCH, ShareFetchRequest
 from ....protocol.errors import ErrorCode
 from ...controller.features import finalized_version
-from ...controller.topics import NewTopic, create_topic
 from ...coordinator.registry import SHARE_VERSION
 from ...replica.manager import Unserved
 from ...replica.partition import NO_LEADER, Partition
 from ...requests.context import Context
 from ...requests.exchange import Exchange
 from ...requests.permissions import READ, TOPIC
-from ...runtime.outcome import outcome
-from ...share.leader import ShareLeader
 from ...share.partition import NO_LOCKS
 from ...share.sessions import ShareSession
 from ...share.state import SharePartitionKey
 from ...share.window import Acknowledgement, Refusal
-from .topics import LeaderHints, controller_of, find_replica
+from .topics import LeaderHints, find_replica
 
 CONFIRM_TIMEOUT_MS = 15_000
 """Maximum wait for the share coordinator: longer than its failover, shorter than the request
@@ -44,36 +34,6 @@ _UNCONFIRMED = Refusal(ErrorCode.REQUEST_TIMED_OUT, "the share coordinator has n
 Request: TypeAlias = ShareFetchRequest | ShareAcknowledgeRequest
 
 
-def share_leader(context: Context) -> ShareLeader:
-    """Return the share partitions and sessions of this node; the first use creates them."""
-    coordinators = context.coordinators
-    if coordinators.shares is None:
-        create = partial(_create_topic, context)
-        coordinators.shares = ShareLeader(coordinators.parts, context.live, create)
-    return coordinators.shares
-
-
-async def _create_topic(context: Context, name: str, configs: Mapping[str, str]) -> None:
-    controller = context.controller
-    if controller.is_active:
-        new = NewTopic(name, -1, -1, {}, dict(configs))
-        await controller.submit(
-            lambda image: create_topic(image, context.config, new, controller.random)
-        )
-        return
-    options = [CreateTopicsRequestConfig(name=key, value=value) for key, value in configs.items()]
-    topic = CreateTopicsRequestTopic(
-        name=name, num_partitions=-1, replication_factor=-1, configs=options
-    )
-    request, broker_id = CreateTopicsRequest(topics=[topic]), controller_of(context)
-    send, is_alive = context.coordinators.parts.brokers.send, controller.image.is_alive
-    await outcome(
-        lambda done: send(
-            broker_id, request, CreateTopicsResponse, done, partial(is_alive, broker_id)
-        )
-    )
-
-
 def find_session(request: Request, client_id: str, context: Context) -> ShareSession | Refusal:
     """Open or continue the share session of a request."""
     group_id, member_id = request.group_id, request.member_id
@@ -81,7 +41,7 @@ def find_session(request: Request, client_id: str, context: Context) -> ShareSes
         limit = MAX_MEMBER_ID_CHARACTERS
         message = f"the request needs a group id, and a member id of at most {limit} characters"
         return Refusal(ErrorCode.INVALID_REQUEST, message)
-    sessions = share_leader(context).sessions
+    sessions = context.shares.sessions
     if request.share_session_epoch != OPEN_EPOCH:
         session = sessions.resume(group_id, member_id, request.share_session_epoch)
     elif not finalized_version(context.controller.image, SHARE_VERSION):
@@ -103,7 +63,7 @@ class ShareRequest(ABC):
         self._exchange = exchange
         self._session = session
         self._context = context
-        self._leader = share_leader(context)
+        self._leader = context.shares
         self._ticket = self._leader.take_ticket()
         self._results: dict[SharePartitionKey, Refusal] = {}
         """The result of the acknowledgements of each partition."""

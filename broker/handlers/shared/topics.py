@@ -7,24 +7,11 @@ endpoint_of              the address at which a client reaches a broker
 LeaderHints              the current leader, for clients that asked the wrong broker (KIP-951)
 """
 
-import asyncio
-import logging
 from collections.abc import Sequence
-from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from ....protocol.control import (
-    AutoCreateTopics,
-    CreateOffsetsTopic,
-    CreateTransactionsTopic,
-    Done,
-    Refused,
-)
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import ZERO_UUID
-from ...config.options import shown
-from ...controller.controller import ControllerUnavailable
-from ...coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...log.files import CorruptLog, StorageError
 from ...metadata.image import BrokerImage, Image, PartitionImage, TopicImage
 from ...raft.messages import NO_NODE
@@ -32,13 +19,9 @@ from ...replica.manager import ReplicaManager, Unserved
 from ...replica.partition import Partition
 from ...requests.context import Context
 from ...requests.exchange import Exchange
+from ...requests.topic_creation import create_topic
 
-CREATION_TIMEOUT_MS = 5_000
 UNKNOWN_EPOCH = -1
-_OWN_REQUESTS = {OFFSETS_TOPIC: CreateOffsetsTopic(), TRANSACTIONS_TOPIC: CreateTransactionsTopic()}
-"""A controller of 0.2.0 would create these like ordinary topics after AutoCreateTopics."""
-
-log = logging.getLogger("minikafka.topic_creation")
 
 
 def find_topic(image: Image, name: str, topic_id: bytes) -> TopicImage | ErrorCode:
@@ -106,39 +89,12 @@ def unreadable(partition: Partition, error: StorageError | CorruptLog) -> ErrorC
     return ErrorCode.KAFKA_STORAGE_ERROR
 
 
-async def create_internal_topic(name: str, context: Context) -> None:
-    """Create the topic of a coordinator; return when this broker knows it, or after a failure."""
-    await _create(name, _OWN_REQUESTS.get(name, AutoCreateTopics((name,))), context)
-
-
 async def auto_create(names: Sequence[str], exchange: Exchange, context: Context) -> None:
     """Ask the controller to create topics, one by one while the client is still connected."""
     for name in names:
         if exchange.is_lost:
             break
-        await _create(name, AutoCreateTopics((name,)), context)
-
-
-async def _create(name: str, command: Any, context: Context) -> None:
-    """Send a command that creates the topic `name`; return when this broker knows the topic.
-
-    If the topic cannot be created, for example for lack of an active controller or of brokers, this
-    function logs the reason. The client sees that the topic is unavailable, and retries.
-    """
-    controller = context.controller
-    try:
-        answer = await controller.send_request(command, CREATION_TIMEOUT_MS)
-    except ControllerUnavailable as error:
-        answer = Refused(ErrorCode.NOT_CONTROLLER.name, str(error))
-    if isinstance(answer, Refused):
-        message = "cannot create topic %s automatically: %s, %s"
-        values = shown(name), answer.error, answer.message
-        context.refusals.warn(log, (name, answer.error), message, *values)
-    if isinstance(answer, Done):
-        with suppress(TimeoutError):
-            await asyncio.wait_for(
-                controller.wait_until_applied(answer.offset), CREATION_TIMEOUT_MS / 1000
-            )
+        await create_topic(name, {}, context)
 
 
 class Endpoint(NamedTuple):
@@ -172,20 +128,6 @@ def alive_endpoints(exchange: Exchange, context: Context) -> list[Endpoint]:
         for broker_id, broker in sorted(image.brokers.items())
         if image.is_alive(broker_id)
     ]
-
-
-def controller_of(context: Context) -> int:
-    """Return the broker that clients should use as the controller: the controller if it is alive.
-
-    Any other broker will do, since each one forwards such requests (see `forwarding.py`). So a
-    controller that has just lost its contact is not named: librdkafka would wait for that broker
-    until it returns, and try no other one.
-    """
-    controller, own_id = context.controller, context.config.node_id
-    image = controller.image
-    named = image.controller_id if controller.has_leader else own_id
-    candidates = (named, own_id, *sorted(image.brokers))
-    return next((each for each in candidates if image.is_alive(each)), NO_NODE)
 
 
 class LeaderHints:

@@ -1,4 +1,4 @@
-"""A third coordinator needs its own code and one registration, and nothing else."""
+"""A further coordinator needs its own code, a row and an entry in `Coordinators`, and nothing else."""
 
 import asyncio
 from pathlib import Path
@@ -14,6 +14,7 @@ from minikafka.broker.coordinator.registry import (
 )
 from minikafka.broker.coordinator.shard import Shard
 from minikafka.broker.replica.partition import Partition
+from minikafka.broker.requests.coordinators import Coordinators, OnUse
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
@@ -66,10 +67,19 @@ class CounterCoordinator(Coordinator[CounterShard]):
         pass
 
 
+class WithCounters(Coordinators):
+    """The coordinators of a node, with the lines that a new one adds."""
+
+    def __init__(self, parts, live) -> None:
+        super().__init__(parts, live)
+        self.counters = self.by_topic[TOPIC] = OnUse(lambda: CounterCoordinator(parts))
+
+
 def register(monkeypatch: pytest.MonkeyPatch, feature: NeededFeature | None = None) -> None:
     options = TopicOptions(3, -1, {"cleanup.policy": "delete", "retention.ms": "-1"})
-    row = InternalTopic(f"{__name__}:CounterCoordinator", KEY_TYPE, lambda _: options, feature)
+    row = InternalTopic(KEY_TYPE, lambda _: options, feature)
     monkeypatch.setitem(INTERNAL_TOPICS, TOPIC, row)
+    monkeypatch.setattr("minikafka.broker.node.node.Coordinators", WithCounters)
 
 
 async def find_coordinator(node: ServedNode) -> tuple[int, int]:
@@ -80,7 +90,7 @@ async def find_coordinator(node: ServedNode) -> tuple[int, int]:
 async def test_the_first_request_creates_an_internal_topic(tmp_path: Path, monkeypatch) -> None:
     register(monkeypatch)
     async with serving(tmp_path) as node:
-        assert parts_of(node.node).coordinators.find(TOPIC) is None
+        assert parts_of(node.node).coordinators.counters.running is None
         assert await find_coordinator(node) == (ErrorCode.NONE, 1)
         [topic] = (await node.call(MetadataRequest(topics=None), 9)).topics
         assert (topic.name, topic.is_internal, len(topic.partitions)) == (TOPIC, True, 3)
@@ -95,14 +105,14 @@ async def test_snapshots_and_updates_are_replayed_in_order(tmp_path: Path, monke
     register(monkeypatch)
     async with serving(tmp_path) as node:
         await find_coordinator(node)
-        counters: CounterCoordinator = parts_of(node.node).coordinators.find(TOPIC)
+        counters: CounterCoordinator = parts_of(node.node).coordinators.counters.running
         for value in (b"=1", b"+1", b"=5", b"+2", b"+3"):
             await counters.change("apples", value)
         for value in (b"=4", None):
             await counters.change("pears", value)
     assert counters.read("apples") is ErrorCode.NOT_COORDINATOR
     async with serving(tmp_path) as node:
-        counters = parts_of(node.node).coordinators.find(TOPIC)
+        counters = parts_of(node.node).coordinators.counters.running
         loading = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         await until(lambda: all(counters.read(each) is not loading for each in ("apples", "pears")))
         assert (counters.read("apples"), counters.read("pears")) == (10, None)

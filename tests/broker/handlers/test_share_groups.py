@@ -59,7 +59,7 @@ def persister_of(node: ServedNode) -> Persister:
 
 
 def stored_states(node: ServedNode) -> list[SharePartitionKey]:
-    (shard,) = parts_of(node.node).coordinators.find(SHARE_STATE_TOPIC)._shards.values()
+    (shard,) = parts_of(node.node).coordinators.share_states.running._shards.values()
     assert shard.is_loaded
     return list(shard.states)
 
@@ -183,7 +183,7 @@ async def test_offsets_are_altered_and_deleted_only_without_members(node: Served
         assert (await refused).error_code == ErrorCode.NON_EMPTY_GROUP
     assert await delete_group(node) == ErrorCode.NON_EMPTY_GROUP
     await member.leave()
-    parts_of(node.node).coordinators.find(OFFSETS_TOPIC).expire()
+    parts_of(node.node).coordinators.groups.running.expire()
 
     answer = await alter_offsets(node, jobs={0: 1, 1: -2, 2: 0}, missing={0: 0})
     errors = [each.error_code for topic in answer.responses for each in topic.partitions]

@@ -28,7 +28,7 @@ Ack = tuple[int, ...]
 
 
 def shares_of(node: Node) -> ShareLeader:
-    return parts_of(node).coordinators.shares
+    return parts_of(node).coordinators.shares.running
 
 
 def acquired(partition: Any) -> list[tuple[int, int, int]]:

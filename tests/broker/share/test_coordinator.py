@@ -95,7 +95,7 @@ async def test_a_state_ends_with_its_topic(node: ServedNode) -> None:
     await write_state(states, key)
     assert await states.read(key._replace(partition=1), 7) is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     await node.call(DeleteTopicsRequest(topic_names=["jobs"], timeout_ms=30_000), 5)
-    shards = parts_of(node.node).coordinators.find(SHARE_STATE_TOPIC)._shards.values()
+    shards = parts_of(node.node).coordinators.share_states.running._shards.values()
     await until(lambda: not any(each.states for each in shards))
     assert await states.read(key, 7) is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 

@@ -13,7 +13,7 @@ class HeldMarkers:
 
     def __init__(self, node: Node) -> None:
         self._waiting: list[Callable[[], None]] = []
-        coordinator = parts_of(node).coordinators.find("__transaction_state")
+        coordinator = parts_of(node).coordinators.transactions.running
         assert coordinator is not None
         coordinator._markers = self  # type: ignore[assignment]
 

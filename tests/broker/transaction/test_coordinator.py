@@ -33,7 +33,7 @@ DAY_MS = 24 * HOUR_MS
 
 def coordinator_of(node: ServedNode) -> TransactionCoordinator:
     """Return the transaction coordinator of a node."""
-    found = parts_of(node.node).coordinators.find("__transaction_state")
+    found = parts_of(node.node).coordinators.transactions.running
     assert found is not None
     return found
 

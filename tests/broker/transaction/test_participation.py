@@ -63,7 +63,7 @@ def participation_with(topic: TopicImage, brokers: Brokers) -> Participation:
     """Return the participation of a broker that has only this topic."""
     image, config = SimpleNamespace(topics={topic.name: topic}), SimpleNamespace(node_id=HERE)
     parts = SimpleNamespace(image=image, config=config, brokers=brokers)
-    return Participation(cast(Any, SimpleNamespace(parts=parts, start=lambda _: Coordinator())))
+    return Participation(cast(Any, parts), cast(Any, Coordinator))
 
 
 async def ask(
