@@ -9,8 +9,9 @@ from ...protocol.api.share_acknowledge import (
 )
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..share.request import ShareRequest
 from ..share.window import Refusal
-from .shared.share_requests import ShareRequest, find_session
+from .shared.share_requests import ShareClient, find_session
 
 
 def handle(
@@ -22,7 +23,9 @@ def handle(
         return ShareAcknowledgeResponse(
             error_code=session.error_code, error_message=session.message, responses=[]
         )
-    ShareAcknowledge(exchange, session, context).start(request)
+    ShareAcknowledge(ShareClient(exchange, session, context), session, context.shares).start(
+        request
+    )
     return None
 
 

@@ -10,6 +10,8 @@ persister     reaches the share coordinator of a share partition, on this node o
 On the leader of a partition, for `handlers/share_fetch.py` and `handlers/share_acknowledge.py`:
 
 leader        the share partitions and share sessions of this node
+request       applies the acknowledgements of a request, and waits until they are replicated
+fetch         continues a ShareFetch: acquires records, or waits for some
 sessions      what the node remembers between the requests of a member
 partition     one share partition: loads and stores its window, and wakes waiting fetches
 window        its rules: locks, delivery counts, acknowledgements

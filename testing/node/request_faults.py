@@ -14,12 +14,12 @@ from typing import Any, ClassVar, Final, NamedTuple
 from weakref import WeakSet
 
 from ...broker.handlers.produce import note_rejected
-from ...broker.handlers.shared.share_requests import Request as ShareRequest
 from ...broker.network.server import Server
 from ...broker.requests.context import Context
 from ...broker.requests.error_response import ERRORS_OF_ALL, Failure, error_response
 from ...broker.requests.exchange import Exchange
 from ...broker.requests.routes import APIS
+from ...broker.share.request import Request as ShareRequest
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse

@@ -7,10 +7,11 @@ broker's own handler runs, but finds the error in place of each partition.
 from typing import Final
 
 from ...broker.handlers.share_acknowledge import ShareAcknowledge
-from ...broker.handlers.share_fetch import ShareFetch
-from ...broker.handlers.shared.share_requests import Request, find_session
+from ...broker.handlers.shared.share_requests import ShareClient, find_session
 from ...broker.requests.context import Context
 from ...broker.requests.exchange import Exchange
+from ...broker.share.fetch import ShareFetch
+from ...broker.share.request import Request
 from ...broker.share.sessions import ShareSession
 from ...broker.share.state import SharePartitionKey
 from ...protocol.api.share_fetch import ShareFetchRequest
@@ -27,17 +28,11 @@ OF_WHOLE_REQUESTS: Final = (
 )
 
 
-class _Failing:
+class _FailingClient(ShareClient):
     error: ErrorCode
 
-    def _find(self, key: SharePartitionKey) -> ErrorCode:
+    def find(self, key: SharePartitionKey) -> ErrorCode:
         return self.error
-
-
-class _FailingFetch(_Failing, ShareFetch): ...
-
-
-class _FailingAcknowledge(_Failing, ShareAcknowledge): ...
 
 
 def fail_partitions(
@@ -47,10 +42,10 @@ def fail_partitions(
     session = find_session(request, exchange.client_id, context)
     if not isinstance(session, ShareSession):
         return False
+    client = _FailingClient(exchange, session, context)
+    client.error = error
     if isinstance(request, ShareFetchRequest):
-        failing = _FailingFetch(exchange, request, session, context)
+        ShareFetch(client, request, session, context.shares).start(request)
     else:
-        failing = _FailingAcknowledge(exchange, session, context)
-    failing.error = error
-    failing.start(request)
+        ShareAcknowledge(client, session, context.shares).start(request)
     return True

@@ -1087,14 +1087,14 @@ MUTATIONS = (
     ),
     _mutation(
         "share partition: an acknowledgement is confirmed before its write",
-        "broker/handlers/shared/share_requests.py",
+        "broker/share/request.py",
         "        self._unconfirmed += 1\n",
         "        return Refusal(ErrorCode.NONE)\n",
         "tests/broker/share/test_fetch.py::test_acknowledgements_are_confirmed_by_one_shared_write",
     ),
     _mutation(
         "share partition: a deposed leader delivers records",
-        "broker/handlers/share_fetch.py",
+        "broker/share/fetch.py",
         "self._ticket if may_be_deposed else added_ticket",
         "added_ticket",
         "tests/broker/share/test_failover.py"

@@ -7,7 +7,7 @@ configs           describes options
 alterations       changes options
 security          changes users and ACLs
 share_groups      finds the share groups, if the cluster supports them
-share_requests    the session and the acknowledgements of ShareFetch and ShareAcknowledge
+share_requests    the session and the client of ShareFetch and ShareAcknowledge
 share_states      the partitions in requests to the share coordinator
 transactions      errors for transactional producers
 

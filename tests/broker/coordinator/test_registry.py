@@ -1,4 +1,4 @@
-"""A further coordinator needs its own code, a row and an entry in `Coordinators`, and nothing else."""
+"""A further coordinator needs only its own code, a row, and an entry in `Coordinators`."""
 
 import asyncio
 from pathlib import Path

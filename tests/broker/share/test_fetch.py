@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from minikafka import Acl
-from minikafka.broker.handlers.shared import share_requests
 from minikafka.broker.log.scan import Gaps
+from minikafka.broker.share import request as share_request
 from minikafka.broker.share.window import ShareCounters
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
@@ -281,7 +281,7 @@ async def test_a_write_with_an_unknown_result_confirms_nothing(queue, monkeypatc
     assert await a.take() == [(0, 1, 1)]
     writes = HeldWrites(queue)
     with monkeypatch.context() as patch:
-        patch.setattr(share_requests, "CONFIRM_TIMEOUT_MS", 1)
+        patch.setattr(share_request, "CONFIRM_TIMEOUT_MS", 1)
         assert await a.ack((0, 0, ACCEPT)) is ErrorCode.REQUEST_TIMED_OUT
         assert await a.ack((0, 0, ACCEPT)) is ErrorCode.REQUEST_TIMED_OUT
     writes.resume.set()

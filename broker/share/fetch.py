@@ -1,0 +1,213 @@
+"""The steps of a ShareFetch, from its acknowledgements to its response.
+
+    find the session -> apply the acknowledgements -> wait for their write -> acquire -> respond
+                                                                              ^     │
+                                        records, room in the window, timeout  └ wait┘
+
+The response has the partitions that the request names, and those of the session with records or an
+error. Its batches are sent as they are stored, so they may have records that were not acquired.
+
+**Fairness.** Waiting fetches get records in the order of their arrival. A partition that has given
+records to a session is the last one that the next fetch of the session tries.
+"""
+
+from ...protocol.api.share_fetch import (
+    CLOSE_EPOCH,
+    RECORD_LIMIT,
+    ShareFetchRequest,
+    ShareFetchResponse,
+    ShareFetchResponseAcquiredRecords,
+    ShareFetchResponseNodeEndpoint,
+    ShareFetchResponsePartition,
+    ShareFetchResponseTopic,
+)
+from ...protocol.errors import ErrorCode
+from ..log.files import CorruptLog, StorageError
+from .leader import ShareLeader
+from .partition import Delivery, SharePartition, Wanted
+from .request import Client, ShareRequest
+from .sessions import ShareSession
+from .state import SharePartitionKey
+
+OVERTIME_MS = 5_000
+"""How much longer than `max_wait_ms` a fetch waits for the share coordinator."""
+_TEMPORARY = (ErrorCode.REQUEST_TIMED_OUT, ErrorCode.INVALID_RECORD_STATE)
+"""Errors of the share coordinator that clients do not expect from a fetch."""
+
+
+class ShareFetch(ShareRequest):
+    """A share fetch that is being handled or waits."""
+
+    def __init__(
+        self, client: Client, request: ShareFetchRequest, session: ShareSession, leader: ShareLeader
+    ) -> None:
+        super().__init__(client, session, leader)
+        self._request = request
+        self._partitions: dict[SharePartitionKey, ShareFetchResponsePartition] = {}
+        self._shares: dict[SharePartitionKey, SharePartition] = {}
+        """The share partitions that the fetch has tried, and waits for."""
+        self._may_acquire = request.max_records > 0 and request.share_session_epoch != CLOSE_EPOCH
+        self._is_due = request.max_wait_ms <= 0
+        """Whether the fetch may no longer wait for records."""
+        self._is_waiting = False
+        self._has_news = False
+        session.interrupt = self._interrupt
+        for topic in request.topics:
+            for each in topic.partitions:
+                key = self._key(topic.topic_id, each.partition_index)
+                session.partitions.setdefault(key, self._ticket)
+                self._entry(key)
+        for forgotten in request.forgotten_topics_data:
+            for index in forgotten.partitions:
+                session.partitions.pop(self._key(forgotten.topic_id, index), None)
+
+    def _entry(self, key: SharePartitionKey) -> ShareFetchResponsePartition:
+        """Return the response's entry for a partition, and add it if necessary."""
+        if key not in self._partitions:
+            self._partitions[key] = ShareFetchResponsePartition(
+                partition_index=key.partition,
+                error_code=0,
+                acknowledge_error_code=0,
+                records=b"",
+                acquired_records=[],
+            )
+        return self._partitions[key]
+
+    def _acknowledged(self) -> None:
+        for key, result in self._results.items():
+            entry = self._entry(key)
+            entry.acknowledge_error_code, entry.acknowledge_error_message = result
+            self._has_news |= bool(result.error_code)
+        self._try()
+        if not self._is_over:
+            self._is_waiting = True
+            wait_ms = min(self._request.max_wait_ms, self._client.max_wait_ms)
+            self._set_timeout(OVERTIME_MS if self._is_due else wait_ms)
+
+    def finish(self) -> None:
+        """Continue after a timeout: of the acknowledgements, of `max_wait_ms`, or the overtime."""
+        if not self._is_waiting:
+            super().finish()
+        elif self._is_due:
+            self._interrupt()
+        else:
+            self._is_due = True
+            self._try()
+            if not self._is_over:
+                self._set_timeout(OVERTIME_MS)
+
+    def _interrupt(self) -> None:
+        """Acquire nothing any more, and stop waiting for records."""
+        self._may_acquire = False
+        if self._is_waiting and not self._is_over:
+            self._try()
+
+    def _try(self) -> None:
+        """Acquire what is available, and respond unless the fetch has to wait."""
+        try:
+            may_acquire = self._may_acquire and not self._client.is_lost
+            is_pending = may_acquire and self._acquire()
+            if self._has_news or not may_acquire or (self._is_due and not is_pending):
+                self._respond(self._response(), ShareFetchResponseNodeEndpoint)
+        except Exception as error:  # noqa: BLE001 - the caller may have other fetches to wake
+            self.fail(error)
+
+    def _acquire(self) -> bool:
+        """Acquire records; return whether a partition still waits for the share coordinator."""
+        request, ready, is_pending = self._request, list[SharePartition](), False
+        self._leader.replicas.check_lease()
+        for key, added_ticket in self._session.partitions.items():
+            share = self._open(key)
+            if isinstance(share, ErrorCode):
+                self._refuse(key, share)
+                continue
+            has_records = share.offer(1) is not None
+            may_be_deposed = has_records and not share.partition.is_alone
+            is_confirmed = share.is_confirmed(self._ticket if may_be_deposed else added_ticket)
+            share.waiting[self._try] = not is_confirmed
+            is_pending |= not is_confirmed
+            if has_records and is_confirmed:
+                ready.append(share)
+        max_bytes = min(request.max_bytes, self._client.max_bytes)
+        if ready and (
+            self._is_due or self._has_min_bytes(ready, min(request.min_bytes, max_bytes))
+        ):
+            is_record_limit = request.share_acquire_mode == RECORD_LIMIT
+            member_id = self._session.member_id
+            self._take(
+                ready, Wanted(member_id, request.max_records, max_bytes, is_record_limit, True)
+            )
+        return is_pending
+
+    def _open(self, key: SharePartitionKey) -> SharePartition | ErrorCode:
+        """Return a share partition, or why it is not served here or has failed to load."""
+        partition = self._client.find(key)
+        if isinstance(partition, ErrorCode):
+            return partition
+        share = self._shares.get(key)
+        if share is not None and share.error is not None:
+            if share.window is None and share.error not in _TEMPORARY:
+                return share.error
+            share.waiting.pop(self._try, None)  # The stored state may be fine: load it again.
+        share = self._shares[key] = self._leader.open(key, partition)
+        return share
+
+    def _has_min_bytes(self, ready: list[SharePartition], min_bytes: int) -> bool:
+        if min_bytes <= 1:
+            return True
+        max_records = self._request.max_records
+        try:
+            return sum(each.available_bytes(max_records, min_bytes) for each in ready) >= min_bytes
+        except (CorruptLog, StorageError):
+            return True  # `_take` reports it.
+
+    def _take(self, ready: list[SharePartition], wanted: Wanted) -> None:
+        for share in ready:
+            try:
+                delivery = share.acquire(wanted)
+            except (CorruptLog, StorageError) as error:
+                self._refuse(share.key, self._client.unreadable(share, error))
+                continue
+            if delivery is None:
+                continue
+            self._add(share.key, delivery)
+            max_records = wanted.max_records - sum(map(len, delivery.acquired))
+            max_bytes = wanted.max_bytes - len(delivery.records)
+            if delivery.is_throttled or max_records <= 0 or max_bytes <= 0:
+                return
+            wanted = wanted._replace(max_records=max_records, max_bytes=max_bytes, is_first=False)
+
+    def _add(self, key: SharePartitionKey, delivery: Delivery) -> None:
+        self._has_news = True
+        self._session.partitions[key] = self._session.partitions.pop(key)
+        entry = self._entry(key)
+        entry.records = delivery.records  # pyright: ignore[reportAttributeAccessIssue]
+        entry.acquired_records = [
+            ShareFetchResponseAcquiredRecords(
+                first_offset=run.first_offset,
+                last_offset=run.end_offset - 1,
+                delivery_count=run.status.delivery_count,
+            )
+            for run in delivery.acquired
+        ]
+
+    def _refuse(self, key: SharePartitionKey, error_code: ErrorCode) -> None:
+        self._has_news = True
+        self._entry(key).error_code = error_code
+
+    def _response(self) -> ShareFetchResponse:
+        topics: dict[bytes, list[ShareFetchResponsePartition]] = {}
+        for key, entry in self._partitions.items():
+            topics.setdefault(key.topic_id, []).append(entry)
+        responses = [
+            ShareFetchResponseTopic(topic_id=topic_id, partitions=partitions)
+            for topic_id, partitions in topics.items()
+        ]
+        return ShareFetchResponse(error_code=0, acquisition_lock_timeout_ms=0, responses=responses)
+
+    def _end(self) -> None:
+        super()._end()
+        if self._session.interrupt == self._interrupt:
+            self._session.interrupt = None
+        for share in self._shares.values():
+            share.waiting.pop(self._try, None)
