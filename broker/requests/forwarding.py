@@ -41,8 +41,8 @@ def controller_of(context: Context) -> int:
     """Return the broker that clients should use as the controller: the controller if it is alive.
 
     Any other broker will do, since each one forwards such requests. So a controller that has just
-    lost its contact is not named: librdkafka would wait for that broker until it returns,
-    and try no other one.
+    lost its contact is not named: librdkafka would wait for that broker until it returns, and try
+    no other one.
     """
     controller, own_id = context.controller, context.config.node_id
     image = controller.image

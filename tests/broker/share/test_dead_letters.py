@@ -70,6 +70,17 @@ async def test_a_dead_letter_has_a_copy_if_the_record_is_readable_and_fits(queue
     ]
 
 
+async def test_the_log_says_why_the_topic_cannot_be_created(queue, caplog):
+    await queue.served.create("dlq_jobs")  # Its name collides with that of the dead letter topic.
+    await queue.served.configure("", errors_deadletterqueue_auto_create_topics_enable="true")
+    await queue.configure(errors_deadletterqueue_topic_name=DEAD)
+    await queue.produce(1)
+    a = await queue.member("a")
+    assert await a.take() == [(0, 0, 1)]
+    assert await a.take((0, 0, REJECT)) == []
+    await until(lambda: "automatically: INVALID_TOPIC_EXCEPTION" in caplog.text)
+
+
 @pytest.mark.parametrize(
     ("name", "configs", "hint"),
     [("graveyard", ENABLED, "name.prefix"), (DEAD, {}, "group.enable"), (DEAD, None, "not exist")],
