@@ -468,7 +468,8 @@ check("11.3", busy_threads)
 <details><summary>Solution</summary>
 
 The worker starts a record only when the previous one with the same key is finished. Meanwhile, it
-processes records with other keys (`client/work/partitions/ledger.py::WorkLedger`). Here there are none:
+processes records with other keys (`client/work/partitions/ledger.py::WorkLedger`). Here there are
+none:
 
 ```python
 producer = confluent_kafka.Producer({"bootstrap.servers": broker.bootstrap_servers})
