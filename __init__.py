@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from .client.producer import Producer
     from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata, ShareRecord
     from .client.share_consumer import ShareConsumer
-    from .client.work.dead_letters.letters import DeadLetter, DeadLetterTopic
+    from .client.work.dead_letters.resending import DeadLetter, DeadLetterTopic
     from .client.work.handler import Pause, Reject, Retry, current_attempt
     from .client.work.runners import Inline, Pool, Processes, Tasks, ThreadPerRecord, Threads
     from .client.worker import Worker

@@ -13,7 +13,7 @@ from typing import Any, Final, TypeVar, cast
 import click
 
 from ...client.administration.start_position import AtTime
-from ...client.work.dead_letters.letters import DeadLetter, DeadLetterTopic
+from ...client.work.dead_letters.resending import DeadLetter, DeadLetterTopic
 from .. import command
 from ..command import Bootstrap, Command
 from ..failure import Failure

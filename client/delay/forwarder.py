@@ -37,7 +37,7 @@ from ..options.config import parse_servers
 from ..producer import Producer
 from ..record import ConsumerRecord, OffsetAndMetadata, ProducerRecord
 from ..work.clock import Clock
-from ..work.dead_letters.topic import AnyConsumer
+from ..work.dead_letters.creation import AnyConsumer
 from . import steps as delay_steps
 from . import topic as delay_topic
 

@@ -21,7 +21,7 @@ from ..network.network import Signal
 from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
-from .dead_letters.topic import AnyConsumer, DeadLetterSetup
+from .dead_letters.creation import AnyConsumer, DeadLetterSetup
 from .handler import (
     CannotStartHandler,
     Handler,
@@ -34,10 +34,10 @@ from .handler import (
     describe,
     outputs_of,
 )
+from .partitions.commits import DeadLetters, WorkStatistics, dead_letter
 from .pauses import Backoff, Pauses
 from .queue import W, WorkQueue
 from .real_time import monotonic_s
-from .results import DeadLetters, WorkStatistics, dead_letter
 from .runners import Concurrency, Runner, make_runner
 from .waits import Waits
 

@@ -27,7 +27,7 @@ from minikafka import (
 )
 from minikafka.client.errors import ClientNotRunning
 from minikafka.client.work.handler import HandlerCancelled
-from minikafka.client.work.results import WorkStatistics
+from minikafka.client.work.partitions.commits import WorkStatistics
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing import Broker
 
@@ -284,7 +284,7 @@ async def test_a_worker_stops_in_time_although_the_broker_is_gone(
     kafka, options, ending, monkeypatch, caplog, no_tasks_left
 ):
     monkeypatch.setattr("minikafka.client.work.partitions.source.LAST_COMMIT_S", 0.1)
-    monkeypatch.setattr("minikafka.client.work.results.ABORT_S", 0.05)
+    monkeypatch.setattr("minikafka.client.work.partitions.commits.ABORT_S", 0.05)
     monkeypatch.setattr("minikafka.client.work.partitions.transactions.ABORT_S", 0.05)
     monkeypatch.setattr("minikafka.client.group.driver.LEAVE_TIMEOUT_MS", 50)
 

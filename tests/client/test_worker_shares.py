@@ -203,7 +203,7 @@ async def test_dead_letters_have_the_original_bytes_also_if_the_deserializer_fai
 async def test_a_dead_letter_waits_for_its_topic_and_points_to_a_record_that_is_too_large(
     jobs, caplog, monkeypatch
 ):
-    monkeypatch.setattr("minikafka.client.work.dead_letters.share_letters.RETRY_S", 0.01)
+    monkeypatch.setattr("minikafka.client.work.dead_letters.writing.RETRY_S", 0.01)
     topic, value = ConfigResource.topic(f"dlq.{jobs.name}"), os.urandom(5000)
     await jobs.admin.create_topics([NewTopic(topic.name, 1, 1, {"max.message.bytes": "100"})])
     await jobs.send(value)

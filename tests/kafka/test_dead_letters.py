@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..client.work.dead_letters import test_letters as ours
+from ..client.work.dead_letters import test_topic as ours
 
 shop = ours.shop
 test_selections = ours.test_each_selection_resends_only_what_is_left

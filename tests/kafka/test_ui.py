@@ -10,7 +10,7 @@ from confluent_kafka import Consumer as ConfluentConsumer
 from minikafka import Consumer, NewTopic, sync
 
 from ..agreement import create_topics
-from ..client.work.dead_letters.test_letters import new_shop
+from ..client.work.dead_letters.test_topic import new_shop
 from ..ui.conftest import open_page
 from ..waiting import DEADLINE_S
 from .apache_kafka import ApacheKafka

@@ -11,7 +11,7 @@ from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer
 from minikafka.ui.content import MAX_HEADERS, describe_record
 
 from ..agreement import Cluster, create_topics
-from ..client.work.dead_letters.test_letters import new_shop
+from ..client.work.dead_letters.test_topic import new_shop
 from ..waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, start_ui
 

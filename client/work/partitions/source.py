@@ -28,8 +28,8 @@ from ...consume.session import RebalanceListener
 from ...consumer import Consumer
 from ..dispatcher import LAST_COMMIT_S, TURN_MS, Dispatcher, WorkSettings, add_note, log
 from ..real_time import monotonic_s
-from ..results import WorkCommits
 from ..runners import Inline, ahead_of, slots_of
+from .commits import WorkCommits
 from .finished import decode
 from .handovers import Handovers
 from .ledger import OffsetWork, Output, WorkLedger

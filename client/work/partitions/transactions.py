@@ -32,8 +32,8 @@ from ...produce.delivery import Delivery
 from ...produce.sender import MAX_SHARED_REQUEST_BYTES
 from ...producer import Producer
 from ...record import ProducerRecord
-from ..dead_letters.topic import MAX_RECORD_BYTES, DeadLetterSetup
-from ..results import ABORT_S, COMPRESSION, WorkCommits
+from ..dead_letters.creation import MAX_RECORD_BYTES, DeadLetterSetup
+from .commits import ABORT_S, COMPRESSION, WorkCommits
 from .ledger import Output, WorkLedger
 
 log = logging.getLogger(__name__)

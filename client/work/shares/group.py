@@ -23,7 +23,7 @@ from ...administration import configs
 from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
 from ...network import requests
 from ...share_consumer import ShareConsumer
-from ..dead_letters.topic import DeadLetterSetup
+from ..dead_letters.creation import DeadLetterSetup
 from ..dispatcher import log
 
 RESET: Final = "share.auto.offset.reset"

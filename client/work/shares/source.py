@@ -21,7 +21,7 @@ from typing import Final, cast
 from ...record import ShareRecord
 from ...share.acquired import UnreadableRecord
 from ...share_consumer import ShareConsumer
-from ..dead_letters.share_letters import ShareLetters
+from ..dead_letters.writing import ShareLetters
 from ..dispatcher import LAST_COMMIT_S, TURN_MS, Dispatcher, WorkSettings, log
 from ..handler import TooManyDeliveries
 from ..real_time import monotonic_s

@@ -8,7 +8,7 @@ from minikafka.cli.work import dead_letters
 from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
 from minikafka.sync import Producer
 
-from ...client.work.dead_letters.test_letters import NOW_MS, Shop, new_shop
+from ...client.work.dead_letters.test_topic import NOW_MS, Shop, new_shop
 
 ERROR = "ValueError: \x1b[2J\x9b\nsecond line"
 

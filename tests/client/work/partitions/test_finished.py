@@ -23,7 +23,7 @@ from minikafka.protocol.errors import ErrorCode, KafkaError
 
 from ....waiting import DEADLINE_S
 from ...test_worker import consumer_of
-from ..test_results import Group, commits_of
+from .test_commits import Group, commits_of
 
 P0 = TopicPartition("t", 0)
 ID = b"a" * 16

@@ -12,8 +12,8 @@ from typing import Final, cast
 from ....protocol.errors import ErrorCode, KafkaError
 from ...record import ProducerRecord, ShareRecord
 from ...share.acquired import UnreadableRecord
+from ..partitions.commits import DeadLetters, dead_letter, log
 from ..queue import Work
-from ..results import DeadLetters, dead_letter, log
 from ..shares.queue import ShareWork
 
 BROKER_PREFIX: Final = "__dlq.errors."

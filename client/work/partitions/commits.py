@@ -41,18 +41,18 @@ from collections.abc import Callable, Collection, Coroutine
 from dataclasses import dataclass, field
 from typing import Final
 
-from ...protocol.errors import ErrorCode, KafkaError
-from ...protocol.records import RecordHeader
-from ...protocol.topic_partition import TopicPartition
-from ..consume.commits import COMMIT_ALL_MS
-from ..consumer import Consumer
-from ..group.offsets import OffsetAndMetadata
-from ..producer import Producer
-from ..record import ConsumerRecord, ProducerRecord
-from .dead_letters.topic import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
-from .partitions.finished import encode
-from .partitions.ledger import WorkLedger
-from .queue import Work
+from ....protocol.errors import ErrorCode, KafkaError
+from ....protocol.records import RecordHeader
+from ....protocol.topic_partition import TopicPartition
+from ...consume.commits import COMMIT_ALL_MS
+from ...consumer import Consumer
+from ...group.offsets import OffsetAndMetadata
+from ...producer import Producer
+from ...record import ConsumerRecord, ProducerRecord
+from ..dead_letters.creation import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
+from ..queue import Work
+from .finished import encode
+from .ledger import WorkLedger
 
 log = logging.getLogger(__name__)
 

@@ -22,9 +22,9 @@ from minikafka import (
     Worker,
     sync,
 )
-from minikafka.client.work.dead_letters import letters as dead_letters
+from minikafka.client.work.dead_letters import resending as dead_letters
 from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
-from minikafka.client.work.results import dead_letter
+from minikafka.client.work.partitions.commits import dead_letter
 
 from ....waiting import DEADLINE_S
 

@@ -43,9 +43,9 @@ from ...produce.accumulator import record_bytes
 from ...produce.partitioner import murmur2
 from ...producer import Producer
 from ...record import ConsumerRecord
-from ..results import COMPRESSION, MAX_RECORD_BYTES
+from ..partitions.commits import COMPRESSION, MAX_RECORD_BYTES
 from .resend_log import BLOCK_OFFSETS, Batch, Claim, ResendLog
-from .share_letters import BROKER_PREFIX
+from .writing import BROKER_PREFIX
 
 log = logging.getLogger(__name__)
 

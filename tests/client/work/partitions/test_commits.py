@@ -10,12 +10,18 @@ import pytest
 
 from minikafka import ConsumerRecord, KafkaError, TopicPartition
 from minikafka.client.errors import KafkaTimeout
+from minikafka.client.work.partitions.commits import (
+    BUCKETS,
+    MAX_ERROR_BYTES,
+    Durations,
+    WorkCommits,
+    reasons,
+)
 from minikafka.client.work.partitions.ledger import WorkLedger
 from minikafka.client.work.partitions.transactions import WorkTransactions
-from minikafka.client.work.results import BUCKETS, MAX_ERROR_BYTES, Durations, WorkCommits, reasons
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import until
+from ....waiting import until
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
 
