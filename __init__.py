@@ -35,7 +35,8 @@ if TYPE_CHECKING:
     from .client.producer import Producer
     from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata, ShareRecord
     from .client.share_consumer import ShareConsumer
-    from .client.work.dead_letters.resending import DeadLetter, DeadLetterTopic
+    from .client.work.dead_letters.letter import DeadLetter
+    from .client.work.dead_letters.topic import DeadLetterTopic
     from .client.work.handler import Pause, Reject, Retry, current_attempt
     from .client.work.runners import Inline, Pool, Processes, Tasks, ThreadPerRecord, Threads
     from .client.worker import Worker
@@ -114,8 +115,8 @@ _MODULES = {
     "ConfigResource": "client.administration.configs",
     "Consumer": "client.consumer",
     "ConsumerRecord": "client.record",
-    "DeadLetter": "client.work.dead_letters.letters",
-    "DeadLetterTopic": "client.work.dead_letters.letters",
+    "DeadLetter": "client.work.dead_letters.letter",
+    "DeadLetterTopic": "client.work.dead_letters.topic",
     "Delivery": "client.produce.delivery",
     "ElectionType": "protocol.api.elect_leaders",
     "ErrorCode": "protocol.errors",

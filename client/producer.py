@@ -17,7 +17,7 @@ Invariants:
   describes, and for each broker one request of `max_request_bytes` that waits for the socket.
 
 With a `transactional_id`, records are sent in transactions, which a `TransactionalSender` runs.
-`send_later` writes to a delay topic, from which a Worker forwards the record (see delay_steps).
+`send_later` writes to a delay topic, from which a Worker forwards the record (see delay/steps).
 
 Left out: two-phase commit (KIP-939).
 """

@@ -8,7 +8,7 @@ from ..protocol.records import RecordHeader
 CREATE_TIME: Final = 0
 LOG_APPEND_TIME: Final = 1
 FINISHED_PREFIX: Final = "minikafka.finished."
-"""Begins the metadata in which a worker lists finished records (work/finished)."""
+"""Begins the metadata in which a worker lists finished records (work/partitions/finished)."""
 
 
 class RecordMetadata(NamedTuple):

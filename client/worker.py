@@ -40,12 +40,12 @@ from .work.dispatcher import TURN_MS, Source, Until, WorkSettings
 from .work.handler import CannotStartHandler as CannotStartHandler
 from .work.handler import Handler
 from .work.handler import HandlerTimeout as HandlerTimeout
-from .work.partitions.commits import WorkStatistics as WorkStatistics
 from .work.partitions.source import PartitionSource
 from .work.pauses import Backoff
 from .work.real_time import monotonic_s
 from .work.runners import Concurrency, Inline, require_fitting, slots_of
 from .work.shares.source import ShareSource
+from .work.statistics import WorkStatistics as WorkStatistics
 
 log = logging.getLogger(__name__)
 

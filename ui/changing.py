@@ -19,7 +19,7 @@ from ..client.administration.positions import (
 from ..client.administration.resets import apply_reset, plan_reset
 from ..client.administration.start_position import AtOffset, AtTime, Beginning, End, StartPosition
 from ..client.producer import Acks, Producer
-from ..client.work.dead_letters.resending import DeadLetterTopic
+from ..client.work.dead_letters.topic import DeadLetterTopic
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition

@@ -19,7 +19,8 @@ from typing import Any, Final, NamedTuple
 from ..client.consumer import Consumer
 from ..client.errors import KafkaError, KafkaTimeout
 from ..client.record import ConsumerRecord
-from ..client.work.dead_letters.resending import DeadLetterTopic, parse_letter
+from ..client.work.dead_letters.letter import parse_letter
+from ..client.work.dead_letters.topic import DeadLetterTopic
 from ..protocol.topic_partition import TopicPartition
 from . import content
 from .reading import CLIENT_ID, REQUEST_TIMEOUT_MS, ClusterReader, Fields

@@ -13,7 +13,8 @@ from typing import Any, Final, TypeVar, cast
 import click
 
 from ...client.administration.start_position import AtTime
-from ...client.work.dead_letters.resending import DeadLetter, DeadLetterTopic
+from ...client.work.dead_letters.letter import DeadLetter
+from ...client.work.dead_letters.topic import DeadLetterTopic
 from .. import command
 from ..command import Bootstrap, Command
 from ..failure import Failure

@@ -11,7 +11,7 @@ from ...broker.http_server import Response
 from ...broker.metrics.exposition import Page, format_labels
 from ...broker.metrics.families import Family
 from ...broker.metrics.page_server import PROMETHEUS_TEXT
-from ...client.work.partitions.commits import Durations
+from ...client.work.statistics import Durations
 from ...client.worker import Worker
 
 PERCENTILES: Final = (50, 99)

@@ -54,7 +54,7 @@ from ..lifecycle.threads import in_thread
 from ..options.config import options_of
 from ..produce.delivery import Delivery
 from ..record import ConsumerRecord, RecordMetadata, ShareRecord
-from ..work.dead_letters import resending as dead_letters
+from ..work.dead_letters import topic as dead_letters
 from .background_loop import BackgroundLoop, background_loop, end_process, log_outside_loop
 
 __all__ = ["AdminClient", "Cluster", "Consumer", "DeadLetterTopic", "Producer", "ShareConsumer"]

@@ -3,7 +3,7 @@
     Forwarders   watches for the delay topics of the worker's topics, and runs for each one a
     Forwarder    a member of the delay topic's group, which shares the steps among all workers
 
-For the rules see delay_steps. A forwarder works in this order, so a crash can only repeat jobs:
+For the rules see steps. A forwarder works in this order, so a crash can only repeat jobs:
 
     read ──> hold until the step ends ──> write ──> commit ──> delete from the step
 

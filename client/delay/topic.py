@@ -1,4 +1,4 @@
-"""Finds, creates and repairs the topics in which delayed jobs wait (see delay_steps).
+"""Finds, creates and repairs the topics in which delayed jobs wait (see steps).
 
 A producer creates a delay topic for its first delayed job, with the replicas of the job's topic.
 A broker may also create one on first use, for example if it is deleted while a client uses it. That

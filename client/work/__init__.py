@@ -10,7 +10,7 @@ handler           the user's function, and the ways in which it fails
 pauses            the backoff, and the probes of a paused worker
 runners           run it in the event loop, in threads or in processes
 handler_process   one such process
-results           commits, dead letters and statistics
+statistics        its counters and durations
 clock             the time of delays and backoff, which a test can advance
 waits             the time limits of a worker that stops
 real_time         a clock that also runs in tests that freeze the time

@@ -22,6 +22,8 @@ from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
 from .dead_letters.creation import AnyConsumer, DeadLetterSetup
+from .dead_letters.letter import dead_letter
+from .dead_letters.writing import LetterWriter
 from .handler import (
     CannotStartHandler,
     Handler,
@@ -34,11 +36,11 @@ from .handler import (
     describe,
     outputs_of,
 )
-from .partitions.commits import DeadLetters, WorkStatistics, dead_letter
 from .pauses import Backoff, Pauses
 from .queue import W, WorkQueue
 from .real_time import monotonic_s
 from .runners import Concurrency, Runner, make_runner
+from .statistics import WorkStatistics
 from .waits import Waits
 
 log = logging.getLogger("minikafka.client.worker")
@@ -109,7 +111,7 @@ class Dispatcher(Generic[W]):
         queue: WorkQueue[W],
         on_ended: Callable[[W], None],
         keep: Callable[[W, list[ProducerRecord], bool], object] | None = None,
-        letters: type[DeadLetters] = DeadLetters,
+        letters: type[LetterWriter] = LetterWriter,
     ) -> None:
         """`on_ended` is called after each call of the handler and each dead letter.
 
@@ -126,7 +128,7 @@ class Dispatcher(Generic[W]):
         self.idle.set()
         self.runner: Runner | None = None
         self.dead_letter_topic: DeadLetterSetup | None = None
-        self._dead_letters: DeadLetters | None = None
+        self._dead_letters: LetterWriter | None = None
         if settings.dead_letter_topic is not None:
             self.dead_letter_topic = DeadLetterSetup(settings.dead_letter_topic, consumer)
             if keep is None:

@@ -5,7 +5,7 @@
       └── due ── backing off  <──retry
 
 At most `slots` records run at the same time. A subclass admits the records, and knows what it means
-that one is done: work/ledger for partitions, work/share_queue for a share group.
+that one is done: partitions/ledger for partitions, shares/queue for a share group.
 """
 
 from abc import ABC, abstractmethod
@@ -44,6 +44,10 @@ class Work:
         """Whether a warning about the duration of this attempt was logged."""
         self.result: object = None
         """What the handler has returned."""
+
+    def as_fetched(self) -> ConsumerRecord:
+        """Return the record as the consumer has returned it."""
+        return self.record
 
     def __str__(self) -> str:
         """Return topic, partition and offset as messages name them."""

@@ -35,7 +35,7 @@ from minikafka import (
     Worker,
 )
 from minikafka.client.errors import ClientNotRunning
-from minikafka.client.work.partitions.commits import WorkStatistics
+from minikafka.client.work.statistics import WorkStatistics
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 

@@ -27,7 +27,7 @@ from minikafka import (
 )
 from minikafka.client.errors import ClientNotRunning
 from minikafka.client.work.handler import HandlerCancelled
-from minikafka.client.work.partitions.commits import WorkStatistics
+from minikafka.client.work.statistics import WorkStatistics
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing import Broker
 

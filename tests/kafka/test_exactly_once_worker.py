@@ -18,7 +18,7 @@ from minikafka import (
     ProducerRecord,
     Worker,
 )
-from minikafka.client.work.partitions.commits import WorkStatistics
+from minikafka.client.work.statistics import WorkStatistics
 
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import double

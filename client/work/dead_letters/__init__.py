@@ -1,7 +1,9 @@
 """Dead letters: the records that a worker has given up.
 
-resending      reads them, and resends them
-resend_log     remembers which of them were resent
-creation       creates their topic
-writing        writes those of a share group
+letter      a dead letter and its headers
+creation    creates their topic
+writing     writes them, for a worker
+topic       `DeadLetterTopic`, the public class that lists and resends them
+resending   reads them, and resends each of them once
+resend_log  remembers which of them were resent
 """

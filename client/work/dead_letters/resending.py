@@ -5,7 +5,7 @@
 
 If a run crashes, its claim has no result (see resend_log). The next run waits CLAIM_S, in case the
 other one still writes. Then it looks for the claimed letters in the original topics, up to the end
-of their logs: each resent record names its letter in RESENT_HEADER. A transaction would be simpler,
+of their logs: each resent record names its letter in a header. A transaction would be simpler,
 but consumers with the default isolation level also read aborted records, and would get these
 letters twice.
 
@@ -22,13 +22,12 @@ first selected one is listed or resent, and it counts as resent if any of them i
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Coroutine, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Sequence
 from contextlib import AsyncExitStack, aclosing
 from hashlib import blake2b
-from typing import Final, NamedTuple, Unpack
+from typing import Final, NamedTuple
 
 from ....protocol.errors import ErrorCode, KafkaError
-from ....protocol.records import RecordHeader
 from ....protocol.topic_partition import TopicPartition
 from ....transport.connector import Connector
 from ...admin import AdminClient, ConfigResource, NewTopic
@@ -36,20 +35,25 @@ from ...consumer import Consumer, IsolationLevel
 from ...errors import KafkaTimeout
 from ...network.metadata import TopicInfo
 from ...network.requests import EARLIEST, LATEST, log_end_offset
-from ...options.config import parse_servers, suggest_keywords
-from ...options.security import connector_of
-from ...options.security_options import SecurityOptions
 from ...produce.accumulator import record_bytes
 from ...produce.partitioner import murmur2
 from ...producer import Producer
 from ...record import ConsumerRecord
-from ..partitions.commits import COMPRESSION, MAX_RECORD_BYTES
+from .creation import MAX_RECORD_BYTES
+from .letter import (
+    BROKER_PREFIX,
+    WORKER_PREFIX,
+    DeadLetter,
+    is_of_broker,
+    parse_letter,
+    resent_headers,
+    resent_mark,
+)
 from .resend_log import BLOCK_OFFSETS, Batch, Claim, ResendLog
-from .writing import BROKER_PREFIX
+from .writing import COMPRESSION
 
 log = logging.getLogger(__name__)
 
-RESENT_HEADER: Final = "dead-letter.resent"
 LOG_SUFFIX: Final = ".resend-log"
 LOG_CONFIGS: Final = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 WRITE_S: Final = 10.0
@@ -62,8 +66,6 @@ MAX_OTHER_RECORDS: Final = 10_000
 POLL_MS: Final = 50
 POLL_RECORDS: Final = 20
 """Few, because a small batch may decompress to large records."""
-_REASONS: Final = ("topic", "partition", "offset", "timestamp", "error", "attempts")
-_MARKS: Final = ("dead-letter.topic", f"{BROKER_PREFIX}topic")
 _UNREADABLE: Final = (
     ErrorCode.TOPIC_AUTHORIZATION_FAILED,
     ErrorCode.INVALID_TOPIC_EXCEPTION,
@@ -72,82 +74,6 @@ _UNREADABLE: Final = (
 )
 MAX_SKEW_MS: Final = 60_000
 """A record that is this much newer than a letter is not its original: the topic is a new one."""
-
-
-class DeadLetter(NamedTuple):
-    """A record that a worker or a broker has given up on; times are in ms since 1970.
-
-    `partition`, `offset` and `timestamp` are those in the dead letter topic, so the timestamp is
-    the time of the failure. `key`, `value` and `headers` are those of the original record.
-
-    In a broker's letter, `attempts` counts deliveries. If its original record cannot be read any
-    more, `original_timestamp` is -1, and the letter has only what the broker has copied.
-    """
-
-    partition: int
-    offset: int
-    timestamp: int
-    original_topic: str
-    original_partition: int
-    original_offset: int
-    original_timestamp: int
-    error: str
-    attempts: int
-    is_resent: bool
-    key: bytes | None
-    value: bytes | None
-    headers: tuple[RecordHeader, ...]
-
-
-class ResendResult(NamedTuple):
-    """The number of selected letters that a call has resent, and that were resent before."""
-
-    resent: int
-    already_resent: int
-
-
-def parse_letter(record: ConsumerRecord, is_resent: bool = False) -> DeadLetter | None:
-    """Return the dead letter in a record; None without the headers of a worker or a broker."""
-    is_of_broker = _is_of_broker(record)
-    # The last header of each name counts: the original record may have had such headers too.
-    last = {name: index for index, (name, _) in enumerate(record.headers)}
-    names = (
-        [name for name in last if name.startswith(BROKER_PREFIX)]
-        if is_of_broker
-        else [f"dead-letter.{name}" for name in _REASONS]
-    )
-    try:
-        added = [last[name] for name in names]
-        texts = {
-            name.rpartition(".")[2]: (value or b"").decode(errors="replace")
-            for name, value in map(record.headers.__getitem__, added)
-        }
-        if is_of_broker:
-            error, attempts = texts.get("message", ""), texts.get("count", "0")
-            texts |= {"timestamp": "-1", "error": error, "attempts": attempts}
-        return DeadLetter(
-            record.partition,
-            record.offset,
-            record.timestamp,
-            texts["topic"],
-            int(texts["partition"]),
-            int(texts["offset"]),
-            int(texts["timestamp"]),
-            texts["error"],
-            int(texts["attempts"]),
-            is_resent,
-            record.key,
-            record.value,
-            tuple(each for index, each in enumerate(record.headers) if index not in added),
-        )
-    except (KeyError, ValueError):
-        return None
-
-
-def _is_of_broker(record: ConsumerRecord) -> bool:
-    """Return whether a broker has given up the record last: a letter may have failed again."""
-    marks = [name for name, _ in record.headers if name in _MARKS]
-    return bool(marks) and marks[-1].startswith(BROKER_PREFIX)
 
 
 class _Records:
@@ -174,106 +100,7 @@ def _digest(letter: DeadLetter) -> bytes:
     return digest.digest()
 
 
-class DeadLetterTopic:
-    """The dead letters in one topic. Each call opens its own connections, and closes them."""
-
-    @suggest_keywords
-    def __init__(
-        self,
-        topic: str,
-        *,
-        bootstrap_servers: str | list[str] = "localhost:9092",
-        client_id: str = "minikafka",
-        request_timeout_ms: int = 30_000,
-        **security: Unpack[SecurityOptions],
-    ) -> None:
-        """`topic` has the letters of a worker or a share group. Raises ValueError or TypeError."""
-        parse_servers(bootstrap_servers)
-        self._topic = topic
-        self._clients = _Clients(
-            bootstrap_servers, client_id, request_timeout_ms, connector_of(security)
-        )
-
-    async def letters(
-        self,
-        *,
-        partition: int | None = None,
-        offset: int | range | None = None,
-        since_ms: int | None = None,
-        until_ms: int | None = None,
-        error: str | None = None,
-    ) -> AsyncGenerator[DeadLetter]:
-        """Yield the present letters that meet all conditions, by partition and offset.
-
-        `offset` needs a `partition` if the topic has several. The time of the failure is at or
-        after `since_ms` and before `until_ms`, in ms since 1970. `error` is a part of the error,
-        in any case. Of several letters for one record, this yields the first.
-
-        Other records are left out, with a warning. Raises ValueError if there are only such
-        records or if a condition is invalid, and KafkaError.
-        """
-        selection = _select(partition, offset, since_ms, until_ms, error)
-        async with self._open() as run:
-            await run.note_unfinished()
-            async with aclosing(run.letters(selection)) as letters:
-                async for letter in letters:
-                    yield letter
-
-    async def resend(
-        self,
-        *,
-        partition: int | None = None,
-        offset: int | range | None = None,
-        since_ms: int | None = None,
-        until_ms: int | None = None,
-        error: str | None = None,
-        dry_run: bool = False,
-        on_letter: Callable[[DeadLetter], object] | None = None,
-    ) -> ResendResult:
-        """Write the selected letters to their original partitions, unless they were resent before.
-
-        Conditions and errors are as in `letters`. The records get a new timestamp and the header
-        "dead-letter.resent", and every group of their topic reads them. `on_letter` is called for
-        each letter that was written; with `dry_run`, for each that would be. After an error or a
-        crash, call this again: it waits for 20 s if a batch was unfinished, and then continues.
-
-        A broker's letter without a copy is left out, with a warning, if its original is gone.
-        """
-        selection = _select(partition, offset, since_ms, until_ms, error)
-        resent = selected = 0
-        async with (
-            self._open() as run,
-            aclosing(_batches(run.letters(selection, needs_contents=True))) as batches,
-        ):
-            if dry_run:
-                await run.note_unfinished()
-            async for letters in batches:
-                written = await (run.rehearse(letters) if dry_run else run.resend(letters))
-                selected += len(letters)
-                resent += len(written)
-                if on_letter is not None:
-                    for letter in written:
-                        on_letter(letter)
-        return ResendResult(resent, selected - resent)
-
-    async def resent_offsets(self) -> Container[tuple[int, int]]:
-        """Return partition and offset of the resent letters, for `in`; raises as `letters` does."""
-        async with self._open() as run:
-            await run.note_unfinished()
-            return run.resent
-
-    @contextlib.asynccontextmanager
-    async def _open(self) -> AsyncGenerator["_Run"]:
-        async with AsyncExitStack() as stack:
-            admin = self._clients.admin()
-            await stack.enter_async_context(admin)
-            (topic,) = await admin.describe_topics([self._topic])
-            run = _Run(topic, self._clients, admin, stack)
-            await run.start()
-            yield run
-
-
-class _Selection(NamedTuple):
+class Selection(NamedTuple):
     """The conditions for letters; `error` is in lower case."""
 
     partition: int | None
@@ -304,13 +131,13 @@ class _Selection(NamedTuple):
         )
 
 
-def _select(
+def select(
     partition: int | None,
     offset: int | range | None,
     since_ms: int | None,
     until_ms: int | None,
     error: str | None,
-) -> _Selection:
+) -> Selection:
     """Check the conditions of a call; raises ValueError."""
     offsets = range(offset, offset + 1) if isinstance(offset, int) else offset
     if offsets is not None and not (
@@ -319,7 +146,7 @@ def _select(
         raise ValueError(f"offset must be 0 or more, or a range without gaps, not {offset!r}")
     if error == "":
         raise ValueError("the error to select is empty: to select all letters, leave it out")
-    return _Selection(partition, offsets, since_ms, until_ms, (error or "").lower())
+    return Selection(partition, offsets, since_ms, until_ms, (error or "").lower())
 
 
 class _Admin(AdminClient):
@@ -340,7 +167,7 @@ class _Admin(AdminClient):
         return end if end >= 0 else await self.high_watermark(name)
 
 
-class _Clients(NamedTuple):
+class Clients(NamedTuple):
     """Creates clients for one cluster."""
 
     bootstrap_servers: str | list[str]
@@ -376,11 +203,11 @@ class _Clients(NamedTuple):
         )
 
 
-class _Run:
+class Run:
     """One call of a DeadLetterTopic; `stack` closes its clients."""
 
     def __init__(
-        self, topic: TopicInfo, clients: _Clients, admin: _Admin, stack: AsyncExitStack
+        self, topic: TopicInfo, clients: Clients, admin: _Admin, stack: AsyncExitStack
     ) -> None:
         self.resent = ResendLog(topic.id)
         self._topic = topic
@@ -411,7 +238,7 @@ class _Run:
             self.resent.add(await self._find_written(claim, self._admin.high_watermark))
 
     async def letters(
-        self, selection: _Selection, *, needs_contents: bool = False
+        self, selection: Selection, *, needs_contents: bool = False
     ) -> AsyncGenerator[DeadLetter]:
         """Yield the selected letters, but none that arrive later: resent ones may fail again."""
         seen, is_noted = _Records(), False
@@ -436,7 +263,7 @@ class _Run:
                 async for record in self._read(consumer, name, range(offsets[0], end)):
                     if (name.partition, record.offset) in self.resent:
                         letter = parse_letter(record, is_resent=True)
-                        if letter is not None and _is_of_broker(record):
+                        if letter is not None and is_of_broker(record):
                             letter = await self._completed(letter, needs_contents=False)
                         if letter is not None:
                             self._resent_records.add(letter)
@@ -446,7 +273,7 @@ class _Run:
         return (letter.partition, letter.offset) in self.resent or letter in self._resent_records
 
     async def _selected(
-        self, selection: _Selection, needs_contents: bool
+        self, selection: Selection, needs_contents: bool
     ) -> AsyncGenerator[DeadLetter]:
         names = selection.partitions_of(self._topic)
         letter_count = other_count = 0
@@ -462,7 +289,7 @@ class _Run:
                         letter_count += 1
                         if not selection.matches(letter):
                             continue
-                        if _is_of_broker(record):
+                        if is_of_broker(record):
                             letter = await self._completed(letter, needs_contents)
                         if letter is not None:
                             yield letter
@@ -578,7 +405,9 @@ class _Run:
     ) -> Batch:
         """Return the letters of a claim that are in their original topics, below `end_of`."""
         batch = claim.batch
-        missing = {_mark(self._topic, batch.partition, each): each for each in batch.offsets}
+        missing = {
+            resent_mark(self._topic.id, batch.partition, each): each for each in batch.offsets
+        }
         async with self._clients.consumer() as consumer:
             for topic, partition, begin in claim.ends:
                 if partition >= await self._partition_count(topic):
@@ -683,12 +512,12 @@ class _Run:
     def _no_letters(self, count: int) -> ValueError:
         return ValueError(
             f"found no dead letters in topic {self._topic.name!r}, only records without the "
-            f"headers dead-letter.* or __dlq.errors.* ({count} read): name the dead_letter_topic "
-            "of a worker or a share group"
+            f"headers {WORKER_PREFIX}* or {BROKER_PREFIX}* ({count} read): name the "
+            "dead_letter_topic of a worker or a share group"
         )
 
 
-async def _batches(letters: AsyncGenerator[DeadLetter]) -> AsyncGenerator[list[DeadLetter]]:
+async def in_batches(letters: AsyncGenerator[DeadLetter]) -> AsyncGenerator[list[DeadLetter]]:
     """Yield the letters in lists of one block, and of about MAX_BATCH_BYTES at most."""
     batch: list[DeadLetter] = []
     size_bytes = 0
@@ -712,7 +541,7 @@ async def _write(
     """Write the original records; raises the first error, with the place of its letter."""
     await asyncio.sleep(0)  # If the time is over already, the call ends here.
     deliveries = [
-        await producer.send(topic, each.value, each.key, _headers(source, each), partition)
+        await producer.send(topic, each.value, each.key, resent_headers(source.id, each), partition)
         for each, (topic, partition) in zip(letters, destinations, strict=True)
     ]
     await producer.flush()
@@ -722,17 +551,6 @@ async def _write(
             raise KafkaError.of(error.code, f"cannot resend {_place(letter)}: {error}") from error
         if error is not None:
             raise error
-
-
-def _headers(source: TopicInfo, letter: DeadLetter) -> list[RecordHeader]:
-    """Return the headers of a resent record; its mark replaces that of an earlier letter."""
-    others = (each for each in letter.headers if each[0] != RESENT_HEADER)
-    return [*others, _mark(source, letter.partition, letter.offset)]
-
-
-def _mark(source: TopicInfo, partition: int, offset: int) -> RecordHeader:
-    """Return the header that names a letter, even among those of other dead letter topics."""
-    return RESENT_HEADER, f"{source.id.hex()}:{partition}:{offset}".encode()
 
 
 async def _to_the_end(work: Coroutine[None, None, bool]) -> bool:

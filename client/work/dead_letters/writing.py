@@ -1,33 +1,90 @@
-"""Writes the dead letters of a worker in a share group, and never gives up on one.
+"""Writes the records that a worker has given up to its dead-letter topic.
 
-Each restart would use up a delivery of the record, and the broker may drop it after the last one.
-So a letter has the bytes from the broker, and is tried again after each error. If these bytes are
-unreadable or too large, it only points to the record, with the headers of a broker's letter
-(KIP-1191). `DeadLetterTopic` then reads the record from its topic.
+With `exactly_once`, a letter is instead part of the transaction that commits its record (see
+partitions/transactions).
 """
 
 import asyncio
+import contextlib
+import logging
 from typing import Final, cast
 
 from ....protocol.errors import ErrorCode, KafkaError
-from ...record import ProducerRecord, ShareRecord
+from ...producer import Producer
+from ...record import ShareRecord
 from ...share.acquired import UnreadableRecord
-from ..partitions.commits import DeadLetters, dead_letter, log
 from ..queue import Work
-from ..shares.queue import ShareWork
+from .creation import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
+from .letter import dead_letter, pointer
 
-BROKER_PREFIX: Final = "__dlq.errors."
-MAX_MESSAGE_CHARACTERS: Final = 300
+log = logging.getLogger(__name__)
+
+COMPRESSION: Final = "gzip"
+"""The worker's own producers compress: some records fit only compressed. All clients read gzip."""
+CREATE_AGAIN_S: Final = 1.0
 RETRY_S: Final = 5.0
 _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
 
 
-class ShareLetters(DeadLetters):
-    """Writes the records of a share group that could not be processed to a topic."""
+class LetterWriter:
+    """Writes records that could not be processed to a topic."""
+
+    def __init__(
+        self, topic: DeadLetterSetup, consumer: AnyConsumer, producer: Producer | None
+    ) -> None:
+        """Write with `producer`; with None, create one for the consumer's cluster."""
+        self._topic = topic
+        self._is_own = producer is None
+        self._producer = producer or Producer(
+            bootstrap_servers=consumer.bootstrap_servers,
+            connector=consumer.connector,
+            compression_type=COMPRESSION,
+            max_request_bytes=MAX_RECORD_BYTES,
+        )
+
+    async def start(self) -> None:
+        """Start the producer, unless it is the user's."""
+        if self._is_own:
+            await self._producer.start()
+
+    async def close(self) -> None:
+        """Close the producer, unless it is the user's; does not wait for unfinished letters."""
+        if self._is_own:
+            with contextlib.suppress(KafkaError):  # Their records are not committed.
+                await self._producer.close(timeout=0)
+
+    async def send(self, work: Work, error: str) -> None:
+        """Write a record, and wait until it is written.
+
+        Raises KafkaError, TypeError if the consumer deserialized the record and the producer has no
+        serializers for the result, or the exception of a serializer.
+        """
+        while not await self._has_topic():
+            await asyncio.sleep(CREATE_AGAIN_S)
+        letter = dead_letter(self._topic.name, work.record, error, work.failures + 1)
+        await self._producer.send_and_wait(*letter)
+
+    async def _has_topic(self) -> bool:
+        try:
+            await self._topic.prepare()
+        except KafkaError as error:
+            log.warning("a dead letter waits for the topic %s: %s", self._topic.name, error)
+            return False
+        return True
+
+
+class ShareLetterWriter(LetterWriter):
+    """Writes the dead letters of a worker in a share group, and never gives up on one.
+
+    Each restart would use up a delivery of the record, and the broker may drop it after the last
+    one. So a letter has the bytes from the broker, and is tried again after each error. If these
+    bytes are unreadable or too large, it only points to the record. `DeadLetterTopic` then reads
+    the record from its topic.
+    """
 
     async def send(self, work: Work, error: str) -> None:
         """Write a letter, and wait until it is written."""
-        record, attempts = cast(ShareWork, work).delivery, work.failures + 1
+        record, attempts = cast(ShareRecord, work.as_fetched()), work.failures + 1
         while True:
             try:
                 await self._topic.prepare()
@@ -47,19 +104,4 @@ class ShareLetters(DeadLetters):
                     raise
             else:
                 return
-        await send(*_pointer(topic, record, error))
-
-
-def _pointer(topic: str, record: ShareRecord, error: str) -> ProducerRecord:
-    values = {
-        "topic": record.topic,
-        "partition": record.partition,
-        "offset": record.offset,
-        "delivery.count": record.delivery_count,
-        "message": error[:MAX_MESSAGE_CHARACTERS],
-    }
-    headers = [
-        (BROKER_PREFIX + name, str(value).encode(errors="replace"))
-        for name, value in values.items()
-    ]
-    return ProducerRecord(topic, None, None, headers)
+        await send(*pointer(topic, record, error))

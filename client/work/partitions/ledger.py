@@ -23,7 +23,7 @@ finish. So two records with the same key never run at once, even if the partitio
 no longer affect the offsets, unless they are admitted again while they still run.
 
 Records beyond `committable` that are done are skipped when they are read again, by this worker
-after `hand_back` or by the next one after a commit (work/finished). A seek back undoes that.
+after `hand_back` or by the next one after a commit (see finished). A seek back undoes that.
 """
 
 from collections import deque

@@ -1,8 +1,8 @@
 """A worker's source of records in a consumer group: it owns partitions, and commits offsets.
 
 Guarantees: records with the same key are handled in the order of their partition, and the committed
-offset never passes an unfinished record (work/ledger). With `exactly_once`, the records that the
-handler returns are written once (work/transactions).
+offset never passes an unfinished record (see ledger). With `exactly_once`, the records that the
+handler returns are written once (see transactions).
 
 `turn` polls the consumer often enough for the group to keep this member. With `max_in_flight`
 records in work, the worker takes no more records, and the limits of the consumer then stop its
@@ -12,7 +12,7 @@ When a partition is revoked, the worker starts none of its waiting records; the 
 them. It waits up to `stop_timeout_s` for running handlers, commits the finished records and gives
 up the partition. When a partition is lost, the worker commits nothing, because another member may
 already handle its records. In a cooperative group, the worker puts off a revocation while it waits
-for the handlers, and serves all its partitions meanwhile (work/handovers).
+for the handlers, and serves all its partitions meanwhile (see handovers).
 
 The worker stops in the same way. A commit that is missing loses nothing: the next worker handles
 the records again.

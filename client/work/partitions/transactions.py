@@ -33,7 +33,8 @@ from ...produce.sender import MAX_SHARED_REQUEST_BYTES
 from ...producer import Producer
 from ...record import ProducerRecord
 from ..dead_letters.creation import MAX_RECORD_BYTES, DeadLetterSetup
-from .commits import ABORT_S, COMPRESSION, WorkCommits
+from ..dead_letters.writing import COMPRESSION
+from .commits import ABORT_S, WorkCommits
 from .ledger import Output, WorkLedger
 
 log = logging.getLogger(__name__)

@@ -43,6 +43,10 @@ class ShareWork(Work):
         self.locked_s = now_s
         """When the lock has started, or was last renewed."""
 
+    def as_fetched(self) -> ShareRecord:
+        """Return the latest delivery, which is not deserialized."""
+        return self.delivery
+
 
 class ShareQueue(WorkQueue[ShareWork]):
     """The records in work of a worker in a share group."""

@@ -4,10 +4,10 @@
                 │  ^
                 └──┘ renew, after a third of the lock's time: also in a backoff or a pause
 
-The worker never rejects a record: it writes the dead letter itself (work/share_letters).
-It releases records only when it stops, and none that is spent (work/share_queue). So the broker's
+The worker never rejects a record: it writes the dead letter itself (dead_letters/writing).
+It releases records only when it stops, and none that is spent (shares/queue). So the broker's
 limit of deliveries is reached only if the worker dies while it writes such a dead letter; for this
-case, see work/share_group.
+case, see shares/group.
 
 If a lock is lost, as after a new leader, the record comes again, perhaps to another worker.
 """
@@ -21,7 +21,7 @@ from typing import Final, cast
 from ...record import ShareRecord
 from ...share.acquired import UnreadableRecord
 from ...share_consumer import ShareConsumer
-from ..dead_letters.writing import ShareLetters
+from ..dead_letters.writing import ShareLetterWriter
 from ..dispatcher import LAST_COMMIT_S, TURN_MS, Dispatcher, WorkSettings, log
 from ..handler import TooManyDeliveries
 from ..real_time import monotonic_s
@@ -59,7 +59,7 @@ class ShareSource:
             slots_of(settings.concurrency), settings.max_in_flight, self._accept
         )
         self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
-            settings, consumer, self._queue, self._queue.survived, letters=ShareLetters
+            settings, consumer, self._queue, self._queue.survived, letters=ShareLetterWriter
         )
         self._timer: asyncio.TimerHandle | None = None
         consumer.hand_over()

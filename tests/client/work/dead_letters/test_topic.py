@@ -22,9 +22,9 @@ from minikafka import (
     Worker,
     sync,
 )
-from minikafka.client.work.dead_letters import resending as dead_letters
+from minikafka.client.work.dead_letters import resending
+from minikafka.client.work.dead_letters.letter import dead_letter
 from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
-from minikafka.client.work.partitions.commits import dead_letter
 
 from ....waiting import DEADLINE_S
 
@@ -165,7 +165,7 @@ async def test_a_run_after_a_crash_resends_only_the_rest(servers, monkeypatch, c
     shop = new_shop(servers, configs={"message.timestamp.type": timestamps})
     values = [b"same", b"other", b"same"]
     shop.fail(values)
-    write = dead_letters._write
+    write = resending._write
 
     async def crash(producer, letters, destinations, source):
         await write(producer, letters[:count], destinations[:count], source)
@@ -174,11 +174,11 @@ async def test_a_run_after_a_crash_resends_only_the_rest(servers, monkeypatch, c
         raise ConnectionAbortedError
 
     with monkeypatch.context() as patch:
-        patch.setattr(dead_letters, "_write", crash)
+        patch.setattr(resending, "_write", crash)
         with pytest.raises(ConnectionAbortedError):
             await shop.letters.resend()
     assert [is_resent for _, is_resent in await listed(shop)] == [n < count for n in range(3)]
-    monkeypatch.setattr(dead_letters, "CLAIM_S", 0)
+    monkeypatch.setattr(resending, "CLAIM_S", 0)
     assert await shop.letters.resend() == (3 - count, count)
     assert shop.values() == [*values[:count], b"same", *values[count:]]
 
@@ -187,7 +187,7 @@ async def test_a_run_after_a_crash_waits_for_records_above_the_high_watermark(
     shared_broker, shop, monkeypatch
 ):
     shop.fail([b"a"])
-    write, faults = dead_letters._write, []
+    write, faults = resending._write, []
 
     async def crash(_, *arguments):
         faults.append(shared_broker.faults.slow_fsync(60_000))
@@ -196,32 +196,32 @@ async def test_a_run_after_a_crash_waits_for_records_above_the_high_watermark(
         raise ConnectionAbortedError
 
     with monkeypatch.context() as patch:
-        patch.setattr(dead_letters, "_write", crash)
+        patch.setattr(resending, "_write", crash)
         with pytest.raises(ConnectionAbortedError):
             await shop.letters.resend()
     assert await listed(shop) == [(b"a", False)]  # A list does not wait.
-    read = dead_letters._Run._read
+    read = resending.Run._read
 
     def end_fault_at_search(run, consumer, name, offsets):
         if name.topic == shop.topic:
             faults[0].end()
         return read(run, consumer, name, offsets)
 
-    monkeypatch.setattr(dead_letters, "CLAIM_S", 0)
-    monkeypatch.setattr(dead_letters._Run, "_read", end_fault_at_search)
+    monkeypatch.setattr(resending, "CLAIM_S", 0)
+    monkeypatch.setattr(resending.Run, "_read", end_fault_at_search)
     assert await shop.letters.resend() == (0, 1)
     assert shop.values() == [b"a"]
 
 
 async def test_a_cancelled_run_finishes_its_batch(shop, monkeypatch):
     shop.fail([b"a"])
-    write = dead_letters._write
+    write = resending._write
 
     async def cancel(*arguments):
         run.cancel()
         await write(*arguments)
 
-    monkeypatch.setattr(dead_letters, "_write", cancel)
+    monkeypatch.setattr(resending, "_write", cancel)
     run = asyncio.create_task(shop.letters.resend())
     with pytest.raises(asyncio.CancelledError):
         await run
@@ -235,7 +235,7 @@ async def test_no_letter_overtakes_one_that_its_topic_refuses(servers, monkeypat
         await shop.letters.resend()
     assert raised.value.code is ErrorCode.MESSAGE_TOO_LARGE
     assert shop.values() == [b"a"]
-    monkeypatch.setattr(dead_letters, "CLAIM_S", 0)
+    monkeypatch.setattr(resending, "CLAIM_S", 0)
     assert await shop.letters.resend(offset=2) == (1, 0)
     assert [is_resent for _, is_resent in await listed(shop)] == [True, False, True]
 
@@ -331,7 +331,7 @@ async def test_a_letter_of_a_broker_gets_its_contents_from_the_original_topic(sh
 
 
 async def test_a_record_that_cannot_be_decoded_hides_no_letter(shop, monkeypatch):
-    monkeypatch.setattr(dead_letters, "Consumer", partial(Consumer, max_decompressed_bytes=1000))
+    monkeypatch.setattr(resending, "Consumer", partial(Consumer, max_decompressed_bytes=1000))
     async with Producer(bootstrap_servers=shop.servers, compression_type="gzip") as producer:
         for offset, value in enumerate([b"small", bytes(5000)]):
             await producer.send_and_wait(shop.topic, value, partition=1)

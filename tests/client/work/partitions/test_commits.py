@@ -1,4 +1,4 @@
-"""The worker's commits, dead-letter headers and statistics."""
+"""The worker's commits."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -10,13 +10,7 @@ import pytest
 
 from minikafka import ConsumerRecord, KafkaError, TopicPartition
 from minikafka.client.errors import KafkaTimeout
-from minikafka.client.work.partitions.commits import (
-    BUCKETS,
-    MAX_ERROR_BYTES,
-    Durations,
-    WorkCommits,
-    reasons,
-)
+from minikafka.client.work.partitions.commits import WorkCommits
 from minikafka.client.work.partitions.ledger import WorkLedger
 from minikafka.client.work.partitions.transactions import WorkTransactions
 from minikafka.protocol.errors import ErrorCode
@@ -231,54 +225,3 @@ async def test_without_a_group_nothing_is_committed(ledger):
     commits, _ = commits_of(group, ledger)
     await commits.finish([P0, P1])
     assert group.committed == []
-
-
-RECORD = ConsumerRecord("orders", 3, 17, 1234, 0, b"key", b"value", (("trace", b"1"),), 5)
-
-
-def test_the_headers_name_the_record_and_its_failure():
-    assert reasons(RECORD, "ValueError: no such thing", 3) == [
-        ("dead-letter.topic", b"orders"),
-        ("dead-letter.partition", b"3"),
-        ("dead-letter.offset", b"17"),
-        ("dead-letter.timestamp", b"1234"),
-        ("dead-letter.error", b"ValueError: no such thing"),
-        ("dead-letter.attempts", b"3"),
-    ]
-
-
-def test_long_errors_are_truncated_and_invalid_characters_replaced():
-    headers = dict(reasons(RECORD, "\udc80" + "x" * 100_000, 1))
-    assert headers["dead-letter.error"] == b"?" + b"x" * (MAX_ERROR_BYTES - 1)
-
-
-@pytest.mark.parametrize("percent", [1, 50, 90, 99, 99.9, 100])
-def test_percentiles_are_accurate_within_5_percent(percent):
-    random = Random(3)
-    values = [random.lognormvariate(-6, 2) for _ in range(10_000)]
-    durations = Durations()
-    for value in values:
-        durations.add(value)
-    exact_ms = sorted(values)[round(len(values) * percent / 100) - 1] * 1000
-    assert exact_ms <= durations.percentile_ms(percent) * 1.0001 <= exact_ms * 1.06
-    assert durations.average_ms == pytest.approx(sum(values) * 1000 / len(values))
-
-
-def test_extreme_durations_are_counted():
-    durations = Durations()
-    for value in (0.0, -1e-9, 1e-12, 1e9):
-        durations.add(value)
-    assert durations.count == 4
-    assert durations.percentile_ms(100) == 1e12
-    assert durations.percentile_ms(25) < 0.01
-    assert len(durations._buckets) == BUCKETS
-
-
-def test_statistics_without_durations_are_0():
-    assert Durations().average_ms == Durations().percentile_ms(99) == 0.0
-
-
-@pytest.mark.parametrize("percent", [0, -1, 101])
-def test_a_percentile_outside_0_to_100_is_refused(percent):
-    with pytest.raises(ValueError, match="must be above 0"):
-        Durations().percentile_ms(percent)

@@ -1,0 +1,118 @@
+"""`DeadLetterTopic`, with which programs, commands and the web UI list and resend dead letters."""
+
+import contextlib
+from collections.abc import AsyncGenerator, Callable, Container
+from contextlib import AsyncExitStack, aclosing
+from typing import NamedTuple, Unpack
+
+from ...options.config import parse_servers, suggest_keywords
+from ...options.security import connector_of
+from ...options.security_options import SecurityOptions
+from .letter import DeadLetter
+from .resending import Clients, Run, in_batches, select
+
+
+class ResendResult(NamedTuple):
+    """The number of selected letters that a call has resent, and that were resent before."""
+
+    resent: int
+    already_resent: int
+
+
+class DeadLetterTopic:
+    """The dead letters in one topic. Each call opens its own connections, and closes them."""
+
+    @suggest_keywords
+    def __init__(
+        self,
+        topic: str,
+        *,
+        bootstrap_servers: str | list[str] = "localhost:9092",
+        client_id: str = "minikafka",
+        request_timeout_ms: int = 30_000,
+        **security: Unpack[SecurityOptions],
+    ) -> None:
+        """`topic` has the letters of a worker or a share group. Raises ValueError or TypeError."""
+        parse_servers(bootstrap_servers)
+        self._topic = topic
+        self._clients = Clients(
+            bootstrap_servers, client_id, request_timeout_ms, connector_of(security)
+        )
+
+    async def letters(
+        self,
+        *,
+        partition: int | None = None,
+        offset: int | range | None = None,
+        since_ms: int | None = None,
+        until_ms: int | None = None,
+        error: str | None = None,
+    ) -> AsyncGenerator[DeadLetter]:
+        """Yield the present letters that meet all conditions, by partition and offset.
+
+        `offset` needs a `partition` if the topic has several. The time of the failure is at or
+        after `since_ms` and before `until_ms`, in ms since 1970. `error` is a part of the error,
+        in any case. Of several letters for one record, this yields the first.
+
+        Other records are left out, with a warning. Raises ValueError if there are only such
+        records or if a condition is invalid, and KafkaError.
+        """
+        selection = select(partition, offset, since_ms, until_ms, error)
+        async with self._open() as run:
+            await run.note_unfinished()
+            async with aclosing(run.letters(selection)) as letters:
+                async for letter in letters:
+                    yield letter
+
+    async def resend(
+        self,
+        *,
+        partition: int | None = None,
+        offset: int | range | None = None,
+        since_ms: int | None = None,
+        until_ms: int | None = None,
+        error: str | None = None,
+        dry_run: bool = False,
+        on_letter: Callable[[DeadLetter], object] | None = None,
+    ) -> ResendResult:
+        """Write the selected letters to their original partitions, unless they were resent before.
+
+        Conditions and errors are as in `letters`. The records get a new timestamp and the header
+        "dead-letter.resent", and every group of their topic reads them. `on_letter` is called for
+        each letter that was written; with `dry_run`, for each that would be. After an error or a
+        crash, call this again: it waits for 20 s if a batch was unfinished, and then continues.
+
+        A broker's letter without a copy is left out, with a warning, if its original is gone.
+        """
+        selection = select(partition, offset, since_ms, until_ms, error)
+        resent = selected = 0
+        async with (
+            self._open() as run,
+            aclosing(in_batches(run.letters(selection, needs_contents=True))) as batches,
+        ):
+            if dry_run:
+                await run.note_unfinished()
+            async for letters in batches:
+                written = await (run.rehearse(letters) if dry_run else run.resend(letters))
+                selected += len(letters)
+                resent += len(written)
+                if on_letter is not None:
+                    for letter in written:
+                        on_letter(letter)
+        return ResendResult(resent, selected - resent)
+
+    async def resent_offsets(self) -> Container[tuple[int, int]]:
+        """Return partition and offset of the resent letters, for `in`; raises as `letters` does."""
+        async with self._open() as run:
+            await run.note_unfinished()
+            return run.resent
+
+    @contextlib.asynccontextmanager
+    async def _open(self) -> AsyncGenerator[Run]:
+        async with AsyncExitStack() as stack:
+            admin = self._clients.admin()
+            await stack.enter_async_context(admin)
+            (topic,) = await admin.describe_topics([self._topic])
+            run = Run(topic, self._clients, admin, stack)
+            await run.start()
+            yield run
