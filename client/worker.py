@@ -116,21 +116,21 @@ class Worker:
         require_fitting(concurrency, handler)
         random = random or Random()
         settings = WorkSettings(
-            handler,
-            concurrency,
-            max_in_flight,
-            max_attempts,
-            Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random),
-            dead_letter_topic,
-            producer,
-            exactly_once,
-            handler_timeout_s,
-            stop_timeout_s,
-            commit_interval_ms / 1000,
-            random,
-            clock,
-            order_by_key,
-            isolation_level,
+            handler=handler,
+            concurrency=concurrency,
+            max_in_flight=max_in_flight,
+            max_attempts=max_attempts,
+            backoff=Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random),
+            dead_letter_topic=dead_letter_topic,
+            producer=producer,
+            exactly_once=exactly_once,
+            handler_timeout_s=handler_timeout_s,
+            stop_timeout_s=stop_timeout_s,
+            commit_interval_s=commit_interval_ms / 1000,
+            random=random,
+            clock=clock,
+            order_by_key=order_by_key,
+            isolation_level=isolation_level,
         )
         self._source: Source = (
             ShareSource(consumer, settings)

@@ -55,7 +55,7 @@ LAST_COMMIT_S: Final = 5.0
 """The least time for the last commit of a run, even if the handlers have used `stop_timeout_s`."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WorkSettings:
     """The options of a `Worker`."""
 
