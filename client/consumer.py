@@ -25,7 +25,6 @@ import logging
 import sys
 import time
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
 from random import Random, SystemRandom
 from types import TracebackType
 from typing import Final, Literal, Self, Unpack
@@ -34,6 +33,7 @@ from ..protocol.assignors import ASSIGNORS, Assignor
 from ..protocol.offset_reset import duration_ms
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
+from .consume.feed import PartitionFeed
 from .consume.fetcher import FetcherSettings
 from .consume.positions import READ_COMMITTED, READ_UNCOMMITTED, PositionSettings
 from .consume.session import (
@@ -92,10 +92,8 @@ class Consumer(Client[ConsumerSession]):
     `group_remote_assignor` or its default, and sets the session timeout and the heartbeat interval.
     """
 
-    _committer: RebalanceListener | None = None
     _is_polling = False
     """Whether the program waits for records or got an error: it has processed the previous ones."""
-    _is_interrupted = False
     _is_unfinished = False
     """Whether the consumer closes although the program may not have processed its last records."""
     _timeout: KafkaTimeout | None = None
@@ -193,6 +191,9 @@ class Consumer(Client[ConsumerSession]):
         self._settings = SessionSettings(fetcher_settings, group, default_api_timeout_ms)
         self._max_poll_records = max_poll_records
         self._subscription = Subscription()
+        self._feed = PartitionFeed(
+            self, self._subscription, lambda: self._running, self._require_running
+        )
         self._since_yield = 0
         self._earlier_error = sys.exception()
         """An exception that the program handled before it had records; it shows no failure."""
@@ -243,7 +244,8 @@ class Consumer(Client[ConsumerSession]):
             return
         network = self._new_network()
         await network.start()
-        self._running = ConsumerSession(network, self._subscription, self._settings)
+        settings = self._feed.adapt(self._settings)
+        self._running = ConsumerSession(network, self._subscription, settings)
         try:
             await self._running.start(self._selection, self._listeners())
         except BaseException:
@@ -305,26 +307,6 @@ class Consumer(Client[ConsumerSession]):
         self._listener = listener
         if self._running is not None:
             self._running.select(selection, self._listeners())
-
-    def hand_over(
-        self, committer: RebalanceListener, *, holds_partitions: bool = False, hold_ms: int = 0
-    ) -> None:
-        """Let `committer` commit the offsets; rebalances call it before the user's listener.
-
-        Turns off auto-commit. A Worker calls this before `start`. With `holds_partitions`, a
-        member that is not eager gives up partitions only after `release`, which may take `hold_ms`.
-        """
-        if self._running is not None:
-            raise ValueError(
-                "this consumer was started before the Worker was created: "
-                "let the Worker start and close it"
-            )
-        self._committer = committer
-        member = replace(
-            self._settings.group.member, holds_partitions=holds_partitions, hold_ms=hold_ms
-        )
-        group = replace(self._settings.group, member=member, auto_commit_interval_ms=None)
-        self._settings = replace(self._settings, group=group)
 
     async def unsubscribe(self) -> None:
         """Commit the returned records, leave the group and read no more partitions."""
@@ -486,40 +468,6 @@ class Consumer(Client[ConsumerSession]):
         self._subscription.resume(TopicPartition(*each) for each in partitions)
         self._wake()
 
-    def limit(self, counts: Mapping[TopicPartition, int]) -> None:
-        """Let `getmany` return only as many records of each partition as a Worker has room for."""
-        self._subscription.limit(counts)
-        if self._running is not None:
-            self._running.fetcher.updated.fire()  # A waiting `getmany` may have records now.
-
-    def interrupt(self) -> None:
-        """Let a waiting `getmany` return at once, because a Worker stops."""
-        self._is_interrupted = True
-        if self._running is not None:
-            self._running.fetcher.updated.fire()
-
-    def leaving(self) -> set[TopicPartition]:
-        """For a Worker, return the partitions that the group wants back."""
-        group = self._require_running().group
-        return set() if group is None else group.leaving()
-
-    def release(self, partitions: Iterable[TopicPartition]) -> None:
-        """For a Worker, give up these of them; without effect while the group is rebalancing."""
-        self._require_group()[0].release(partitions)
-
-    def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
-        """For a Worker, return the commit at which reading has started; None after a seek."""
-        return self._subscription.state(partition).start
-
-    def topic_id(self, topic: str) -> bytes:
-        """For a Worker, return the id of a topic that it reads; 16 zero bytes if it is unknown."""
-        return self._require_running().network.metadata.topic_id(topic)
-
-    def known_servers(self) -> list[str]:
-        """For a Worker, return bootstrap servers and brokers: the first may have gone by now."""
-        brokers = self._running.network.metadata.brokers.values() if self._running else ()
-        return sorted({*self.bootstrap_servers, *(f"{each.host}:{each.port}" for each in brokers)})
-
     def paused(self) -> set[TopicPartition]:
         """Return the paused partitions."""
         return self._subscription.paused()
@@ -563,16 +511,52 @@ class Consumer(Client[ConsumerSession]):
         network = self._require_running().network
         return set(range(len((await network.topic(topic, self._settings.timeout_ms)).partitions)))
 
+    # Released, but not documented: a Worker calls these on the feed.
+
+    def hand_over(
+        self, committer: RebalanceListener, *, holds_partitions: bool = False, hold_ms: int = 0
+    ) -> None:
+        """See `PartitionFeed.hand_over`."""
+        self._feed.hand_over(committer, holds_partitions=holds_partitions, hold_ms=hold_ms)
+
+    def limit(self, counts: Mapping[TopicPartition, int]) -> None:
+        """See `PartitionFeed.limit`."""
+        self._feed.limit(counts)
+
+    def interrupt(self) -> None:
+        """See `PartitionFeed.interrupt`."""
+        self._feed.interrupt()
+
+    def leaving(self) -> set[TopicPartition]:
+        """See `PartitionFeed.leaving`."""
+        return self._feed.leaving()
+
+    def release(self, partitions: Iterable[TopicPartition]) -> None:
+        """See `PartitionFeed.release`."""
+        self._feed.release(partitions)
+
+    def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
+        """See `PartitionFeed.start_of`."""
+        return self._feed.start_of(partition)
+
+    def topic_id(self, topic: str) -> bytes:
+        """See `PartitionFeed.topic_id`."""
+        return self._feed.topic_id(topic)
+
+    def known_servers(self) -> list[str]:
+        """See `PartitionFeed.known_servers`."""
+        return self._feed.known_servers()
+
     async def _wait_for_records(self, deadline_ms: int | None) -> PartitionState | None:
         """Return a partition with records that are ready, or None after the deadline."""
         self._is_polling = True
-        self._is_interrupted = False
+        self._feed.is_interrupted = False
         if self._since_yield >= RECORDS_BETWEEN_YIELDS:
             self._since_yield = 0
             await asyncio.sleep(0)
         state = None
         try:
-            while not self._is_interrupted:
+            while not self._feed.is_interrupted:
                 running = self._require_running()
                 if running.is_ending:
                     raise ClientNotRunning("this consumer is being closed")
@@ -634,7 +618,7 @@ class Consumer(Client[ConsumerSession]):
             self.seek(name, offset)
 
     def _listeners(self) -> RebalanceListener | None:
-        both = [each for each in (self._committer, self._listener) if each is not None]
+        both = [each for each in (self._feed.committer, self._listener) if each is not None]
         return Listeners(*both) if both else None
 
     def _wake(self) -> None:
@@ -657,7 +641,10 @@ class Consumer(Client[ConsumerSession]):
         """Close for a program that may have failed in the middle of its records."""
         states = self._subscription.partitions.values()
         is_ahead = any(each.position not in (None, each.committed) for each in states)
-        commits = self.group_id and self._settings.group.auto_commit_interval_ms is not None
+        commits = (
+            self.group_id
+            and self._feed.adapt(self._settings).group.auto_commit_interval_ms is not None
+        )
         if commits and is_ahead and not self._is_polling:
             log.warning(
                 "group %r will get the last records again, because the program may not have "

@@ -22,16 +22,15 @@ import logging
 import sys
 import threading
 from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
-from dataclasses import replace
 from functools import partial
 from random import Random, SystemRandom
 from types import TracebackType
-from typing import Any, Final, Literal, NamedTuple, Self, Unpack
+from typing import Any, Final, Literal, Self, Unpack
 
 from ..protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
 from ..protocol.api.share_fetch import BATCH_OPTIMIZED, RECORD_LIMIT
 from ..protocol.compression import MAX_DECOMPRESSED_BYTES
-from ..protocol.errors import ErrorCode, KafkaError
+from ..protocol.errors import KafkaError
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
 from .consume.subscription import Deserializer, TopicSelection
@@ -39,11 +38,11 @@ from .errors import ClientNotRunning, KafkaTimeout, UnsupportedByCluster, last_e
 from .group.coordinator import Coordinator
 from .group.driver import MembershipDriver
 from .group.member import MemberSettings
-from .network.network import Network
 from .network.reactions import METADATA
 from .options.config import options_of, suggest_keywords, value_of
 from .options.security_options import SecurityOptions
 from .record import ShareRecord
+from .share.feed import ShareFeed, ShareParts
 from .share.fetcher import FetcherSettings, ShareFetcher
 from .share.member import ShareMember
 from .share.session import ShareSession
@@ -66,21 +65,13 @@ _ACQUIRE_MODES: Final = {"record_limit": RECORD_LIMIT, "batch_optimized": BATCH_
 _TYPES: Final = {"accept": ACCEPT, "release": RELEASE, "reject": REJECT, "renew": RENEW}
 
 
-class _Parts(NamedTuple):
-    network: Network
-    driver: MembershipDriver[ShareMember]
-    fetcher: ShareFetcher
-    takers: Takers
-
-
-class ShareConsumer(Client[_Parts]):
+class ShareConsumer(Client[ShareParts]):
     """Reads records as a member of a share group; several tasks may use it.
 
     A new group starts at the latest offset, unless its config `share.auto.offset.reset` says
     otherwise. Records come in no guaranteed order.
     """
 
-    _is_interrupted = False
     _yield_at_ms = 0
 
     @suggest_keywords
@@ -138,7 +129,8 @@ class ShareConsumer(Client[_Parts]):
             check_crcs=check_crcs,
         )
         self._max_poll_records = max_poll_records
-        self._deserializers = key_deserializer, value_deserializer
+        deserializers = key_deserializer, value_deserializer
+        self._feed = ShareFeed(self, deserializers, lambda: self._running, self._require_running)
         self._timeout_ms = default_api_timeout_ms
 
     @classmethod
@@ -189,7 +181,9 @@ class ShareConsumer(Client[_Parts]):
         settings = MemberSettings(self._group_id, None, HEARTBEAT_MS, 0, FOR_EVER_MS, backoff_ms)
         member = ShareMember(settings, self._id_source.randbytes(16))
         fetcher = ShareFetcher(
-            network, self._settings, lambda: ShareSession(self._group_id, member.member_id)
+            network,
+            self._feed.adapt(self._settings),
+            lambda: ShareSession(self._group_id, member.member_id),
         )
 
         def follow_assignment() -> None:
@@ -199,7 +193,7 @@ class ShareConsumer(Client[_Parts]):
 
         coordinator = Coordinator(network, self._group_id)
         driver = MembershipDriver(network, coordinator, member, follow_assignment, lambda: None)
-        self._running = _Parts(network, driver, fetcher, Takers(self._has_succeeded))
+        self._running = ShareParts(network, driver, fetcher, Takers(self._has_succeeded))
         driver.start()
         self._subscribe()
 
@@ -287,46 +281,27 @@ class ShareConsumer(Client[_Parts]):
         """
         return await self._commit(asyncio.current_task())
 
+    # Released, but not documented: a Worker calls these on the feed.
+
     def hand_over(self) -> None:
-        """For a Worker, return exactly the records that it asks for, as bytes, and accept none."""
-        if self._running is not None:
-            raise ValueError(
-                "this consumer was started before the Worker was created: "
-                "let the Worker start and close it"
-            )
-        self._is_implicit = False
-        self._settings = replace(self._settings, acquire_mode=RECORD_LIMIT, is_raw=True)
+        """See `ShareFeed.hand_over`."""
+        self._feed.hand_over()
 
     def interrupt(self) -> None:
-        """Let a waiting `getmany` return at once, because a Worker stops."""
-        self._is_interrupted = True
-        if self._running is not None:
-            self._running.fetcher.updated.fire()
+        """See `ShareFeed.interrupt`."""
+        self._feed.interrupt()
 
     async def take_fetched(self) -> list[ShareRecord]:
-        """For a Worker that pauses or stops, return all records that are fetched or under way."""
-        network, _, fetcher, _ = self._require_running()
-        while (until_ms := fetcher.fetching_until_ms()) > network.now_ms():
-            await fetcher.updated.wait(until_ms)
-        return self._from_buffer(fetcher, len(fetcher.buffer))
+        """See `ShareFeed.take_fetched`."""
+        return await self._feed.take_fetched()
 
     def deserialized(self, record: ShareRecord) -> ShareRecord:
-        """For a Worker, apply the deserializers to a record; raises their errors."""
-        if not any(self._deserializers):
-            return record
-        key, value = (
-            data if data is None or deserialize is None else deserialize(data)
-            for deserialize, data in zip(
-                self._deserializers, (record.key, record.value), strict=True
-            )
-        )
-        fields = record._replace(key=key, value=value)
-        return ShareRecord.of(fields, record.delivery_count, record.topic_id)
+        """See `ShareFeed.deserialized`."""
+        return self._feed.deserialized(record)
 
     def known_servers(self) -> list[str]:
-        """For a Worker, return bootstrap servers and brokers: the first may have gone by now."""
-        brokers = self._running.network.metadata.brokers.values() if self._running else ()
-        return sorted({*self.bootstrap_servers, *(f"{each.host}:{each.port}" for each in brokers)})
+        """See `ShareFeed.known_servers`."""
+        return self._feed.known_servers()
 
     async def _getone(
         self, taker: object, timeout_ms: int | None, loop: object = None
@@ -354,7 +329,7 @@ class ShareConsumer(Client[_Parts]):
         """Return up to `count` records; with None one, although a fetch may get more."""
         network, driver, fetcher, takers = running = self._require_running()
         self._lifetime.check_loop()
-        self._is_interrupted = False
+        self._feed.is_interrupted = False
         _settle(fetcher, takers.finish(taker, loop))
         deadline_ms = network.now_ms() + timeout_ms
         # The calls of one `gather` must all get here before the first one takes its records.
@@ -365,13 +340,13 @@ class ShareConsumer(Client[_Parts]):
         while self._running is running:
             if fetcher.errors:
                 raise fetcher.errors.popleft()
-            if records := self._from_buffer(fetcher, 1 if count is None else count):
-                if self._is_implicit:
+            if records := self._feed.from_buffer(fetcher, 1 if count is None else count):
+                if self._is_implicit and not self._feed.is_handed_over:
                     takers.take(taker, records, loop)
                 return records
             if fetcher.errors:
                 continue
-            if self._is_interrupted or (count is not None and count <= 0):
+            if self._feed.is_interrupted or (count is not None and count <= 0):
                 return []
             self._raise_refusal(running)
             now_ms = network.now_ms()
@@ -390,26 +365,7 @@ class ShareConsumer(Client[_Parts]):
                 return []
         raise ClientNotRunning("this share consumer was closed during this call")
 
-    def _from_buffer(self, fetcher: ShareFetcher, count: int) -> list[ShareRecord]:
-        """Take records that are still locked; release those that a deserializer rejects."""
-        records: list[ShareRecord] = []
-        while fetcher.buffer and len(records) < count:
-            record = fetcher.buffer.popleft()
-            if not fetcher.holds(record):
-                continue
-            try:
-                records.append(record if self._settings.is_raw else self.deserialized(record))
-            except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
-                fetcher.acknowledge(record, RELEASE, None)
-                where = f"{record.topic}-{record.partition} offset {record.offset}"
-                error = KafkaError.of(
-                    ErrorCode.INVALID_RECORD, f"{where} cannot be decoded: {cause}"
-                )
-                error.__cause__ = cause
-                fetcher.errors.append(error)
-        return records
-
-    def _raise_refusal(self, running: _Parts) -> None:
+    def _raise_refusal(self, running: ShareParts) -> None:
         """Raise the error if the cluster refuses the member or a topic; then ask again."""
         network, driver, _, _ = running
         if driver.member.error is not None:

@@ -1,7 +1,8 @@
 """The worker calls a handler for each record, many at once, and stores which records are done.
 
-    consumer <──> source <──> dispatcher ──> runner ──> handler
+    consumer <──> feed <──> source <──> dispatcher ──> runner ──> handler
 
+    feed         what only a worker needs of its consumer (client/feed)
     source       takes records, and commits (work/partitions) or accepts (work/shares) them
     dispatcher   starts handlers; retries, pauses and dead letters (work/dispatcher)
     runner       calls the handler in tasks, threads or processes (work/runners)
@@ -139,9 +140,8 @@ class Worker:
         )
         self._dispatcher = self._source.dispatcher
         self.statistics = self._dispatcher.statistics
-        self._consumer = consumer
         self._stop_timeout_s = stop_timeout_s
-        self._forwarders = Forwarders(consumer, clock)
+        self._forwarders = Forwarders(self._source.feed, clock)
         self._starting = SharedStart(self._start)
         self._start_task: asyncio.Task[object] | None = None
         self._closing: asyncio.Task[None] | None = None
@@ -292,7 +292,7 @@ class Worker:
         """Stop, then hurry. A signal handler of the loop would wait for a handler that blocks."""
         self._dispatcher.is_stopping = True
         if next(counter) == 1:
-            loop.call_soon_threadsafe(self._consumer.interrupt)
+            loop.call_soon_threadsafe(self._source.feed.interrupt)
             text = "stopping: running handlers have %g s to finish; a second signal ends the wait"
             loop.call_soon_threadsafe(log.info, text, self._stop_timeout_s)
             return

@@ -6,4 +6,5 @@ positions      where reading starts: at the committed offset, or as `auto_offset
 fetcher        fetches ahead from all brokers; resets the position after OFFSET_OUT_OF_RANGE
 truncation     detects that records which were read have disappeared (KIP-320)
 commits        commits offsets, on request or at intervals
+feed           what only a worker needs of it
 """

@@ -31,13 +31,13 @@ from ..administration.topics import delete_records
 from ..consume.session import RebalanceListener
 from ..consumer import Consumer
 from ..errors import named
+from ..feed import Feed
 from ..network.network import Network, NetworkSettings
 from ..network.outcome import raise_first, topic_outcome
 from ..options.config import parse_servers
 from ..producer import Producer
 from ..record import ConsumerRecord, OffsetAndMetadata, ProducerRecord
 from ..work.clock import Clock
-from ..work.dead_letters.creation import AnyConsumer
 from . import steps as delay_steps
 from . import topic as delay_topic
 
@@ -72,9 +72,9 @@ _REBALANCED: Final = frozenset(
 class Forwarders:
     """Runs a forwarder for each topic of a consumer that has a delay topic."""
 
-    def __init__(self, consumer: AnyConsumer, clock: Clock) -> None:
+    def __init__(self, feed: Feed, clock: Clock) -> None:
         """Nothing runs before `poll`."""
-        self._consumer = consumer
+        self._feed = feed
         self._clock = clock
         self._watcher: asyncio.Task[None] | None = None
         self._running: dict[str, tuple[Forwarder, asyncio.Task[None]]] = {}
@@ -124,10 +124,10 @@ class Forwarders:
 
     async def _watch(self) -> None:
         """Look for delay topics for ever. The consumer reports outages, so this does not."""
-        with self._clock.keep_sessions(self._consumer.group_id):
+        with self._clock.keep_sessions(self._feed.consumer.group_id):
             while True:
                 try:
-                    async with _connect(self._consumer) as network:
+                    async with _connect(self._feed) as network:
                         while True:
                             await asyncio.sleep(await self._look(network))
                 except KafkaError as error:
@@ -136,8 +136,8 @@ class Forwarders:
 
     async def _look(self, network: Network) -> float:
         """Start the forwarders that are missing; return the seconds until the next look."""
-        consumer, now_s = self._consumer, network.loop.time()
-        topics = consumer.subscription() | {name.topic for name in consumer.assignment()}
+        feed, now_s = self._feed, network.loop.time()
+        topics = feed.topics()
         for topic, (forwarder, task) in list(self._running.items()):
             if task.done():
                 del self._running[topic]
@@ -153,7 +153,7 @@ class Forwarders:
             error_code = found[name].error_code if name in found else None
             if error_code == int(ErrorCode.NONE):
                 forwarder = Forwarder(
-                    topic, consumer.known_servers(), consumer.connector, self._clock
+                    topic, feed.known_servers(), feed.consumer.connector, self._clock
                 )
                 self._running[topic] = forwarder, self._start(forwarder.run(), repr(topic))
             elif error_code == int(ErrorCode.TOPIC_AUTHORIZATION_FAILED):
@@ -186,6 +186,7 @@ class Forwarder(RebalanceListener):
             fetch_max_wait_ms=200,  # A step that is resumed waits for the running fetch.
             max_partition_fetch_bytes=256 << 10,
         )
+        self._feed = self._consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._producer = Producer(
             bootstrap_servers=bootstrap_servers,
             connector=connector,
@@ -209,7 +210,7 @@ class Forwarder(RebalanceListener):
         """Forward jobs until `stop` is called or the delay topic is deleted; raises KafkaError."""
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(self._clock.keep_sessions(self._name))
-            network = await stack.enter_async_context(_connect(self._consumer))
+            network = await stack.enter_async_context(_connect(self._feed))
             self._topic_id = await delay_topic.repair(network, self._name, TIMEOUT_MS)
             stack.push_async_callback(self._close_consumer)
             stack.push_async_callback(self._close_producer)
@@ -222,7 +223,7 @@ class Forwarder(RebalanceListener):
     def stop(self) -> None:
         """Let `run` return when the jobs that are being moved are committed and deleted."""
         self._is_stopping = True
-        self._consumer.interrupt()
+        self._feed.interrupt()
 
     def on_partitions_revoked(self, revoked: set[TopicPartition]) -> None:
         """Drop the held records; the next owner of a step reads them from the committed offset."""
@@ -399,10 +400,10 @@ def _park(record: ConsumerRecord, reason: str) -> ProducerRecord:
 
 
 @contextlib.asynccontextmanager
-async def _connect(consumer: AnyConsumer) -> AsyncGenerator[Network]:
+async def _connect(feed: Feed) -> AsyncGenerator[Network]:
     settings = NetworkSettings(
-        bootstrap_servers=parse_servers(consumer.known_servers()),
-        connector=consumer.connector,
+        bootstrap_servers=parse_servers(feed.known_servers()),
+        connector=feed.consumer.connector,
         client_id=CLIENT_ID,
         allow_auto_create_topics=False,
     )

@@ -6,4 +6,5 @@ session    the share session with one leader: epochs, locks and unsent acknowled
 acquired   finds the acquired records, and the gaps between them, in fetched batches
 pace       which leader gets the next fetch, for how many records, and how long it may wait
 takers     which records a program has processed, for implicit acknowledgement
+feed       hands out the fetched records; what only a worker needs of the consumer
 """

@@ -17,11 +17,12 @@ from random import Random
 from typing import Any, Final, Generic, Protocol, cast
 
 from ..consumer import IsolationLevel
+from ..feed import Feed
 from ..network.network import Signal
 from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
-from .dead_letters.creation import AnyConsumer, DeadLetterSetup
+from .dead_letters.creation import DeadLetterSetup
 from .dead_letters.letter import dead_letter
 from .dead_letters.writing import LetterWriter
 from .handler import (
@@ -84,6 +85,11 @@ class Source(Protocol):
         """The dispatcher of these records."""
         ...
 
+    @property
+    def feed(self) -> Feed:
+        """The worker's interface to the consumer."""
+        ...
+
     async def start(self) -> None:
         """Start the consumer."""
         ...
@@ -107,7 +113,7 @@ class Dispatcher(Generic[W]):
     def __init__(
         self,
         settings: WorkSettings,
-        consumer: AnyConsumer,
+        feed: Feed,
         queue: WorkQueue[W],
         on_ended: Callable[[W], None],
         keep: Callable[[W, list[ProducerRecord], bool], object] | None = None,
@@ -130,12 +136,12 @@ class Dispatcher(Generic[W]):
         self.dead_letter_topic: DeadLetterSetup | None = None
         self._dead_letters: LetterWriter | None = None
         if settings.dead_letter_topic is not None:
-            self.dead_letter_topic = DeadLetterSetup(settings.dead_letter_topic, consumer)
+            self.dead_letter_topic = DeadLetterSetup(settings.dead_letter_topic, feed)
             if keep is None:
-                self._dead_letters = letters(self.dead_letter_topic, consumer, settings.producer)
+                self._dead_letters = letters(self.dead_letter_topic, feed, settings.producer)
         self._dead_letter_tasks: set[asyncio.Task[None]] = set()
         self._settings = settings
-        self._consumer = consumer
+        self._feed = feed
         self._queue = queue
         self._on_ended = on_ended
         self._keep = keep
@@ -196,7 +202,7 @@ class Dispatcher(Generic[W]):
     def stop(self) -> None:
         """Start no more handlers in this run, or in the next one if there is none."""
         self.is_stopping = True
-        self._consumer.interrupt()
+        self._feed.interrupt()
 
     def check(self, now_s: float) -> None:
         """Do what is due although no handler has ended."""

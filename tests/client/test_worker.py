@@ -562,7 +562,7 @@ async def test_stop_ends_a_worker_that_waits_for_records(shared_broker, monkeypa
     await create(shared_broker, "idle")
     async with Worker(consumer_of(shared_broker, "idle"), lambda _: None) as worker:
         running = asyncio.create_task(worker.run())
-        await until(worker._consumer.assignment)
+        await until(worker._source.feed.consumer.assignment)
         worker.stop()
         await within_deadline(running)
 

@@ -10,12 +10,10 @@ from typing import Final
 
 from ....protocol.errors import ErrorCode, KafkaError
 from ...admin import AdminClient, ConfigResource, NewTopic
-from ...consumer import Consumer
-from ...share_consumer import ShareConsumer
+from ...feed import Feed
 
 log = logging.getLogger(__name__)
 
-AnyConsumer = Consumer | ShareConsumer
 
 DEFAULT_RECORD_BYTES: Final = 1_050_000
 """The default of max.message.bytes, rounded up."""
@@ -26,10 +24,10 @@ MAX_RECORD_BYTES: Final = 2**31 - 1
 class DeadLetterSetup:
     """Provides the topic for the dead letters of one consumer's records."""
 
-    def __init__(self, name: str, consumer: AnyConsumer) -> None:
+    def __init__(self, name: str, feed: Feed) -> None:
         """`name` is a topic in the cluster of the consumer."""
         self.name = name
-        self._consumer = consumer
+        self._feed = feed
         self._lock = asyncio.Lock()
         self._is_prepared = False
 
@@ -56,10 +54,9 @@ class DeadLetterSetup:
             self._is_prepared = True
 
     async def _create(self) -> None:
-        consumer = self._consumer
-        sources = consumer.subscription() | {name.topic for name in consumer.assignment()}
+        sources = self._feed.topics()
         async with AdminClient(
-            bootstrap_servers=consumer.known_servers(), connector=consumer.connector
+            bootstrap_servers=self._feed.known_servers(), connector=self._feed.consumer.connector
         ) as admin:
             existing = await admin.list_topics()
             if self.name in existing:

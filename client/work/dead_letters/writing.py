@@ -10,11 +10,12 @@ import logging
 from typing import Final, cast
 
 from ....protocol.errors import ErrorCode, KafkaError
+from ...feed import Feed
 from ...producer import Producer
 from ...record import ShareRecord
 from ...share.acquired import UnreadableRecord
 from ..queue import Work
-from .creation import MAX_RECORD_BYTES, AnyConsumer, DeadLetterSetup
+from .creation import MAX_RECORD_BYTES, DeadLetterSetup
 from .letter import dead_letter, pointer
 
 log = logging.getLogger(__name__)
@@ -29,15 +30,13 @@ _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARG
 class LetterWriter:
     """Writes records that could not be processed to a topic."""
 
-    def __init__(
-        self, topic: DeadLetterSetup, consumer: AnyConsumer, producer: Producer | None
-    ) -> None:
+    def __init__(self, topic: DeadLetterSetup, feed: Feed, producer: Producer | None) -> None:
         """Write with `producer`; with None, create one for the consumer's cluster."""
         self._topic = topic
         self._is_own = producer is None
         self._producer = producer or Producer(
-            bootstrap_servers=consumer.bootstrap_servers,
-            connector=consumer.connector,
+            bootstrap_servers=feed.consumer.bootstrap_servers,
+            connector=feed.consumer.connector,
             compression_type=COMPRESSION,
             max_request_bytes=MAX_RECORD_BYTES,
         )

@@ -51,9 +51,10 @@ class PartitionSource:
             is_ordered=is_ordered,
             skips_finished=not settings.exactly_once,
         )
+        self.feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
         keep = ledger.keep if settings.exactly_once else None
         self.dispatcher: Dispatcher[OffsetWork] = Dispatcher(
-            settings, consumer, ledger, self._ended, keep
+            settings, self.feed, ledger, self._ended, keep
         )
         self._consumer = consumer
         self._stop_timeout_s = settings.stop_timeout_s
@@ -70,7 +71,7 @@ class PartitionSource:
         """Whether partitions were given up that the consumer still has."""
         listener = _Listener(self._release, self._end_rebalance)
         hold_ms = int(min(2 * settings.stop_timeout_s * 1000, sys.maxsize))  # It waits twice.
-        consumer.hand_over(listener, holds_partitions=True, hold_ms=hold_ms)
+        self.feed.hand_over(listener, holds_partitions=True, hold_ms=hold_ms)
 
     def _new_commits(self, settings: WorkSettings) -> WorkCommits:
         if not settings.exactly_once:
@@ -78,6 +79,7 @@ class PartitionSource:
         _require_committed(self._consumer)
         return WorkTransactions(
             self._consumer,
+            self.feed,
             self._ledger,
             self.dispatcher.stop_with,
             self._unwritable,
@@ -125,7 +127,7 @@ class PartitionSource:
         now_s = monotonic_s()
         for name, records in batches.items():
             self._open(name, records[0].offset)
-            ledger.admit(name, records, now_s, self._consumer.topic_id(name.topic))
+            ledger.admit(name, records, now_s, self.feed.topic_id(name.topic))
         self._is_turn_complete = True
         self.dispatcher.dispatch()
 
@@ -168,7 +170,7 @@ class PartitionSource:
         """Add a partition to the ledger, with the records that its last owner has finished."""
         if name in self._ledger.partitions:
             return
-        group_id, commit = self._consumer.group_id, self._consumer.start_of(name)
+        group_id, commit = self._consumer.group_id, self.feed.start_of(name)
         if group_id is None or commit is None:
             self._ledger.open(name, offset)
         else:
@@ -177,7 +179,7 @@ class PartitionSource:
     def _limit_consumer(self) -> None:
         """Let the consumer return as many records of each partition as the ledger has room for."""
         limits = self._ledger.limits(self._consumer.assignment())
-        self._consumer.limit(limits | dict.fromkeys(self._handovers.closed & limits.keys(), 0))
+        self.feed.limit(limits | dict.fromkeys(self._handovers.closed & limits.keys(), 0))
 
     def _ended(self, work: OffsetWork) -> None:
         if self._ledger.makes_room(work):
@@ -188,11 +190,11 @@ class PartitionSource:
         handovers = self._handovers
         if self._is_rebalancing:
             return
-        handovers.update(self._consumer.leaving(), now_s)
+        handovers.update(self.feed.leaving(), now_s)
         if handovers.closed:
             self._take_back(handovers.closed)
         if handovers.ready:
-            self._consumer.release(handovers.ready)
+            self.feed.release(handovers.ready)
 
     def _unwritable(self, output: Output, error: Exception) -> Output | None:
         """Return the dead letter for an output that cannot be written, or stop the worker.

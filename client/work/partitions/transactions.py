@@ -28,6 +28,7 @@ from ...admin import AdminClient
 from ...administration.configs import ConfigResource
 from ...consumer import Consumer
 from ...errors import KafkaTimeout, ProducerFenced
+from ...feed import Feed
 from ...produce.delivery import Delivery
 from ...produce.sender import MAX_SHARED_REQUEST_BYTES
 from ...producer import Producer
@@ -77,6 +78,7 @@ class WorkTransactions(WorkCommits):
     def __init__(
         self,
         consumer: Consumer,
+        feed: Feed,
         ledger: WorkLedger,
         on_refused: Callable[[BaseException], None],
         on_unwritable: Callable[[Output, Exception], Output | None],
@@ -90,6 +92,7 @@ class WorkTransactions(WorkCommits):
         None to end the commit there.
         """
         super().__init__(consumer, ledger, on_refused)
+        self._feed = feed
         self._on_unwritable = on_unwritable
         self._is_own = producer is None
         self._random = random
@@ -122,7 +125,7 @@ class WorkTransactions(WorkCommits):
 
     def _new_producer(self) -> Producer:
         return Producer(
-            bootstrap_servers=self._consumer.known_servers(),
+            bootstrap_servers=self._feed.known_servers(),
             connector=self._consumer.connector,
             transactional_id=f"{self._consumer.group_id}-{self._random.getrandbits(64):016x}",
             transaction_timeout_ms=TRANSACTION_TIMEOUT_MS,
@@ -212,7 +215,7 @@ class WorkTransactions(WorkCommits):
         topic = ConfigResource.topic(record.topic)
         try:
             async with AdminClient(
-                bootstrap_servers=self._consumer.known_servers(), connector=self._consumer.connector
+                bootstrap_servers=self._feed.known_servers(), connector=self._consumer.connector
             ) as admin:
                 limit = (await admin.describe_configs([topic]))[topic]["max.message.bytes"].value
         except KafkaError:  # It needs a permission that a producer may lack.

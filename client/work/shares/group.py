@@ -21,8 +21,8 @@ from ....transport.errors import UnsupportedByCluster
 from ...admin import AdminClient
 from ...administration import configs
 from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
+from ...feed import Feed
 from ...network import requests
-from ...share_consumer import ShareConsumer
 from ..dead_letters.creation import DeadLetterSetup
 from ..dispatcher import log
 
@@ -50,13 +50,13 @@ def default_dead_letter_topic(group_id: str) -> str:
 
 
 async def prepare_group(
-    consumer: ShareConsumer, dead_letter_topic: str, isolation_level: str | None
+    feed: Feed, group_id: str, dead_letter_topic: str, isolation_level: str | None
 ) -> int:
     """Set the group's configs, and return the delivery count at which to give up a record.
 
     Raises KafkaError, also if jobs could be lost for lack of a feature or a permission.
     """
-    async with _Setup(consumer) as setup:
+    async with _Setup(feed, group_id) as setup:
         setup.require_dead_letters()
         found = await setup.describe_if_allowed(setup.group)
         if _value(found, RENEWAL) == "false":
@@ -72,10 +72,10 @@ async def prepare_group(
 class _Setup(AdminClient):
     """An admin client for the configs of one share group."""
 
-    def __init__(self, consumer: ShareConsumer) -> None:
-        super().__init__(bootstrap_servers=consumer.known_servers(), connector=consumer.connector)
-        self.group = ConfigResource.group(consumer.group_id)
-        self._consumer = consumer
+    def __init__(self, feed: Feed, group_id: str) -> None:
+        super().__init__(bootstrap_servers=feed.known_servers(), connector=feed.consumer.connector)
+        self.group = ConfigResource.group(group_id)
+        self._feed = feed
         self._expected: set[str] = set()
         """The configs that the group has, and that a broker must know before the first fetch."""
 
@@ -118,7 +118,7 @@ class _Setup(AdminClient):
             raise self.conflict(TOPIC, name, prefix + name)
         if not found:
             raise self._denied("may drop records", TOPIC, name)
-        await DeadLetterSetup(name, self._consumer).prepare()
+        await DeadLetterSetup(name, self._feed).prepare()
         await self._enable(ConfigResource.topic(name))
         values = {TOPIC: name, COPY: "true"}
         for key, value in values.items():

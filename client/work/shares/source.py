@@ -53,22 +53,26 @@ class ShareSource:
             consumer.group_id
         )
         settings = replace(settings, dead_letter_topic=self._dead_letter_topic)
+        self.feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._consumer = consumer
         self._settings = settings
         self._queue = ShareQueue(
             slots_of(settings.concurrency), settings.max_in_flight, self._accept
         )
         self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
-            settings, consumer, self._queue, self._queue.survived, letters=ShareLetterWriter
+            settings, self.feed, self._queue, self._queue.survived, letters=ShareLetterWriter
         )
         self._timer: asyncio.TimerHandle | None = None
-        consumer.hand_over()
+        self.feed.hand_over()
 
     async def start(self) -> None:
         """Configure the group, and start the consumer, which fetches nothing before a turn."""
         await self._consumer.start()
         self._queue.last_delivery = await prepare_group(
-            self._consumer, self._dead_letter_topic, self._settings.isolation_level
+            self.feed,
+            self._consumer.group_id,
+            self._dead_letter_topic,
+            self._settings.isolation_level,
         )
         self._keep_locks()
 
@@ -86,7 +90,7 @@ class ShareSource:
         if wanted := self._wanted():
             self._admit(chain(*(await self._consumer.getmany(TURN_MS, wanted)).values()))
         else:
-            self._admit(await self._consumer.take_fetched())
+            self._admit(await self.feed.take_fetched())
             if not self._wanted() and not self.dispatcher.is_stopping:
                 await self._wait_for_news()
 
@@ -97,7 +101,7 @@ class ShareSource:
         try:
             self._release_waiting()
             async with waits.until(deadline_s):
-                self._admit(await self._consumer.take_fetched())
+                self._admit(await self.feed.take_fetched())
                 while self._release_waiting():
                     await self._wait_for_news()
         finally:  # also if `run` is cancelled while it waits
@@ -129,7 +133,7 @@ class ShareSource:
             work.problem = record.error
         else:
             try:
-                work.record = self._consumer.deserialized(record)
+                work.record = self.feed.deserialized(record)
             except Exception as error:  # noqa: BLE001 - a user's function may raise anything
                 work.problem = error
         return work

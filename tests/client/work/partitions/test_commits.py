@@ -206,8 +206,11 @@ class SlowProducer:
 async def test_a_transaction_waits_for_the_end_of_the_previous_one(ledger):
     refused: list[Exception] = []
     consumer: Any = Group()
+    feed: Any = None
     producer: Any = SlowProducer()
-    commits = WorkTransactions(consumer, ledger, refused.append, pytest.fail, producer, Random(1))
+    commits = WorkTransactions(
+        consumer, feed, ledger, refused.append, pytest.fail, producer, Random(1)
+    )
     last = asyncio.create_task(commits.finish([P0]))
     await until(lambda: producer.is_open)
     last.cancel()  # The transaction goes on.

@@ -1,0 +1,75 @@
+"""What a worker needs of a `Consumer` beyond its documented methods (see client/feed)."""
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
+
+from ...protocol.topic_partition import TopicPartition
+from ..feed import Feed, Reader
+from ..record import OffsetAndMetadata
+from .session import ConsumerSession, RebalanceListener, SessionSettings
+from .subscription import Subscription
+
+
+class PartitionFeed(Feed):
+    """Lets a worker commit, limit the records of each partition, and put off a revocation."""
+
+    def __init__(
+        self,
+        consumer: Reader,
+        subscription: Subscription,
+        running: Callable[[], ConsumerSession | None],
+        require_running: Callable[[], ConsumerSession],
+    ) -> None:
+        """`require_running` raises ClientNotRunning where `running` returns None."""
+        super().__init__(consumer, running)
+        self.committer: RebalanceListener | None = None
+        self._subscription = subscription
+        self._require_running = require_running
+        self._holds_partitions = False
+        self._hold_ms = 0
+
+    def hand_over(
+        self, committer: RebalanceListener, *, holds_partitions: bool, hold_ms: int
+    ) -> None:
+        """Let `committer` commit the offsets; rebalances call it before the user's listener.
+
+        Turns off auto-commit; raises ValueError after `start`. With `holds_partitions`, a member
+        that is not eager gives up partitions only after `release`, which may take `hold_ms`.
+        """
+        self._hand_over()
+        self.committer, self._holds_partitions, self._hold_ms = committer, holds_partitions, hold_ms
+
+    def adapt(self, settings: SessionSettings) -> SessionSettings:
+        """Return the settings with which the consumer starts."""
+        if not self.is_handed_over:
+            return settings
+        member = replace(
+            settings.group.member, holds_partitions=self._holds_partitions, hold_ms=self._hold_ms
+        )
+        group = replace(settings.group, member=member, auto_commit_interval_ms=None)
+        return replace(settings, group=group)
+
+    def limit(self, counts: Mapping[TopicPartition, int]) -> None:
+        """Let `getmany` return only so many records of each partition."""
+        self._subscription.limit(counts)
+        self._wake()  # A waiting `getmany` may have records now.
+
+    def leaving(self) -> set[TopicPartition]:
+        """Return the partitions that the group wants back."""
+        group = self._require_running().group
+        return set() if group is None else group.leaving()
+
+    def release(self, partitions: Iterable[TopicPartition]) -> None:
+        """Give up these of the leaving partitions; without effect during a rebalance."""
+        group = self._require_running().group
+        if group is None:
+            raise ValueError("only a member of a group can release partitions: set group_id")
+        group.release(partitions)
+
+    def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
+        """Return the commit at which reading has started; None after a seek."""
+        return self._subscription.state(partition).start
+
+    def topic_id(self, topic: str) -> bytes:
+        """Return the id of a topic that the consumer reads; 16 zero bytes if it is unknown."""
+        return self._require_running().network.metadata.topic_id(topic)

@@ -1,0 +1,97 @@
+"""What a worker needs of a `ShareConsumer` beyond its documented methods (see client/feed).
+
+A worker takes records as bytes and deserializes them itself, because a dead letter has the bytes.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import NamedTuple
+
+from ...protocol.api.share_acknowledge import RELEASE
+from ...protocol.api.share_fetch import RECORD_LIMIT
+from ...protocol.errors import ErrorCode, KafkaError
+from ..consume.subscription import Deserializer
+from ..feed import Feed, Reader
+from ..group.driver import MembershipDriver
+from ..network.network import Network
+from ..record import ShareRecord
+from .fetcher import FetcherSettings, ShareFetcher
+from .member import ShareMember
+from .takers import Takers
+
+
+class ShareParts(NamedTuple):
+    """What a share consumer has between `start` and `close`."""
+
+    network: Network
+    driver: MembershipDriver[ShareMember]
+    fetcher: ShareFetcher
+    takers: Takers
+
+
+class ShareFeed(Feed):
+    """Hands out the fetched records: deserialized, or to a worker as bytes."""
+
+    def __init__(
+        self,
+        consumer: Reader,
+        deserializers: tuple[Deserializer | None, Deserializer | None],
+        running: Callable[[], ShareParts | None],
+        require_running: Callable[[], ShareParts],
+    ) -> None:
+        """`require_running` raises ClientNotRunning where `running` returns None."""
+        super().__init__(consumer, running)
+        self._deserializers = deserializers
+        self._require_running = require_running
+
+    def hand_over(self) -> None:
+        """Return exactly the records that are asked for, as bytes, and accept none implicitly.
+
+        Raises ValueError after `start`.
+        """
+        self._hand_over()
+
+    def adapt(self, settings: FetcherSettings) -> FetcherSettings:
+        """Return the settings with which the consumer starts."""
+        if not self.is_handed_over:
+            return settings
+        return replace(settings, acquire_mode=RECORD_LIMIT, is_raw=True)
+
+    async def take_fetched(self) -> list[ShareRecord]:
+        """Return all records that are fetched or under way, for a worker that pauses or stops."""
+        network, _, fetcher, _ = self._require_running()
+        while (until_ms := fetcher.fetching_until_ms()) > network.now_ms():
+            await fetcher.updated.wait(until_ms)
+        return self.from_buffer(fetcher, len(fetcher.buffer))
+
+    def from_buffer(self, fetcher: ShareFetcher, count: int) -> list[ShareRecord]:
+        """Take records that are still locked; release those that a deserializer rejects."""
+        records: list[ShareRecord] = []
+        while fetcher.buffer and len(records) < count:
+            record = fetcher.buffer.popleft()
+            if not fetcher.holds(record):
+                continue
+            try:
+                records.append(record if self.is_handed_over else self.deserialized(record))
+            except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
+                fetcher.acknowledge(record, RELEASE, None)
+                where = f"{record.topic}-{record.partition} offset {record.offset}"
+                error = KafkaError.of(
+                    ErrorCode.INVALID_RECORD, f"{where} cannot be decoded: {cause}"
+                )
+                error.__cause__ = cause
+                fetcher.errors.append(error)
+        return records
+
+    def deserialized(self, record: ShareRecord) -> ShareRecord:
+        """Apply the deserializers to a record; raises their errors."""
+        if not any(self._deserializers):
+            return record
+        key, value = (
+            data if data is None or deserialize is None else deserialize(data)
+            for deserialize, data in zip(
+                self._deserializers, (record.key, record.value), strict=True
+            )
+        )
+        fields = record._replace(key=key, value=value)
+        return ShareRecord.of(fields, record.delivery_count, record.topic_id)
