@@ -44,9 +44,9 @@ from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
 from .group.offsets import GroupMetadata, Offsets, committable
 from .lifecycle.lifetime import END_S
 from .lifecycle.process_end import sigterm
+from .lifecycle.tasks import require_loop
 from .network.metadata import TopicInfo
 from .network.network import Network
-from .network.tasks import require_loop
 from .options.config import suggest_keywords
 from .options.security_options import SecurityOptions
 from .produce.accumulator import (

@@ -48,10 +48,10 @@ from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ...transport.errors import AuthenticationFailed, NetworkException
 from ..group.coordinator import Coordinator
+from ..lifecycle.tasks import BackgroundTask, task_error
 from ..network.metadata import MAX_BACKOFF_MS
 from ..network.network import Lane, Network, Signal, Wakeup
 from ..network.reactions import FETCH, OFFSET_FOR_LEADER_EPOCH, Reaction, Reactions
-from ..network.tasks import BackgroundTask, task_error
 from .positions import Positions, PositionSettings
 from .subscription import (
     NO_EPOCH,

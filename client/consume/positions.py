@@ -24,9 +24,9 @@ from ..errors import LogTruncation, NoOffset
 from ..group.coordinator import Coordinator
 from ..group.heartbeat_member import HeartbeatMember
 from ..group.offsets import fetch_committed
+from ..lifecycle.tasks import task_error
 from ..network.network import Network
 from ..network.requests import LATEST, OffsetAndTimestamp, list_offsets
-from ..network.tasks import task_error
 from .subscription import NO_EPOCH, PartitionState, Subscription
 from .truncation import leader_epoch
 

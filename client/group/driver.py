@@ -20,9 +20,9 @@ from ...protocol.api.leave_group import LeaveGroupRequest
 from ...protocol.api.sync_group import SyncGroupRequest
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.schema import schema_of
+from ..lifecycle.tasks import BackgroundTask, Work, task_error
 from ..network.network import CONNECT_MS, Lane, Network, Wakeup
 from ..network.reactions import Reaction
-from ..network.tasks import BackgroundTask, Work, task_error
 from .classic_member import ClassicMember
 from .coordinator import Coordinator
 from .member import Effect, FindPartitionCounts, Member, Notify, RefreshMetadata, SendRequest, Warn

@@ -2,6 +2,7 @@
 
 lifetime      from the start of a client to the end of its loop
 shared_start  lets several tasks start a client at the same time
+tasks         the background tasks of a client
 process_end   how a process ends
 threads       the clients' threads, also with gevent
 """

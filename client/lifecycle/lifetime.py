@@ -15,8 +15,8 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Final
 
 from ..errors import CLOSED, LOOP_ENDED, NOT_STARTED, ClientNotRunning
-from ..network.tasks import require_loop
 from .shared_start import SharedStart
+from .tasks import require_loop
 
 log = logging.getLogger(__name__)
 

@@ -1,7 +1,6 @@
 """Connections to the brokers of a cluster, and what all requests have in common.
 
 network         the connections, and requests to one broker
-tasks           the background tasks of a client
 metadata        the brokers, and the leaders of partitions
 reactions       which errors are retried, for each API
 requests        retries requests to the controller and to partition leaders, for the admin client

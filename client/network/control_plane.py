@@ -25,11 +25,11 @@ from ...protocol.errors import ErrorCode, KafkaError
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import CannotConnect, KafkaTimeout, NetworkException, UnsupportedByCluster
+from ..lifecycle.tasks import require_loop
 from ..options.config import parse_servers
 from . import requests
 from .network import Network
 from .outcome import Outcome, raise_first
-from .tasks import require_loop
 
 Response = TypeVar("Response")
 

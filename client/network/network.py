@@ -46,10 +46,10 @@ from ...transport.errors import (
     WrongSecurityProtocol,
 )
 from ..errors import ClientNotRunning, last_error
+from ..lifecycle.tasks import BackgroundTask, OnEnd, Work, require_loop
 from .metadata import FIRST_VERSION_OF_EPOCHS, Metadata, TopicInfo, without_epochs
 from .reactions import METADATA
 from .retry_log import RetryLog
-from .tasks import BackgroundTask, OnEnd, Work, require_loop
 
 T = TypeVar("T")
 

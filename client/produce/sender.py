@@ -35,10 +35,10 @@ from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ...transport.errors import AuthenticationFailed, KafkaTimeout, NetworkException
 from ..errors import named
+from ..lifecycle.tasks import BackgroundTask, task_error
 from ..network.metadata import error_code_of
 from ..network.network import Network, Signal, Wakeup, resolve
 from ..network.reactions import INIT_PRODUCER_ID, PRODUCE, Reaction
-from ..network.tasks import BackgroundTask, task_error
 from .accumulator import NO_OFFSET, Accumulator, ProducerBatch
 from .delivery import Delivery
 

@@ -37,6 +37,7 @@ from ...transport.connection import Connection
 from ..errors import KafkaTimeout, ProducerFenced, TransactionTimedOut, UnsupportedByCluster
 from ..group.coordinator import Coordinator
 from ..group.offsets import CommittedOffsets, GroupMetadata, commit_topics, partition_codes
+from ..lifecycle.tasks import BackgroundTask
 from ..network.metadata import by_topic, error_code_of
 from ..network.network import ANY_NODE, Network
 from ..network.reactions import (
@@ -49,7 +50,6 @@ from ..network.reactions import (
     Reaction,
     Reactions,
 )
-from ..network.tasks import BackgroundTask
 from .accumulator import Accumulator, ProducerBatch
 from .sender import Sender
 from .transaction import State, Transaction

@@ -36,7 +36,7 @@ from minikafka.client.admin import Acl, AclFilter, ConfigChange, ConfigResource,
 from minikafka.client.cluster import Broker as BrokerView
 from minikafka.client.cluster import Partition
 from minikafka.client.delay.steps import delay_topic_of
-from minikafka.client.network import tasks
+from minikafka.client.lifecycle import tasks
 from minikafka.testing.broker import Broker
 
 from ..waiting import DEADLINE_MS, DEADLINE_S

@@ -6,7 +6,7 @@ import contextlib
 import pytest
 
 from minikafka import ShareConsumer, WrongCredentials
-from minikafka.client.network import tasks
+from minikafka.client.lifecycle import tasks
 
 from ..transport.secure_front import PASSWORD, SecureFront
 from ..waiting import DEADLINE_MS, DEADLINE_S

@@ -22,8 +22,7 @@ from minikafka import (
     TopicPartition,
     sync,
 )
-from minikafka.client.lifecycle import lifetime
-from minikafka.client.network import tasks
+from minikafka.client.lifecycle import lifetime, tasks
 
 from ...transport.scripted_broker import PRODUCE, SILENCE
 from ...waiting import until
