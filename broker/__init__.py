@@ -18,8 +18,4 @@ raft/         replicates the metadata log between the controllers
 log/          the files of a partition: segments, indexes, recovery, compaction
 config/       the options of brokers, topics and groups
 runtime/      clocks, file descriptors and log lines
-
-installation  the command that installs an optional package
-http_server   a small HTTP server, for metrics and the test kit
-durations     how long repeated operations took
 """

@@ -104,7 +104,7 @@ def read_client_config(path: str, is_from_variable: bool = False) -> ClientConfi
 
 
 def _read_properties(path: str) -> dict[str, str]:
-    from .node.kafka_properties import read_properties
+    from .properties import read_properties
 
     if "=" in path and not os.path.lexists(path):
         raise ValueError("expected the path of a file, not properties")  # They may be secret.

@@ -30,7 +30,7 @@ from ..client.network.network import Network, NetworkSettings
 from ..client.options.config import parse_servers
 from ..client.producer import Acks
 from ..protocol.errors import ErrorCode
-from ..testing.broker import BrokerFailed
+from ..testing.forked_process import BrokerFailed
 from ..transport.connector import PLAINTEXT, Connector
 from .client_config import ClientConfig, client_config_option, config_of
 from .failure import Failure, NoBroker

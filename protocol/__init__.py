@@ -10,6 +10,7 @@ acls                  access control lists, and filters for them
 consumer_protocol     subscriptions and assignments of consumer groups
 assignors             divide the partitions of a group between its members
 offset_reset          the duration in the reset strategy by_duration
+topic_names           which names a topic may have
 topic_partition       the name of a partition
 patterns              regular expressions in requests, matched in linear time
 control               messages of the control plane

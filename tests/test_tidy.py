@@ -32,6 +32,7 @@ ROOT = Path(__file__).parent.parent
 PACKAGES = (
     "protocol",
     "transport",
+    "monitoring",
     "broker",
     "client",
     "cli",
@@ -77,8 +78,11 @@ TESTED_ELSEWHERE = {
     "protocol/schema": "tests/protocol/test_codec_tables.py",
     "protocol/scram": "tests/protocol/test_sasl.py",
     "protocol/topic_partition": "tests/protocol/test_assignors.py",
+    "protocol/topic_names": "tests/broker/controller/test_topics.py",
+    "transport/addresses": "tests/broker/config/test_broker.py",
     "transport/control_connection": "tests/client/network/test_control_plane.py",
     "transport/errors": "tests/transport/test_connector.py",
+    "transport/http_server": "tests/monitoring/test_page_server.py",
     "transport/pem": "tests/client/options/test_security.py",
 }
 """Modules of mirrored packages that are tested together with others, and where."""
@@ -425,7 +429,7 @@ def test_whatever_is_imported_is_required():
     runtime, for_labs, for_metrics, for_ui, everything = required()
     installed = dict.fromkeys(sources(), runtime)
     installed |= dict.fromkeys(under("tutorials/labs", "py"), runtime | for_labs)
-    installed |= dict.fromkeys(under("broker/metrics", "py"), runtime | for_metrics)
+    installed |= dict.fromkeys(under("monitoring", "py"), runtime | for_metrics)
     installed |= dict.fromkeys(under("ui", "py"), runtime | for_ui)
     installed[ROOT / "tutorials/pictures.py"] = everything  # Only the notebooks use it.
     installed[ROOT / "testing/pytest_plugin.py"] = runtime | {"pytest"}  # Only pytest loads it.

@@ -21,7 +21,7 @@ from collections.abc import Collection, Mapping
 from ipaddress import ip_address
 from typing import Final
 
-from ..broker.config.addresses import without_port
+from ..transport.addresses import without_port
 
 TOKEN_HEADER: Final = "X-Minikafka-Token"
 LOCALHOST: Final = "localhost"

@@ -12,10 +12,8 @@ import secrets
 import socket
 from typing import Final
 
-from ..broker.config.addresses import is_loopback
-from ..broker.config.broker import format_address, parse_address
-from ..broker.config.options import ConfigError
-from ..broker.installation import how_to_install
+from ..installation import how_to_install
+from ..transport.addresses import format_address, host_and_port, is_loopback
 from ..transport.shared_port import refuse_shared_port
 
 TOKEN_BYTES: Final = 18
@@ -38,8 +36,8 @@ class Listener:
         if importlib.util.find_spec("aiohttp") is None:
             raise CannotServe(f"the web UI needs the package aiohttp: {how_to_install('aiohttp')}")
         try:
-            host, port = parse_address(address, option)
-        except ConfigError as error:
+            host, port = host_and_port(address, option)
+        except ValueError as error:
             raise CannotServe(str(error)) from error
         if not is_loopback(host) and not is_insecure:
             raise CannotServe(

@@ -51,9 +51,9 @@ from typing import Any, Final, NamedTuple, TypeAlias, cast
 
 from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
-from ..broker.metrics.page_server import PROMETHEUS_TEXT
 from ..client.admin import ConfigResource
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
+from ..monitoring.page_server import PROMETHEUS_TEXT
 from ..protocol.errors import ErrorCode
 from ..transport.connector import PLAINTEXT, Connector
 from .changing import ClusterChanger

@@ -25,26 +25,16 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from .broker import (
-    SECURITY_PROTOCOLS,
-    Address,
-    BrokerConfig,
-    format_address,
-    parse_address,
-    split_list,
-)
+from ...transport.addresses import Address, format_address, is_loopback, is_name
+from .broker import SECURITY_PROTOCOLS, BrokerConfig, parse_address, split_list
 from .options import ConfigError, shown
-
-if TYPE_CHECKING:
-    from ipaddress import IPv4Address, IPv6Address
 
 CONTROL_PORT_DISTANCE = 10_000
 LAST_PORT = 65_535
 PLAINTEXT: Final = "PLAINTEXT"
 """The default security protocol. The listener that --listen opens has the name of its protocol."""
-_LOOPBACK = ("127.0.0.1", "localhost", "::1")
 _EVERY_INTERFACE = ("0.0.0.0", "::")
 _LISTENER = re.compile(r"([\w.-]+)://(\[[^\]]+\]|[^:\[\]]*):(\d{1,5})", re.ASCII)
 _REPLACED_OPTIONS = {
@@ -389,7 +379,7 @@ def _check_own_voter(config: BrokerConfig, voters: dict[int, Address]) -> None:
         )
     host, port = voters[config.node_id]
     # A name may stand for any address.
-    may_differ = own[0] in _EVERY_INTERFACE or _is_name(own[0]) or _is_name(host)
+    may_differ = own[0] in _EVERY_INTERFACE or is_name(own[0]) or is_name(host)
     if port != own[1] or (host != own[0] and not may_differ):
         raise ConfigError(
             f"--voters has node {config.node_id} at {format_address(host, port)}, but it "
@@ -502,30 +492,3 @@ def local_address(address: Address) -> Address:
     """Return the address at which programs on this machine reach a listener."""
     host, port = address
     return {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host), port
-
-
-def is_loopback(host: str) -> bool:
-    """Return whether only programs on this machine can connect to the host, a name or an IP."""
-    return host in _LOOPBACK or (not _is_name(host) and _parse_ip(host).is_loopback)
-
-
-def without_port(authority: str) -> str:
-    """Return the host of HOST[:PORT], as in the Host header of HTTP."""
-    if authority.startswith("["):  # IPv6
-        return authority[1:].partition("]")[0]
-    return authority.partition(":")[0]
-
-
-def _is_name(host: str) -> bool:
-    """Whether the host is a name instead of an IP address; a name may stand for any address."""
-    try:
-        _parse_ip(host)
-    except ValueError:
-        return True
-    return False
-
-
-def _parse_ip(host: str) -> "IPv4Address | IPv6Address":
-    from ipaddress import ip_address  # Imported on use: most nodes listen on a loopback address.
-
-    return ip_address(host)

@@ -26,6 +26,7 @@ from ...protocol.compression import (
     CompressionType,
 )
 from ...protocol.lazy_dataclass import dataclass
+from ...transport.addresses import Address, host_and_port
 from .options import (
     ConfigError,
     Form,
@@ -51,7 +52,6 @@ DAY_MS = 24 * HOUR_MS
 STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 """The name that turns ACLs on. It is only compared: nothing is imported by name."""
 
-Address = tuple[str, int]
 
 SECURITY_PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 NODE_USER = "__minikafka_node"
@@ -1273,24 +1273,10 @@ def _inherited_fields(config_class: type) -> tuple[tuple[str, str], ...]:
 
 def parse_address(text: str, option_name: str) -> Address:
     """Return the host and port in HOST:PORT (IPv6 in brackets); raises ConfigError."""
-    _, scheme_end, address = text.rpartition("://")
-    if scheme_end:  # Kafka's `listeners` begin with a protocol.
-        raise ConfigError(
-            f"option {option_name!r} takes HOST:PORT without a protocol: write {address!r}, "
-            f"not {text!r}"
-        )
-    host, colon, port = text.rpartition(":")
-    host = host.removeprefix("[").removesuffix("]")
-    if not colon or not host or not port.isascii() or not port.isdigit() or int(port) > 65535:
-        raise ConfigError(
-            f"option {option_name!r} must be HOST:PORT with a port up to 65535, not {text!r}"
-        )
-    return host, int(port)
-
-
-def format_address(host: str, port: int) -> str:
-    """Return an address as HOST:PORT, with an IPv6 address in brackets."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    try:
+        return host_and_port(text, option_name)
+    except ValueError as error:
+        raise ConfigError(str(error)) from error
 
 
 def _addresses_by_id(text: str, option_name: str, separator: str) -> dict[int, Address]:

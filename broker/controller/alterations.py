@@ -22,6 +22,7 @@ from ...protocol.api.describe_configs import ConfigResourceType
 from ...protocol.api.incremental_alter_configs import AlterConfigOperation
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
+from ...protocol.topic_names import refuse_topic_name
 from ..config.broker import BrokerConfig, BrokerFacts, CoarseTimes, TopicConfig
 from ..config.group import GroupConfig
 from ..config.options import (
@@ -39,7 +40,7 @@ from ..metadata.records import BrokerConfigsChanged, GroupConfigsChanged, TopicC
 from ..raft.records import MetadataRecord
 from .command import CommandResult
 from .partitions import all_partitions, change_records
-from .topics import MIN_INSYNC_REPLICAS, refuse_topic_name
+from .topics import MIN_INSYNC_REPLICAS
 
 _OPERATIONS = frozenset(AlterConfigOperation)
 

@@ -43,7 +43,7 @@ from ...protocol.control import (
     ReserveProducerIds,
 )
 from ...protocol.errors import ErrorCode
-from ..config.broker import format_address
+from ...transport.addresses import format_address
 from ..coordinator.registry import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ..metadata.image import BrokerImage, Image
 from ..metadata.live_config import LiveConfig

@@ -27,7 +27,7 @@ from ...protocol.control import Refused, VoterAddress, Voters, WhoVotes
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record as LogRecord
-from ..config.broker import Address
+from ...transport.addresses import Address
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, StorageError
 from ..log.recovery import Confirmed

@@ -5,19 +5,18 @@ the cluster has nodes if those are fewer. It is refused until that many brokers 
 Some of them may be unavailable; their replicas join the ISR later.
 """
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
+from ...protocol.topic_names import METADATA_TOPIC, refuse_topic_name
 from ..config.broker import BrokerConfig, TopicConfig
 from ..config.options import ConfigError, canonical_texts
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..metadata.image import ALL_BROKERS, Image, PartitionImage
 from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
-from ..raft.messages import METADATA_TOPIC
 from ..raft.records import MetadataRecord
 from .command import CommandResult
 
@@ -25,10 +24,8 @@ if TYPE_CHECKING:
     from random import Random
 
 
-MAX_TOPIC_NAME_LENGTH = 249
 MAX_PARTITIONS_PER_TOPIC = 10_000
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
-_TOPIC_NAME = re.compile(r"[a-zA-Z0-9._-]+", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,19 +140,6 @@ def delete_topic(image: Image, topic_id: bytes) -> CommandResult:
         return CommandResult([], ErrorCode.INVALID_TOPIC_EXCEPTION, message)
     record = TopicDeleted(topic_id=topic_id)
     return CommandResult([record], value=topic.name)
-
-
-def refuse_topic_name(name: str) -> str | None:
-    """Return the reason why a topic name is invalid; None if it is valid."""
-    if not name:
-        return "a topic name cannot be empty"
-    if name in (".", "..", METADATA_TOPIC):
-        return f"{name!r} is not allowed as a topic name"
-    if len(name) > MAX_TOPIC_NAME_LENGTH:
-        return f"a topic name can have at most {MAX_TOPIC_NAME_LENGTH} characters, not {len(name)}"
-    if not _TOPIC_NAME.fullmatch(name):
-        return f"invalid topic name {name[:80]!r}: use only letters, digits, '.', '_' and '-'"
-    return None
 
 
 def _check_name(image: Image, config: BrokerConfig, name: str) -> CommandResult | None:

@@ -24,10 +24,11 @@ from ...protocol.api.describe_configs import (
     DescribeConfigsResult,
 )
 from ...protocol.errors import ErrorCode
+from ...protocol.topic_names import refuse_topic_name
+from ...transport.addresses import format_address
 from ..config.addresses import client_listeners, security_protocol
-from ..config.broker import BrokerFacts, format_address
+from ..config.broker import BrokerFacts
 from ..config.options import shown
-from ..controller.topics import refuse_topic_name
 from ..metadata.live_config import ALL_BROKERS
 from ..requests.context import Context
 from ..requests.exchange import Exchange

@@ -14,7 +14,7 @@ from ...protocol.api.describe_producers import (
     TopicResponse,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.topics import refuse_topic_name
+from ...protocol.topic_names import refuse_topic_name
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
 from ..replica.producers import NO_SEQUENCE, TransactionState

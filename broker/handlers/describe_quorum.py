@@ -6,7 +6,6 @@ of a voter until it gets the vote (KIP-853).
 """
 
 from ...protocol.api.describe_quorum import (
-    METADATA_TOPIC,
     DescribeQuorumRequest,
     DescribeQuorumResponse,
     Listener,
@@ -17,6 +16,7 @@ from ...protocol.api.describe_quorum import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
+from ...protocol.topic_names import METADATA_TOPIC
 from ..log.checkpoints import decode_uuid
 from ..raft.driver import RaftDriver
 from ..raft.messages import UNKNOWN_OFFSET, ReplicaKey

@@ -11,7 +11,7 @@ from ...protocol.api.describe_topic_partitions import (
     DescribeTopicPartitionsResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.topics import refuse_topic_name
+from ...protocol.topic_names import refuse_topic_name
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE

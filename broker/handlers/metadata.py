@@ -22,7 +22,7 @@ from ...protocol.api.metadata import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ..controller.topics import refuse_topic_name
+from ...protocol.topic_names import refuse_topic_name
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..metadata.image import PartitionImage, TopicImage
 from ..requests.context import Context

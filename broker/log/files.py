@@ -53,7 +53,7 @@ from threading import Lock, Thread
 from typing import Any, NoReturn, Protocol, TypeAlias, TypeVar
 
 from ...protocol.primitives import Buffer
-from ..runtime.process import descriptors_for_logs
+from ...transport.descriptors import descriptors_for_logs
 
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600

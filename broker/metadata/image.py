@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import field, fields, replace
 
 from ...protocol.lazy_dataclass import dataclass
-from ..config.broker import Address
+from ...transport.addresses import Address
 from ..raft.messages import NO_NODE, UnknownRecord
 from ..raft.records import (
     ClusterCreated,

@@ -9,7 +9,7 @@ from enum import Enum
 from typing import Any
 
 from ...protocol.acls import Acl, AclOperation, AclPermission, PatternType, ResourceType
-from ..config.broker import Address
+from ...transport.addresses import Address
 from ..raft.messages import NO_NODE, UnknownRecord
 from ..raft.records import (
     ClusterCreated,

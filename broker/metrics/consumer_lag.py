@@ -20,6 +20,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
+from ...monitoring.exposition import Family, Page, format_labels
 from ...protocol.batch import HEADER_BYTES, read_header
 from ..group.lag import lag_of
 from ..group.offsets import TopicPartition
@@ -30,8 +31,6 @@ from ..log.log import OffsetOutOfRange
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from . import families
-from .exposition import Page, format_labels
-from .families import Family
 from .other_leaders import OtherLeaders
 from .unread import Batch, first_unread_timestamp
 

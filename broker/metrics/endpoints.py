@@ -12,12 +12,12 @@ import asyncio
 from http import HTTPStatus
 from typing import Final
 
+from ...monitoring.page_server import PROMETHEUS_TEXT, PageServer
+from ...transport.addresses import Address
 from ...transport.connector import Connector
-from ..config.broker import Address
-from ..http_server import Response
+from ...transport.http_server import Response
 from ..network.server import Server
 from .node_metrics import SHUTTING_DOWN, NodeMetrics
-from .page_server import PROMETHEUS_TEXT, PageServer
 from .request_times import RequestTimes
 
 STARTING: Final = "the node is starting"

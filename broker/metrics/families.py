@@ -12,18 +12,9 @@ process, such as `process_cpu_seconds_total`.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from typing import Final, cast
 
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Family:
-    """All samples of one metric. Prometheus' types are counter, gauge and summary."""
-
-    name: str
-    kind: str
-    meaning: str
-    labels: tuple[str, ...] = ()
+from ...monitoring.exposition import Family
 
 
 def _counter(name: str, meaning: str, *labels: str) -> Family:

@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
+from ...monitoring.exposition import Page, format_labels
 from ..group.shard import GroupState
 from ..metadata.image import Image
 from . import families
-from .exposition import Page, format_labels
 
 if TYPE_CHECKING:
     from ..share.leader import ShareLeader

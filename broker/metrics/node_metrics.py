@@ -10,10 +10,11 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
+from ...monitoring.durations import Durations
+from ...monitoring.exposition import Family, Page, format_labels
 from ...protocol.api.describe_quorum import missing_votes
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener
-from ..durations import Durations
 from ..metadata.image import Image, PartitionImage
 from ..metadata.records import BrokerState
 from ..network.server import Server
@@ -26,8 +27,6 @@ from ..replica.store import PartitionStore
 from ..runtime.process import stopwatch_s, thread_cpu_s
 from . import families
 from .consumer_lag import ConsumerLag, committed_readers, share_readers
-from .exposition import Page, format_labels
-from .families import Family
 from .group_metrics import add_groups, add_share_partitions
 from .other_leaders import OtherLeaders
 from .request_times import RequestTimes

@@ -25,8 +25,8 @@ from ...protocol.api.list_offsets import (
     ListOffsetsResponse,
 )
 from ...protocol.batch import read_header
+from ...transport.addresses import Address
 from ...transport.connector import PLAINTEXT, Connector
-from ..config.broker import Address
 from ..group.offsets import TopicPartition
 from ..metadata.image import Image
 from ..peers.addresses import peer_address

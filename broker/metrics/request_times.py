@@ -6,8 +6,8 @@ With `--metrics`, `RequestTimes.add` is an after hook of the node's dispatcher.
 from collections import Counter, defaultdict
 from typing import Final
 
+from ...monitoring.durations import Durations
 from ...protocol.api import ApiKey, api_name
-from ..durations import Durations
 from ..replica.fetcher import CLIENT_ID_END
 from ..requests.exchange import Exchange
 from ..runtime.process import stopwatch_s

@@ -65,6 +65,7 @@ from ...protocol.control_frame import (
 )
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import ProtocolError
+from ...transport.descriptors import first_refused_descriptor
 from ..controller.controller import Controller
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import Segment as LogSegment
@@ -76,7 +77,6 @@ from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
 from ..replica.partition import Partition
 from ..runtime.events import RecentEvents
-from ..runtime.process import first_refused_descriptor
 from ..security.problems import SecurityProblems
 from .control_access import PeerAccess
 

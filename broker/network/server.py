@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from ...transport.closed_peers import closed_peers
+from ...transport.descriptors import first_refused_descriptor
 from ...transport.framing import FrameBuffers
 from ..config.addresses import PLAINTEXT, control_listener, secure_listeners, security_protocol
 from ..config.broker import BrokerConfig
@@ -15,7 +16,6 @@ from ..requests.context import Context
 from ..requests.dispatcher import Dispatcher
 from ..requests.routes import find_route_until
 from ..runtime import process
-from ..runtime.process import first_refused_descriptor
 from .connection import Connection
 from .scheduler import Scheduler
 

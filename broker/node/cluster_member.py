@@ -32,9 +32,10 @@ from ...protocol.control import (
     SupportedFeature,
 )
 from ...protocol.errors import ErrorCode
+from ...transport.addresses import Address
 from ...transport.connector import Connector
 from ..config.addresses import inter_broker_listener
-from ..config.broker import Address, BrokerConfig
+from ..config.broker import BrokerConfig
 from ..controller.brokers import leads_partitions
 from ..controller.controller import Controller, ControllerUnavailable
 from ..controller.features import ANNOUNCED_FEATURES, FORMAT_WITH_VOTER_CHANGES

@@ -36,7 +36,9 @@ from functools import cached_property
 from random import Random, SystemRandom
 from typing import TYPE_CHECKING, cast
 
+from ...installation import how_to_install
 from ...protocol.control import Forward, RegisterBroker, SupportedFeature
+from ...transport.addresses import Address
 from ...transport.connector import Connector
 from ..config.addresses import (
     check_cluster_options,
@@ -46,7 +48,7 @@ from ..config.addresses import (
     has_security,
     is_authenticating,
 )
-from ..config.broker import Address, BrokerConfig
+from ..config.broker import BrokerConfig
 from ..config.options import ConfigError, warn_of_no_effect
 from ..controller.brokers import register_broker
 from ..controller.cluster_log import RULES, ClusterLog
@@ -54,7 +56,6 @@ from ..controller.controller import Controller, ControllerUnavailable
 from ..controller.features import SUPPORTED_FEATURES
 from ..controller.producer_ids import ProducerIds
 from ..coordinator.node_parts import NodeParts
-from ..installation import how_to_install
 from ..log import checkpoints
 from ..log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
 from ..log.log import FlushMode

@@ -12,9 +12,9 @@ import signal
 from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
+from ...transport.descriptors import raise_descriptor_limit
 from ..config.broker import BrokerConfig
 from ..log.files import StorageError, StorageFailed
-from ..runtime.process import raise_descriptor_limit
 from .node import Node
 
 OnReady: TypeAlias = Callable[[Node], Iterable[str]]

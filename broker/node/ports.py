@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ...transport.addresses import Address, format_address
 from ...transport.shared_port import refuse_shared_port
 from ..config.addresses import (
     advertised_addresses,
@@ -16,7 +17,7 @@ from ..config.addresses import (
     client_listeners,
     control_address,
 )
-from ..config.broker import Address, BrokerConfig, format_address, parse_address
+from ..config.broker import BrokerConfig, parse_address
 from ..network.control_port import ControlServer
 from ..network.server import Server
 

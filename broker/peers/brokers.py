@@ -20,9 +20,9 @@ from typing import NamedTuple, TypeVar
 from ...protocol.api import api_name
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...protocol.schema import schema_of
+from ...transport.addresses import Address
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..config.broker import Address
 from ..metadata.image import TopicImage
 from ..raft.messages import NO_NODE
 from ..runtime.outcome import outcome

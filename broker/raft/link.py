@@ -19,10 +19,10 @@ from typing import Any, TypeVar
 
 from ...protocol.control import NODE_ANSWERS, Challenge, Hello, Proof, Refused, Voters, WhoVotes
 from ...protocol.control_frame import Known, message_type
+from ...transport.addresses import Address, format_address
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed
-from ..config.broker import Address, format_address
 from .cluster_secret import (
     CLIENT_ROLE,
     NONCE_BYTES,

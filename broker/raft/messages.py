@@ -26,8 +26,6 @@ from typing import Any, ClassVar, NamedTuple, TypeAlias
 
 from ...protocol.lazy_dataclass import dataclass
 
-METADATA_TOPIC = "__cluster_metadata"
-
 NO_NODE = -1
 """Stands for a missing node id, such as that of an unknown leader."""
 UNKNOWN_OFFSET = -1

@@ -36,13 +36,14 @@ from ...protocol.crc32c import crc32c
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record as LogRecord
 from ...protocol.records import build_batch, iterate
+from ...protocol.topic_names import METADATA_TOPIC
 from ..log.files import CorruptLog, Files
 from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
 from ..log.recovery import Confirmed
 from ..log.scan import is_torn
 from ..runtime.process import WallClock
-from .messages import METADATA_TOPIC, Batch, UnknownRecord
+from .messages import Batch, UnknownRecord
 from .records import ClusterCreated, MetadataRecord, decode_only, encode
 
 METADATA_LOG = (METADATA_TOPIC, 0)

@@ -19,8 +19,8 @@ from typing import Any, Final, TypeVar
 from ...protocol.control import AlterPartition, Heartbeat, RegisterBroker, Voters, WhoVotes
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import ProtocolError
+from ...transport.addresses import Address, format_address
 from ...transport.connector import PLAINTEXT, Connector
-from ..config.broker import Address, format_address
 from .cluster_secret import ClusterSecret
 from .link import ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
 from .messages import (

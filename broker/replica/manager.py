@@ -21,10 +21,10 @@ from functools import partial
 from math import inf
 from typing import NamedTuple, Protocol
 
+from ...monitoring.durations import Durations
 from ...protocol.batch import HEADER_BYTES, BatchHeader, read_header
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import Buffer
-from ..durations import Durations
 from ..log.files import CorruptLog, DiskFull, Files, StorageFailed
 from ..log.log import FlushPoint
 from ..runtime.process import stopwatch_s

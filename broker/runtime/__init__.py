@@ -1,6 +1,6 @@
 """What all parts of a node use of their process.
 
-process      file descriptors, clocks and memory
+process      clocks and memory
 events       the latest log lines, for `minikafka events` and the web UI
 refusal_log  log lines for refused requests
 outcome      lets a coroutine wait for a callback

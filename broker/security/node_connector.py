@@ -14,13 +14,14 @@ from ...protocol.control import NODE_ANSWERS, WhoVotes
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.sasl import PLAIN, read_jaas
 from ...protocol.scram import HASHES
+from ...transport.addresses import format_address
 from ...transport.connection import SOFTWARE_NAME, Connection
 from ...transport.connector import DIAGNOSIS_TIMEOUT_MS, PLAINTEXT, Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed, CannotConnect, WrongSecurityProtocol
 from ...transport.login import Login
 from ..config.addresses import control_listener, inter_broker_listener
-from ..config.broker import NODE_USER, BrokerConfig, format_address
+from ..config.broker import NODE_USER, BrokerConfig
 from ..config.options import ConfigError
 from .listeners import ListenerSecurity
 from .problems import SecurityProblems

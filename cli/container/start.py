@@ -32,8 +32,8 @@ from ...broker.raft.peers import ForeignDirectory
 from ...protocol.api import ApiKey
 from ..failure import WRONG_USAGE
 from ..main import run
-from ..node.kafka_properties import read_properties
 from ..node.node_options import build_config
+from ..properties import read_properties
 from .security import with_secrets
 
 PROPERTIES: Final = "opt/kafka/config/server.properties"

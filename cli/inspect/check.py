@@ -17,13 +17,13 @@ from typing import Any, Final
 
 import click
 
-from ...broker.installation import how_to_install
 from ...history.check import CHECKS, Report
 from ...history.check import check as judge
 from ...history.event import MalformedHistory, parse_events
 from ...history.evidence import Promises
 from ...history.finding import Finding
 from ...history.timeline import describe
+from ...installation import how_to_install
 from ...tutorials.labs import pictures
 from ..command import output_option
 from ..failure import WRONG_USAGE, Failure

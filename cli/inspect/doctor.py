@@ -21,14 +21,13 @@ import click
 from click.core import ParameterSource
 
 from ...broker.config.broker import BrokerConfig
-from ...broker.installation import how_to_install
 from ...broker.log import checkpoints
 from ...broker.node.kafka_directory import refuse_kafka_directory
 from ...broker.raft.peers import ForeignDirectory
-from ...broker.runtime.process import raise_descriptor_limit
 from ...client.cluster import Cluster
 from ...client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
 from ...client.options.config import parse_servers
+from ...installation import how_to_install
 from ...protocol.api import api_name, request_class
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.api.produce import ProduceRequest
@@ -38,6 +37,7 @@ from ...protocol.errors import ErrorCode
 from ...protocol.schema import schema_of
 from ...transport.connection import Connection
 from ...transport.connector import Connector
+from ...transport.descriptors import raise_descriptor_limit
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure

@@ -47,7 +47,7 @@ from ...broker.log.checkpoints import (
 from ...broker.log.files import CorruptLog, File, StorageError
 from ...broker.log.manifest import MANIFEST, decode_manifest
 from ...broker.log.recovery import Confirmed
-from ...broker.raft.messages import METADATA_TOPIC
+from ...protocol.topic_names import METADATA_TOPIC
 from ..command import output_option
 from ..failure import Failure
 from .segment_dump import (

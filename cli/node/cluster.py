@@ -31,11 +31,11 @@ from ...broker.log.files import Files, StorageError
 from ...broker.raft.messages import UnknownRecord
 from ...broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
 from ...broker.raft.quorum_state import QUORUM_STATE
-from ...broker.runtime.process import raise_descriptor_limit
 from ...protocol.primitives import ProtocolError
 from ...testing import cluster_server
 from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
 from ...testing.cluster import Cluster, Ports, voter_count
+from ...transport.descriptors import raise_descriptor_limit
 from ...transport.shared_port import refuse_shared_port
 from ...ui.process import UiProcess
 from ..failure import DONE, FAILED, Failure

@@ -15,14 +15,7 @@ from typing import Final, NamedTuple
 
 from ...broker.config.broker import BrokerConfig, CoarseTimes, split_list, split_listener_option
 from ...broker.config.options import ConfigError, option_rules, unknown_option
-from ..terminal.text_encoding import unify_line_ends
 
-_LINE = re.compile(r"[ \t\f]*(?:[#!].*|((?:\\\n|\\.|[^\\\n])+))")
-"""A comment, or an entry, which a backslash continues on the next line."""
-_CONTINUATION = re.compile(r"\\\n[ \t\f]*")
-_ENTRY = re.compile(r"((?:[^\s=:\\]|\\.)+)\s*[=:]?\s*(.*)")
-_ESCAPE = re.compile(r"\\(u[0-9a-fA-F]{4}|.)")
-_ESCAPED: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 _LOCAL = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?(/.*)?")
 _DECIDES_ACCESS = re.compile(r".*(principal\.builder|server\.callback\.handler)\.class")
 _LISTENER_PROPERTIES: Final = ("listeners", "listener.security.protocol.map")
@@ -35,22 +28,6 @@ class KafkaOptions(NamedTuple):
 
     options: dict[str, str]
     ignored: list[str]
-
-
-def read_properties(text: str) -> dict[str, str]:
-    """Read a Java properties file; the last entry for a name counts."""
-    properties: dict[str, str] = {}
-    for line in _LINE.finditer(unify_line_ends(text)):
-        entry = _ENTRY.fullmatch(_CONTINUATION.sub("", line[1] or "").strip())
-        if entry is not None:
-            name, value = (_ESCAPE.sub(_unescape, part) for part in entry.groups())
-            properties[name] = value
-    return properties
-
-
-def _unescape(escape: re.Match[str]) -> str:
-    code = escape[1]
-    return chr(int(code[1:], 16)) if len(code) > 1 else _ESCAPED.get(code, code)
 
 
 def to_options(properties: Mapping[str, str]) -> KafkaOptions:

@@ -106,7 +106,8 @@ def read_file(path: str) -> dict[str, str]:
 
 def read_kafka_file(path: str, warn: Callable[[str], None]) -> dict[str, str]:
     """Return the options in a file of Kafka's properties; raises click.UsageError."""
-    from .kafka_properties import read_properties, to_options  # Not at the top, as above.
+    from ..properties import read_properties  # Not at the top, as above.
+    from .kafka_properties import to_options
 
     try:
         options, ignored = to_options(read_properties(_read_text(path)))

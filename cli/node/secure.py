@@ -25,7 +25,6 @@ from ...broker.config.broker import (
     SECURITY_PROTOCOLS,
     STANDARD_AUTHORIZER,
     BrokerConfig,
-    format_address,
     split_list,
 )
 from ...broker.config.options import ConfigError, field_name
@@ -38,6 +37,7 @@ from ...broker.security.client_settings import MECHANISM, client_settings, keywo
 from ...broker.security.directory import SecurityDirectory
 from ...broker.security.listeners import MECHANISMS
 from ...broker.security.users import read_name_and_password
+from ...transport.addresses import format_address
 from ..failure import Failure
 
 PROTOCOL: Final = "SASL_SSL"

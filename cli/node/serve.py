@@ -6,22 +6,21 @@ client or rich.
 """
 
 import gc
-import json
 import logging
 import os
 import sys
-import time
 from collections.abc import Callable, Generator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import click
 
 from ...broker.config.addresses import local_address
-from ...broker.config.broker import BrokerConfig, format_address
+from ...broker.config.broker import BrokerConfig
 from ...broker.config.options import ConfigError
+from ...transport.addresses import format_address
 from ..failure import Failure
-from ..terminal.printable import printable
+from ..terminal.log_format import formatter_of
 from .node_options import build_config, read_pairs
 from .secure_option import refuse_to_open, secure_option
 from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
@@ -33,8 +32,6 @@ if TYPE_CHECKING:
 
     RunNode: TypeAlias = Callable[[BrokerConfig, OnReady | None], int]
 
-TEXT_FORMAT: Final = "%(asctime)s.%(msecs)03d %(levelname)s %(name)s: %(message)s"
-TEXT_TIME_FORMAT: Final = "%Y-%m-%d %H:%M:%S"
 MAX_LINES_PER_S = 20
 
 
@@ -213,40 +210,10 @@ def _run_with_ui(
 def set_up_logging(log_format: str, log_level: str) -> None:
     """Write log lines of `log_level` and above to stderr, as "text" or "json"."""
     handler = logging.StreamHandler(sys.stderr)
-    text_formatter = TextFormatter(TEXT_FORMAT, TEXT_TIME_FORMAT)
-    handler.setFormatter(JsonFormatter() if log_format == "json" else text_formatter)
+    handler.setFormatter(formatter_of(log_format))
     handler.addFilter(LineLimit())
     handler.setLevel(log_level.upper())  # The recent events of the node include other levels.
     logging.basicConfig(level=log_level.upper(), handlers=[handler], force=True)
-
-
-class TextFormatter(logging.Formatter):
-    """Escapes control characters: messages and exceptions may quote names that clients chose."""
-
-    def formatMessage(self, record: logging.LogRecord) -> str:
-        """Return the line without the traceback."""
-        return printable(super().formatMessage(record))
-
-    def format(self, record: logging.LogRecord) -> str:
-        """Return the line, and the lines of its traceback."""
-        return "\n".join(map(printable, super().format(record).split("\n")))
-
-
-class JsonFormatter(logging.Formatter):
-    """A JSON object per line: time (UTC), level, logger, message, and error with a traceback."""
-
-    def format(self, record: logging.LogRecord) -> str:
-        """Return the record as one line."""
-        seconds = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(record.created))
-        fields = {
-            "time": f"{seconds}.{int(record.msecs):03d}Z",
-            "level": record.levelname.lower(),
-            "logger": record.name,
-            "message": record.getMessage(),
-        }
-        if record.exc_info:
-            fields["error"] = self.formatException(record.exc_info)
-        return json.dumps(fields)
 
 
 class LineLimit(logging.Filter):

@@ -21,11 +21,6 @@ from typing import Any, Final, cast
 
 import click
 
-from ...broker.config.addresses import is_loopback
-from ...broker.config.broker import Address, format_address, parse_address
-from ...broker.config.options import ConfigError
-from ...broker.controller.topics import refuse_topic_name
-from ...broker.installation import how_to_install
 from ...client.consume.session import RebalanceListener
 from ...client.consumer import Consumer, GroupProtocol
 from ...client.errors import KafkaError
@@ -35,12 +30,15 @@ from ...client.work.handler import Handler, describe, is_async
 from ...client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
 from ...client.work.shares.group import default_dead_letter_topic
 from ...client.worker import Worker
+from ...installation import how_to_install
+from ...protocol.topic_names import refuse_topic_name
 from ...protocol.topic_partition import TopicPartition
+from ...transport.addresses import Address, format_address, host_and_port, is_loopback
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
-from ..node.serve import TEXT_FORMAT, TEXT_TIME_FORMAT, JsonFormatter, TextFormatter
 from ..terminal import completion
+from ..terminal.log_format import formatter_of
 from .handler_import import import_handler
 
 HANDLERS: Final = 10
@@ -304,10 +302,7 @@ def _load(name: str, log_format: str, log_level: str) -> Handler:
     if isinstance(stdout, io.TextIOWrapper):
         stdout.reconfigure(line_buffering=True)  # `print` reaches the log of a service at once.
     stream = logging.StreamHandler(sys.stderr)
-    is_json = log_format == "json"
-    stream.setFormatter(
-        JsonFormatter() if is_json else TextFormatter(TEXT_FORMAT, TEXT_TIME_FORMAT)
-    )
+    stream.setFormatter(formatter_of(log_format))
     logging.basicConfig(level=log_level.upper(), handlers=[stream])
     return import_handler(name)
 
@@ -376,8 +371,8 @@ def _names(partitions: Iterable[TopicPartition]) -> str:
 def _metrics_address(text: str, is_insecure: bool) -> Address:
     """Return the value of --metrics; raises click.UsageError."""
     try:
-        host, port = parse_address(text, "--metrics")
-    except ConfigError as error:
+        host, port = host_and_port(text, "--metrics")
+    except ValueError as error:
         raise click.UsageError(str(error)) from error
     if not is_loopback(host) and not is_insecure:
         raise click.UsageError(
@@ -396,7 +391,7 @@ async def _metrics_port(
         yield
         return
     try:
-        from ...broker.metrics.page_server import PageServer
+        from ...monitoring.page_server import PageServer
         from .worker_metrics import page  # Imported on use: its package is optional.
     except ModuleNotFoundError as error:
         remedy = how_to_install("prometheus-client")

@@ -7,12 +7,11 @@
 from http import HTTPStatus
 from typing import Final
 
-from ...broker.http_server import Response
-from ...broker.metrics.exposition import Page, format_labels
-from ...broker.metrics.families import Family
-from ...broker.metrics.page_server import PROMETHEUS_TEXT
 from ...client.work.statistics import Durations
 from ...client.worker import Worker
+from ...monitoring.exposition import Family, Page, format_labels
+from ...monitoring.page_server import PROMETHEUS_TEXT
+from ...transport.http_server import Response
 
 PERCENTILES: Final = (50, 99)
 

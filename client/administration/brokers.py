@@ -28,7 +28,6 @@ from ...protocol.api.describe_producers import (
 )
 from ...protocol.api.describe_producers import ProducerState as ActiveProducer
 from ...protocol.api.describe_quorum import (
-    METADATA_TOPIC,
     DescribeQuorumRequest,
     DescribeQuorumResponse,
     PartitionData,
@@ -39,6 +38,7 @@ from ...protocol.api.describe_quorum import (
 )
 from ...protocol.api.unregister_broker import UnregisterBrokerRequest, UnregisterBrokerResponse
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_names import METADATA_TOPIC
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import UnsupportedByCluster

@@ -13,8 +13,6 @@ from collections.abc import Iterable, Mapping
 from ..codec import array, field, message, struct
 from ..primitives import INT16, INT32, INT64, STRING, UINT16, UUID, ZERO_UUID
 
-METADATA_TOPIC = "__cluster_metadata"
-
 
 @struct
 class RequestPartitionData:

@@ -14,9 +14,9 @@ from minikafka import (
     TopicPartition,
     Worker,
 )
-from minikafka.broker.config.broker import format_address
 from minikafka.cli.admin.acl_options import AclOptions
 from minikafka.protocol.errors import ErrorCode
+from minikafka.transport.addresses import format_address
 
 from ..broker.handlers.with_acls import with_acls
 from ..broker.in_process import CLIENT_ID, batch_of

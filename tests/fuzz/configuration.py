@@ -5,8 +5,9 @@ from random import Random
 
 from minikafka.broker.config.broker import BrokerConfig, TopicConfig, parse_address
 from minikafka.broker.config.options import ConfigError, option_rules, option_texts
-from minikafka.broker.controller.topics import NewTopic, create_topic, refuse_topic_name
+from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.metadata.image import BrokerImage, Image
+from minikafka.protocol.topic_names import refuse_topic_name
 
 from .choices import Choices
 

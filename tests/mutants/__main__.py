@@ -27,9 +27,11 @@ from .mutations import MUTATIONS, STATES, Mutation
 ROOT = Path(__file__).parent.parent.parent
 COPIED = (
     "__init__.py",
+    "installation.py",
     "pyproject.toml",
     "protocol",
     "transport",
+    "monitoring",
     "broker",
     "client",
     "cli",

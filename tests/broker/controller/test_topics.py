@@ -17,14 +17,12 @@ from minikafka.broker.controller.producer_ids import PRODUCER_IDS_PER_BLOCK, res
 from minikafka.broker.controller.reassignments import alter_reassignments
 from minikafka.broker.controller.topics import (
     MAX_PARTITIONS_PER_TOPIC,
-    MAX_TOPIC_NAME_LENGTH,
     NewPartitions,
     NewTopic,
     create_internal_topic,
     create_partitions,
     create_topic,
     delete_topic,
-    refuse_topic_name,
 )
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.broker.metadata.image import Image
@@ -32,6 +30,7 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft.records import encode, unpack
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.topic_names import MAX_TOPIC_NAME_LENGTH, refuse_topic_name
 
 CONFIG = BrokerConfig()
 

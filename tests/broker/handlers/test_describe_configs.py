@@ -5,13 +5,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.config.broker import (
-    BrokerConfig,
-    BrokerFacts,
-    CoarseTimes,
-    TopicConfig,
-    format_address,
-)
+from minikafka.broker.config.broker import BrokerConfig, BrokerFacts, CoarseTimes, TopicConfig
 from minikafka.broker.config.options import option_rules, option_texts
 from minikafka.protocol.api.describe_configs import (
     ConfigResourceType,
@@ -24,6 +18,7 @@ from minikafka.protocol.api.describe_configs import (
 )
 from minikafka.protocol.control_frame import CONTROL_LISTENER
 from minikafka.protocol.errors import ErrorCode
+from minikafka.transport.addresses import format_address
 
 from ..in_process import ServedNode, serving
 

@@ -9,13 +9,13 @@ from minikafka.broker.raft.leader import FetchProgress
 from minikafka.broker.raft.messages import ReplicaKey
 from minikafka.broker.requests import forwarding
 from minikafka.protocol.api.describe_quorum import (
-    METADATA_TOPIC,
     DescribeQuorumRequest,
     DescribeQuorumResponse,
     RequestPartitionData,
     RequestTopicData,
 )
 from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.topic_names import METADATA_TOPIC
 
 from ...parts import parts_of
 from ..in_process import ServedNode, SetClock

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from minikafka import Acl, AclFilter, AdminClient
-from minikafka.broker.config.broker import STANDARD_AUTHORIZER, format_address
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER
 from minikafka.broker.controller import acls
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.cli import main
@@ -26,6 +26,7 @@ from minikafka.protocol.api.describe_user_scram_credentials import (
 from minikafka.protocol.control import ReadEvents
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.scram import credential_of, salt_password
+from minikafka.transport.addresses import format_address
 
 from ...parts import parts_of
 from ..clusters import Cluster

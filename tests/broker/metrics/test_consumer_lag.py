@@ -4,11 +4,11 @@ import pytest
 import pytest_asyncio
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
-from minikafka.broker.config.broker import format_address
 from minikafka.broker.metrics import consumer_lag, other_leaders
 from minikafka.broker.replica import deleting
 from minikafka.protocol.records import iterate, read_header
 from minikafka.protocol.rewrite import rewrite
+from minikafka.transport.addresses import format_address
 
 from ...parts import parts_of
 from ...waiting import until

@@ -4,12 +4,13 @@ import asyncio
 
 import pytest
 
-from minikafka.broker.config.broker import BrokerConfig, format_address
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.metrics.endpoints import Endpoints
 from minikafka.broker.network.server import Server
 from minikafka.broker.node.node import Node, NodeError
 from minikafka.testing.ports import ReservedPorts
+from minikafka.transport.addresses import format_address
 
 from ...agreement import Cluster
 from ...parts import parts_of

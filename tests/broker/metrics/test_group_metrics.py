@@ -3,9 +3,9 @@
 import asyncio
 
 from minikafka import AdminClient, ConfigResource, Consumer, NewTopic, Producer, ShareConsumer
-from minikafka.broker.config.broker import format_address
 from minikafka.broker.metrics import other_leaders
 from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
+from minikafka.transport.addresses import format_address
 
 from ...waiting import until
 from ..clusters import Cluster

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.broker.config.broker import BrokerConfig, TopicConfig, format_address
+from minikafka.broker.config.broker import BrokerConfig, TopicConfig
 from minikafka.broker.handlers.shared.follower_fetch import FollowerFetch
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
@@ -23,6 +23,7 @@ from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
+from minikafka.transport.addresses import format_address
 
 from ...parts import parts_of
 from ...waiting import until

@@ -1,9 +1,6 @@
-"""The wall clock, the descriptor limit and the memory of a process."""
+"""The wall clock and the memory of a process."""
 
 import ctypes
-import resource
-import subprocess
-import sys
 import time
 from unittest.mock import Mock, patch
 
@@ -13,38 +10,6 @@ from minikafka.broker.runtime.process import ExpirationClock, WallClock
 from ..in_process import SetClock
 
 DAY_MS = 24 * 3_600_000
-
-SCRIPT = """
-import resource
-from minikafka.broker import process
-resource.setrlimit(resource.RLIMIT_NOFILE, (100, 400))
-assert process.first_refused_descriptor() == 75
-process.raise_descriptor_limit()
-assert resource.getrlimit(resource.RLIMIT_NOFILE) == (400, 400)
-assert process.first_refused_descriptor() == 300
-"""
-
-
-def test_the_soft_limit_is_raised_and_a_quarter_is_reserved_for_files():
-    subprocess.run([sys.executable, "-c", SCRIPT], check=True)
-
-
-def test_the_soft_limit_is_raised_on_macos():
-    soft = 256
-
-    def setrlimit(_: int, limits: tuple[int, int]) -> None:
-        nonlocal soft
-        if limits[0] == resource.RLIM_INFINITY:
-            raise ValueError("current limit exceeds maximum limit")
-        soft = limits[0]
-
-    limits = (soft, resource.RLIM_INFINITY)
-    with (
-        patch.object(resource, "getrlimit", return_value=limits),
-        patch.object(resource, "setrlimit", setrlimit),
-    ):
-        process.raise_descriptor_limit()
-    assert soft == 10_240
 
 
 def test_the_wall_clock_counts_milliseconds_since_1970():

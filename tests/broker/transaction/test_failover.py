@@ -4,10 +4,10 @@ import asyncio
 from pathlib import Path
 
 from minikafka import AdminClient, Consumer, Producer, TopicPartition
-from minikafka.broker.config.broker import format_address
 from minikafka.broker.node.node import Node
 from minikafka.broker.peers.leaders import partition_of
 from minikafka.client.administration.transactions import TransactionDescription
+from minikafka.transport.addresses import format_address
 
 from ... import agreement
 from ...parts import parts_of

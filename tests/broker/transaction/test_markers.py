@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config.broker import Address
 from minikafka.broker.peers.brokers import Brokers
 from minikafka.broker.transaction.markers import MarkerWriter
 from minikafka.broker.transaction.transaction import State, TopicPartition, TransactionMetadata
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
 from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate_batches, read_header
+from minikafka.transport.addresses import Address
 
 from ...parts import parts_of
 from ...transport.scripted_broker import SILENCE, ScriptedBroker

@@ -11,8 +11,8 @@ from minikafka import AdminClient, Consumer, NewTopic, Producer
 from minikafka.cli.command import Bootstrap
 from minikafka.cli.failure import Failure
 from minikafka.cli.main import cli
-from minikafka.cli.node.serve import TextFormatter
 from minikafka.cli.terminal import completion
+from minikafka.cli.terminal.log_format import TextFormatter
 from minikafka.cli.terminal.printable import printable
 from minikafka.testing.broker import Broker
 

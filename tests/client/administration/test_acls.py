@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from minikafka import Acl, AclFilter, AdminClient, ErrorCode, KafkaError
-from minikafka.broker.config.broker import STANDARD_AUTHORIZER, format_address
+from minikafka.broker.config.broker import STANDARD_AUTHORIZER
+from minikafka.transport.addresses import format_address
 
 from ...broker.in_process import serving
 

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final, NamedTuple
 
-from .runtime.process import first_refused_descriptor
+from .descriptors import first_refused_descriptor
 
 RESERVED_CONNECTIONS: Final = 4
 """The limit while Kafka clients hold all descriptors for sockets; these are taken from files."""

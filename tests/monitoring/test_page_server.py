@@ -7,12 +7,12 @@ from http import HTTPStatus
 import pytest
 import pytest_asyncio
 
-from minikafka.broker import http_server
-from minikafka.broker.http_server import Response
-from minikafka.broker.metrics.page_server import LIMITS, PageServer
+from minikafka.monitoring.page_server import LIMITS, PageServer
+from minikafka.transport import http_server
+from minikafka.transport.http_server import Response
 
-from ...waiting import DEADLINE_S
-from .pages import exchange, get
+from ..broker.metrics.pages import exchange, get
+from ..waiting import DEADLINE_S
 
 Address = tuple[str, int]
 

@@ -4,10 +4,11 @@ import asyncio
 
 import pytest
 
-from minikafka.broker.metrics import exposition, families
-from minikafka.broker.metrics.exposition import Page, format_labels
+from minikafka.broker.metrics import families
+from minikafka.monitoring import exposition
+from minikafka.monitoring.exposition import Page, format_labels
 
-from .pages import Samples
+from ..broker.metrics.pages import Samples
 
 
 @pytest.mark.parametrize("name", ["plain", 'a"b', "a\\b", "a\nb", "주문", "{}", 'x="y",', ""])

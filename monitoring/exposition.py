@@ -9,17 +9,26 @@ partitions. So this module uses it only for the metrics of the process.
 """
 
 import asyncio
+import time
 from collections import defaultdict
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 
 from prometheus_client import REGISTRY, generate_latest
 
-from ..runtime.process import stopwatch_s
-from .families import Family
-
 MAX_BLOCK_S: Final = 0.001
 """How long the creation of a page may keep other tasks waiting."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Family:
+    """All samples of one metric. Prometheus' types are counter, gauge and summary."""
+
+    name: str
+    kind: str
+    meaning: str
+    labels: tuple[str, ...] = ()
 
 
 class Page:
@@ -27,7 +36,7 @@ class Page:
 
     def __init__(self) -> None:
         self._lines: defaultdict[Family, list[str]] = defaultdict(list)
-        self._resumed_s = stopwatch_s()
+        self._resumed_s = time.perf_counter()
 
     def add(self, family: Family, value: float, labels: str = "", suffix: str = "") -> None:
         """Add a sample; `labels` is a result of `format_labels`, and a summary has suffixes."""
@@ -41,9 +50,9 @@ class Page:
 
     async def pause(self) -> None:
         """Let other tasks run, if the last pause was more than MAX_BLOCK_S ago."""
-        if stopwatch_s() - self._resumed_s > MAX_BLOCK_S:
+        if time.perf_counter() - self._resumed_s > MAX_BLOCK_S:
             await asyncio.sleep(0)
-            self._resumed_s = stopwatch_s()
+            self._resumed_s = time.perf_counter()
 
     async def encode(self) -> list[bytes]:
         """Return the parts of the page: all metrics, and the library's metrics of this process."""

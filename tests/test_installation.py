@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker import installation
+from minikafka import installation
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.broker.durations import WINDOW_S, Durations
+from minikafka.monitoring.durations import WINDOW_S, Durations
 
 
 def test_a_quantile_is_at_most_a_quarter_too_high():

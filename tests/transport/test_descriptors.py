@@ -1,0 +1,40 @@
+"""The limit of file descriptors."""
+
+import resource
+import subprocess
+import sys
+from unittest.mock import patch
+
+from minikafka.transport import descriptors
+
+SCRIPT = """
+import resource
+from minikafka.transport import descriptors
+resource.setrlimit(resource.RLIMIT_NOFILE, (100, 400))
+assert descriptors.first_refused_descriptor() == 75
+descriptors.raise_descriptor_limit()
+assert resource.getrlimit(resource.RLIMIT_NOFILE) == (400, 400)
+assert descriptors.first_refused_descriptor() == 300
+"""
+
+
+def test_the_soft_limit_is_raised_and_a_quarter_is_reserved_for_files():
+    subprocess.run([sys.executable, "-c", SCRIPT], check=True)
+
+
+def test_the_soft_limit_is_raised_on_macos():
+    soft = 256
+
+    def setrlimit(_: int, limits: tuple[int, int]) -> None:
+        nonlocal soft
+        if limits[0] == resource.RLIM_INFINITY:
+            raise ValueError("current limit exceeds maximum limit")
+        soft = limits[0]
+
+    limits = (soft, resource.RLIM_INFINITY)
+    with (
+        patch.object(resource, "getrlimit", return_value=limits),
+        patch.object(resource, "setrlimit", setrlimit),
+    ):
+        descriptors.raise_descriptor_limit()
+    assert soft == 10_240
