@@ -7,8 +7,8 @@
 from http import HTTPStatus
 from typing import Final
 
-from ...client.work.statistics import Durations
 from ...client.worker import Worker
+from ...monitoring.durations import Durations
 from ...monitoring.exposition import Family, Page, format_labels
 from ...monitoring.page_server import PROMETHEUS_TEXT
 from ...transport.http_server import Response
@@ -62,5 +62,5 @@ def _add_summary(metrics: Page, family: Family, durations: Durations, group: str
         labels = format_labels(group=group, quantile=str(percent / 100))
         metrics.add(family, durations.percentile_ms(percent) / 1000, labels)
     labels = format_labels(group=group)
-    metrics.add(family, durations.average_ms * durations.count / 1000, labels, "_sum")
+    metrics.add(family, durations.total_s, labels, "_sum")
     metrics.add(family, durations.count, labels, "_count")
