@@ -79,7 +79,7 @@ JOB = steps(
     "WorkQueue.retry",
     "TaskRunner.run",
     "Dispatcher.give_up",
-    "DeadLetters.send",
+    "LetterWriter.send",
     "WorkLedger.done",
     "WorkCommits.finish",
 )

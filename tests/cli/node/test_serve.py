@@ -48,7 +48,7 @@ FORBIDDEN_AT_START = (
 )
 REPORT_START = """
 import json, os, sys
-from minikafka.broker import node_process
+from minikafka.broker.node import node_process
 from minikafka.broker.requests.routes import APIS, find_route
 from minikafka.cli import main
 from minikafka.protocol.api import ApiKey
