@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from ..config.broker import Address
+from ...transport.addresses import Address
 from ..metadata.image import BrokerImage
 
 
