@@ -12,13 +12,10 @@ transaction/  transactional producers
 coordinator/  the registry of coordinators; loads and stores their state
 controller/   decides on topics, brokers, leaders and options
 replica/      partitions: appending, replication, retention, and waiting requests
+peers/        how a broker asks another one: which, at which address, over which connection
 metadata/     the state of the cluster, and the records that change it
 raft/         replicates the metadata log between the controllers
 log/          the files of a partition: segments, indexes, recovery, compaction
 config/       the options of brokers, topics and groups
 runtime/      clocks, file descriptors and log lines
-
-installation  the command that installs an optional package
-http_server   a small HTTP server, for metrics and the test kit
-durations     how long repeated operations took
 """

@@ -17,7 +17,7 @@ Invariants:
   describes, and for each broker one request of `max_request_bytes` that waits for the socket.
 
 With a `transactional_id`, records are sent in transactions, which a `TransactionalSender` runs.
-`send_later` writes to a delay topic, from which a Worker forwards the record (see delay_steps).
+`send_later` writes to a delay topic, from which a Worker forwards the record (see delay/steps).
 
 Left out: two-phase commit (KIP-939).
 """
@@ -44,9 +44,9 @@ from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
 from .group.offsets import GroupMetadata, Offsets, committable
 from .lifecycle.lifetime import END_S
 from .lifecycle.process_end import sigterm
+from .lifecycle.tasks import require_loop
 from .network.metadata import TopicInfo
 from .network.network import Network
-from .network.tasks import require_loop
 from .options.config import suggest_keywords
 from .options.security_options import SecurityOptions
 from .produce.accumulator import (

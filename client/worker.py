@@ -1,7 +1,8 @@
 """The worker calls a handler for each record, many at once, and stores which records are done.
 
-    consumer <──> source <──> dispatcher ──> runner ──> handler
+    consumer <──> feed <──> source <──> dispatcher ──> runner ──> handler
 
+    feed         what only a worker needs of its consumer (client/feed)
     source       takes records, and commits (work/partitions) or accepts (work/shares) them
     dispatcher   starts handlers; retries, pauses and dead letters (work/dispatcher)
     runner       calls the handler in tasks, threads or processes (work/runners)
@@ -43,9 +44,9 @@ from .work.handler import HandlerTimeout as HandlerTimeout
 from .work.partitions.source import PartitionSource
 from .work.pauses import Backoff
 from .work.real_time import monotonic_s
-from .work.results import WorkStatistics as WorkStatistics
 from .work.runners import Concurrency, Inline, require_fitting, slots_of
 from .work.shares.source import ShareSource
+from .work.statistics import WorkStatistics as WorkStatistics
 
 log = logging.getLogger(__name__)
 
@@ -116,21 +117,21 @@ class Worker:
         require_fitting(concurrency, handler)
         random = random or Random()
         settings = WorkSettings(
-            handler,
-            concurrency,
-            max_in_flight,
-            max_attempts,
-            Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random),
-            dead_letter_topic,
-            producer,
-            exactly_once,
-            handler_timeout_s,
-            stop_timeout_s,
-            commit_interval_ms / 1000,
-            random,
-            clock,
-            order_by_key,
-            isolation_level,
+            handler=handler,
+            concurrency=concurrency,
+            max_in_flight=max_in_flight,
+            max_attempts=max_attempts,
+            backoff=Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random),
+            dead_letter_topic=dead_letter_topic,
+            producer=producer,
+            exactly_once=exactly_once,
+            handler_timeout_s=handler_timeout_s,
+            stop_timeout_s=stop_timeout_s,
+            commit_interval_s=commit_interval_ms / 1000,
+            random=random,
+            clock=clock,
+            order_by_key=order_by_key,
+            isolation_level=isolation_level,
         )
         self._source: Source = (
             ShareSource(consumer, settings)
@@ -139,9 +140,8 @@ class Worker:
         )
         self._dispatcher = self._source.dispatcher
         self.statistics = self._dispatcher.statistics
-        self._consumer = consumer
         self._stop_timeout_s = stop_timeout_s
-        self._forwarders = Forwarders(consumer, clock)
+        self._forwarders = Forwarders(self._source.feed, clock)
         self._starting = SharedStart(self._start)
         self._start_task: asyncio.Task[object] | None = None
         self._closing: asyncio.Task[None] | None = None
@@ -292,7 +292,7 @@ class Worker:
         """Stop, then hurry. A signal handler of the loop would wait for a handler that blocks."""
         self._dispatcher.is_stopping = True
         if next(counter) == 1:
-            loop.call_soon_threadsafe(self._consumer.interrupt)
+            loop.call_soon_threadsafe(self._source.feed.interrupt)
             text = "stopping: running handlers have %g s to finish; a second signal ends the wait"
             loop.call_soon_threadsafe(log.info, text, self._stop_timeout_s)
             return

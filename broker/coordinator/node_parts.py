@@ -2,16 +2,16 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import field
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
 from ...transport.connector import Connector
-from ..config.addresses import peer_address, peer_listener
+from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig
 from ..replica.manager import ReplicaManager
 from ..runtime.process import ExpirationClock, WallClock
@@ -19,7 +19,7 @@ from ..runtime.process import ExpirationClock, WallClock
 if TYPE_CHECKING:
     from ..config.group import GroupConfig
     from ..metadata.image import Image
-    from .brokers import Brokers
+    from ..peers.brokers import Brokers
 
 
 @dataclass(slots=True, kw_only=True)
@@ -41,10 +41,10 @@ class NodeParts:
     """Runs the timers of groups; the test kit can advance its time."""
     take_producer_id: Callable[[], Awaitable[int | ErrorCode]]
     """Returns an unused producer id, or an error."""
-    create_topic: Callable[[str], Awaitable[None]]
-    """Creates an internal topic; returns when `image` has it, or after a failure."""
-    coordinator_of: Callable[[str], Any]
-    """Returns this node's coordinator for an internal topic; see `Coordinators.start`."""
+    create_topic: Callable[[str, Mapping[str, str]], Awaitable[None]]
+    """Tries to create a topic with these configs; see `requests/topic_creation.py`."""
+    local_coordinator: Callable[[str], object]
+    """Returns this node's coordinator for an internal topic, and creates it if necessary."""
     metadata_version: int = 0
     """Rises with each change of `image`."""
     is_reset: bool = False
@@ -57,7 +57,8 @@ class NodeParts:
     def brokers(self) -> "Brokers":
         """Sends requests to other brokers; the first use creates it."""
         if self._brokers is None:
-            from .brokers import Brokers  # Imported on use, for a fast start.
+            from ..peers.addresses import peer_address  # Imported on use, for a fast start.
+            from ..peers.brokers import Brokers
 
             brokers, routes = self.image.brokers, self.config.routes
             listener = peer_listener(self.config)

@@ -18,7 +18,8 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..runtime.process import WallClock
 from . import records
-from .classic.group import Group
+from .classic.group import ClassicGroup
+from .classic.records import decode_group
 from .kind import AnyGroup
 from .offsets import Change, Offsets
 
@@ -85,7 +86,7 @@ class GroupShard(CompactedShard):
         replicas: ReplicaManager,
         clock: WallClock,
         loop: asyncio.AbstractEventLoop,
-        new_group: Callable[[str], Group],
+        new_group: Callable[[str], ClassicGroup],
         restore_modern: Callable[[GroupState, records.ModernKey, bytes], None],
     ) -> None:
         super().__init__(partition, replicas, clock, loop)
@@ -164,7 +165,7 @@ class GroupShard(CompactedShard):
                 pass
 
     def _replay_group(self, group_id: str, value: bytes) -> None:
-        saved = records.decode_group(value)
+        saved = decode_group(value)
         state = self.state_of(group_id)
         state.group = group = self._new_group(group_id)
         group.replay(saved, int(self._loop.time() * 1000))

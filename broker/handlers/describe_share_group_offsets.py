@@ -8,7 +8,6 @@ Only the lag is -1 while the leader is unavailable, or does not know its high wa
 
 import asyncio
 from collections.abc import Sequence
-from functools import partial
 
 from ...protocol.api.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
@@ -27,7 +26,6 @@ from ...protocol.api.list_offsets import (
 )
 from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import ZERO_UUID
-from ..coordinator.outcome import outcome
 from ..group.lag import lag_of
 from ..group.modern.records import PartitionId, by_topic
 from ..group.share.service import ShareGroups
@@ -131,17 +129,14 @@ async def _high_watermark(partition: PartitionId, context: Context) -> int | Non
     topic, index = context.controller.image.topic_by_id(partition[0]), partition[1]
     if topic is None:
         return None
-    leader = topic.partitions[index].leader
-    if leader == context.config.node_id:
+    if topic.partitions[index].leader == context.config.node_id:
         replica = context.replicas.find(topic.name, index)
         return replica.high_watermark if replica and replica.is_high_watermark_known else None
     asked = ListOffsetsRequestPartition(partition_index=index, timestamp=LATEST_TIMESTAMP)
     request = ListOffsetsRequest(
         topics=[ListOffsetsRequestTopic(name=topic.name, partitions=[asked])]
     )
-    send = partial(context.coordinators.parts.brokers.send, leader, request, ListOffsetsResponse)
-    response: ListOffsetsResponse | None = await outcome(
-        lambda done: send(done, lambda: topic.partitions[index].leader == leader)
-    )
+    brokers = context.coordinators.parts.brokers
+    response = await brokers.ask_leader(topic, index, request, ListOffsetsResponse)
     found = None if response is None else response.topics[0].partitions[0]
     return None if found is None or found.error_code else found.offset

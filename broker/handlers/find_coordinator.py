@@ -20,10 +20,11 @@ from ...protocol.api.find_coordinator import (
 from ...protocol.errors import ErrorCode
 from ..controller.topics import refuse_coordinator
 from ..coordinator.registry import find_topic_of
-from ..coordinator.shard import partition_of
+from ..peers.leaders import coordinator_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from .shared.topics import alive_endpoint, create_internal_topic
+from ..requests.topic_creation import create_topic
+from .shared.topics import alive_endpoint
 
 FIRST_VERSION_WITH_KEYS = 4
 SHARE_KEY = r"(?s).+:[\w-]{22}:\d+"
@@ -47,7 +48,7 @@ def handle(
 async def _create_and_answer(
     name: str, exchange: Exchange, request: FindCoordinatorRequest, context: Context
 ) -> FindCoordinatorResponse:
-    await create_internal_topic(name, context)
+    await create_topic(name, {}, context)
     return _answer(exchange, request, context)
 
 
@@ -77,11 +78,8 @@ def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coor
     if refused is not None:
         error, message = refused
         return Coordinator(key=key, error_code=error, error_message=message)
-    topic = context.controller.image.topics.get(name or "")
-    endpoint = None
-    if topic is not None:
-        partition = topic.partitions[partition_of(key, len(topic.partitions))]
-        endpoint = alive_endpoint(partition.leader, exchange, context)
+    broker_id = coordinator_of(context.controller.image, name or "", key)
+    endpoint = alive_endpoint(broker_id, exchange, context)
     if endpoint is None:
         error = ErrorCode.COORDINATOR_NOT_AVAILABLE
         return Coordinator(key=key, error_code=error, error_message=error.message)

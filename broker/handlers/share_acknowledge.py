@@ -10,7 +10,8 @@ from ...protocol.api.share_acknowledge import (
 from ...protocol.errors import Refusal
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from .shared.share_requests import ShareRequest, find_session
+from ..share.request import ShareRequest
+from .shared.share_requests import ShareClient, find_session
 
 
 def handle(
@@ -22,7 +23,9 @@ def handle(
         return ShareAcknowledgeResponse(
             error_code=session.error_code, error_message=session.message, responses=[]
         )
-    ShareAcknowledge(exchange, session, context).start(request)
+    ShareAcknowledge(ShareClient(exchange, session, context), session, context.shares).start(
+        request
+    )
     return None
 
 

@@ -10,11 +10,11 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
+from ...monitoring.durations import Durations
+from ...monitoring.exposition import Family, Page, format_labels
 from ...protocol.api.describe_quorum import missing_votes
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener
-from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
-from ..durations import Durations
 from ..metadata.image import Image, PartitionImage
 from ..metadata.records import BrokerState
 from ..network.server import Server
@@ -27,15 +27,12 @@ from ..replica.store import PartitionStore
 from ..runtime.process import stopwatch_s, thread_cpu_s
 from . import families
 from .consumer_lag import ConsumerLag, committed_readers, share_readers
-from .exposition import Page, format_labels
-from .families import Family
 from .group_metrics import add_groups, add_share_partitions
 from .other_leaders import OtherLeaders
 from .request_times import RequestTimes
 
 if TYPE_CHECKING:
-    from ..group.coordinator import GroupCoordinator
-    from ..share.coordinator import ShareCoordinator
+    pass
 
 RUNNING: Final = 3
 SHUTTING_DOWN: Final = 6
@@ -75,19 +72,19 @@ class NodeMetrics:
         await self._add_groups(page)
         return await page.encode()
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Close the connections to other brokers."""
-        self._leaders.close()
+        await self._leaders.close()
 
     async def _add_groups(self, page: Page) -> None:
         context = self._server.context
         coordinators, image = context.coordinators, context.controller.image
-        of_groups: GroupCoordinator | None = coordinators.find(OFFSETS_TOPIC)
+        of_groups = coordinators.groups.running
         groups = [] if of_groups is None else of_groups.loaded_groups()
         await add_groups(page, groups, coordinators.parts.rebalances)
-        await add_share_partitions(page, coordinators.shares, image)
+        await add_share_partitions(page, coordinators.shares.running, image)
         readers = await committed_readers(page, groups)
-        of_shares: ShareCoordinator | None = coordinators.find(SHARE_STATE_TOPIC)
+        of_shares = coordinators.share_states.running
         if of_shares is not None:
             readers += await share_readers(page, of_shares.loaded_states(), image.topic_names)
         await self._lag.add(page, readers, context.clock.now_ms())

@@ -14,8 +14,9 @@ import logging
 from collections.abc import Coroutine
 from random import Random, SystemRandom
 
+from ...transport.addresses import Address
 from ..config.addresses import check_cluster_options, check_listeners
-from ..config.broker import Address, BrokerConfig
+from ..config.broker import BrokerConfig
 from ..config.options import ConfigError, warn_of_no_effect
 from ..controller.controller import ControllerUnavailable
 from ..log import checkpoints

@@ -24,13 +24,14 @@ respond. Parts are started once: a node that starts again creates new ones.
 
 import asyncio
 import logging
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from random import Random
 from typing import TYPE_CHECKING, cast
 
+from ...installation import how_to_install
 from ...protocol.control import Forward, RegisterBroker, SupportedFeature
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
@@ -42,9 +43,7 @@ from ..controller.cluster_log import RULES, ClusterLog
 from ..controller.controller import Controller
 from ..controller.features import SUPPORTED_FEATURES
 from ..controller.producer_ids import ProducerIds
-from ..coordinator.coordinators import Coordinators
 from ..coordinator.node_parts import NodeParts
-from ..installation import how_to_install
 from ..log import checkpoints
 from ..log.files import CorruptLog, DiskFull, Files, StorageError
 from ..log.log import FlushMode
@@ -63,6 +62,7 @@ from ..replica.movements import WatchedPartitions
 from ..replica.problems import report_storage
 from ..replica.store import PartitionStore
 from ..requests.context import Context
+from ..requests.coordinators import Coordinators
 from ..requests.forwarding import answer_forwarded
 from ..runtime.events import DECIDED_BY, RecentEvents
 from ..runtime.process import ExpirationClock
@@ -309,16 +309,16 @@ class Parts:
             loop=self._loop,
             group_loop=self._node.hooks.group_loop(),
             take_producer_id=self._producer_ids.take,
-            create_topic=self._create_internal_topic,
-            coordinator_of=lambda topic: self.coordinators.start(topic),
+            create_topic=self._create_topic,
+            local_coordinator=lambda topic: self.coordinators.by_topic[topic].start(),
         )
         self.controller.listeners.append(lambda _record, _offset: parts.metadata_changed())
-        return Coordinators(parts)
+        return Coordinators(parts, self.live)
 
-    async def _create_internal_topic(self, name: str) -> None:
-        from ..handlers.shared.topics import create_internal_topic  # On use, for a fast start.
+    async def _create_topic(self, name: str, configs: Mapping[str, str]) -> None:
+        from ..requests.topic_creation import create_topic  # Imported on use, for a fast start.
 
-        await create_internal_topic(name, self._context)
+        await create_topic(name, configs, self._context)
 
     def quorum_config(self) -> QuorumConfig:
         """Return the voters, and the place of this node among them."""

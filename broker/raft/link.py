@@ -27,10 +27,10 @@ from ...protocol.node_proof import (
     Handshake,
     channel_binding,
 )
+from ...transport.addresses import Address, format_address
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed
-from ..config.broker import Address, format_address
 from .messages import RaftFetchResponse, VoteResponse
 
 CONNECT_MS = 10_000

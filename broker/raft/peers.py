@@ -20,8 +20,8 @@ from ...protocol.control import AlterPartition, Heartbeat, RegisterBroker, Voter
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
+from ...transport.addresses import Address, format_address
 from ...transport.connector import PLAINTEXT, Connector
-from ..config.broker import Address, format_address
 from .link import ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
 from .messages import (
     RaftFetchRequest,

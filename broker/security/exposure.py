@@ -11,12 +11,12 @@ to prove itself.
 import logging
 from typing import NamedTuple
 
+from ...transport.addresses import is_loopback
 from ..config.addresses import (
     PLAINTEXT,
     client_listeners,
     control_address,
     control_listener,
-    is_loopback,
     listener_config,
     security_protocol,
 )

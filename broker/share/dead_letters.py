@@ -9,8 +9,8 @@ and tries again. After a crash or a lost response, a dead letter may be written 
 """
 
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...protocol.api.produce import (
     ProduceRequest,
@@ -24,13 +24,13 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.records import BatchBuilder, Record, RecordHeader
 from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..coordinator.shard import NO_DEADLINE_MS, AppendWait
 from ..log.files import CorruptLog, StorageError
 from ..log.log import Log
 from ..log.scan import open_batch
 from ..replica.appending import ALL_ACKS
 from ..replica.partition import Partition
+from ..runtime.outcome import outcome
 from ..runtime.refusal_log import RefusalLog
 from .state import SharePartitionKey
 from .window import Run, Status
@@ -52,9 +52,6 @@ MAX_LETTERS = 1000
 PRODUCE_TIMEOUT_MS = 25_000
 _MAX_RECORD_OVERHEAD_BYTES, _MAX_HEADER_OVERHEAD_BYTES = 32, 10
 
-CreateTopic: TypeAlias = Callable[[str, Mapping[str, str]], Awaitable[object]]
-"""Tries to create a topic with this name and these configs."""
-
 log = logging.getLogger("minikafka.share")
 
 
@@ -68,10 +65,9 @@ class Written(NamedTuple):
 class DeadLetters:
     """Writes dead letters to partitions on this node and on others."""
 
-    def __init__(self, parts: NodeParts, live: "LiveConfig", create_topic: CreateTopic) -> None:
+    def __init__(self, parts: NodeParts, live: "LiveConfig") -> None:
         self._parts = parts
         self._live = live
-        self._create_topic = create_topic
         self._failures = RefusalLog(parts.loop.time)
 
     async def write(
@@ -118,7 +114,7 @@ class DeadLetters:
         if not name.startswith(prefix):
             return f"its name must start with {prefix!r} (errors.deadletterqueue.topic.name.prefix)"
         if name not in topics and config.errors_deadletterqueue_auto_create_topics_enable:
-            await self._create_topic(name, TOPIC_CONFIGS)
+            await self._parts.create_topic(name, TOPIC_CONFIGS)
         topic = topics.get(name)
         if topic is None:
             return "it does not exist; create it with errors.deadletterqueue.group.enable=true"
@@ -133,8 +129,7 @@ class DeadLetters:
 
     async def _produce(self, topic: "TopicImage", index: int, batch: bytearray) -> ErrorCode:
         """Return NONE when all in-sync replicas have the batch."""
-        leader_id = topic.partitions[index].leader
-        if leader_id == self._parts.config.node_id:
+        if topic.partitions[index].leader == self._parts.config.node_id:
             return await self._append(self._parts.replicas.find(topic.name, index), batch)
         data = [ProduceRequestPartition(index=index, records=batch)]
         request = ProduceRequest(
@@ -144,14 +139,7 @@ class DeadLetters:
                 ProduceRequestTopic(name=topic.name, topic_id=topic.topic_id, partition_data=data)
             ],
         )
-
-        def is_leader() -> bool:
-            return topic.partitions[index].leader == leader_id
-
-        send = self._parts.brokers.send
-        response: ProduceResponse | None = await outcome(
-            lambda done: send(leader_id, request, ProduceResponse, done, is_leader)
-        )
+        response = await self._parts.brokers.ask_leader(topic, index, request, ProduceResponse)
         if response is None:
             return ErrorCode.NETWORK_EXCEPTION
         return ErrorCode(response.responses[0].partition_responses[0].error_code)

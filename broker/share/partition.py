@@ -28,10 +28,10 @@ from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import NO_EPOCH
 from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import FileSlice
 from ..replica.partition import Partition
+from ..runtime.outcome import outcome
 from . import reading
 from .dead_letters import DeadLetters
 from .events import ShareEvents

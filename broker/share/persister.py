@@ -19,9 +19,8 @@ from ...protocol.errors import ErrorCode
 from ...protocol.primitives import NO_EPOCH
 from ...protocol.schema import schema_of
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.outcome import outcome
 from ..coordinator.registry import SHARE_STATE_TOPIC
-from ..coordinator.shard import partition_of
+from ..peers.leaders import coordinator_of
 from ..replica.partition import NO_LEADER
 from .coordinator import ShareCoordinator
 from .records import batches_as, batches_of
@@ -125,7 +124,8 @@ class Persister:
                 await self._create_topic()
             node_id = self._coordinator_id(key)
             if node_id == parts.config.node_id:
-                result = await call(parts.coordinator_of(SHARE_STATE_TOPIC))
+                local = cast(ShareCoordinator, parts.local_coordinator(SHARE_STATE_TOPIC))
+                result = await call(local)
             else:
                 found = await self._send(node_id, key, request())
                 result = found if isinstance(found, ErrorCode) else read_result(found)
@@ -142,23 +142,18 @@ class Persister:
         is_first = not self._creating_topic.locked()
         async with self._creating_topic:
             if is_first:
-                await self._parts.create_topic(SHARE_STATE_TOPIC)
+                await self._parts.create_topic(SHARE_STATE_TOPIC, {})
 
     def _coordinator_id(self, key: SharePartitionKey) -> int:
-        topic = self._parts.image.topics.get(SHARE_STATE_TOPIC)
-        if topic is None:
-            return NO_LEADER
-        return topic.partitions[partition_of(key.coordinator_key, len(topic.partitions))].leader
+        return coordinator_of(self._parts.image, SHARE_STATE_TOPIC, key.coordinator_key)
 
     async def _send(self, node_id: int, key: SharePartitionKey, request: object) -> Any:
         """Return the only partition of the response, or an error."""
         if node_id == NO_LEADER:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
         response_type = cast(type[Any], response_class(schema_of(type(request)).key))
-        response: Any = await outcome(
-            lambda done: self._parts.brokers.send(
-                node_id, request, response_type, done, lambda: self._coordinator_id(key) == node_id
-            )
+        response = await self._parts.brokers.ask(
+            node_id, request, response_type, lambda: self._coordinator_id(key) == node_id
         )
         if response is None:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE

@@ -19,10 +19,10 @@ from ...protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnTransaction,
 )
 from ...protocol.errors import ErrorCode
-from ..coordinator.coordinators import Coordinators
+from ..coordinator.node_parts import NodeParts
 from ..coordinator.registry import TRANSACTIONS_TOPIC
-from ..coordinator.shard import partition_of
 from ..log.topic_partition import TopicPartition
+from ..peers.leaders import coordinator_of
 from .markers import Results
 from .transaction import ProducerEpoch, indexes_by_topic
 
@@ -33,13 +33,10 @@ if TYPE_CHECKING:
 class Participation:
     """Asks the coordinator of a transactional id, on this node or on another one."""
 
-    def __init__(self, coordinators: Coordinators) -> None:
-        self._coordinators = coordinators
-        self._parts = coordinators.parts
-
-    @property
-    def _coordinator(self) -> "TransactionCoordinator":
-        return self._coordinators.start(TRANSACTIONS_TOPIC)
+    def __init__(self, parts: NodeParts, local: Callable[[], "TransactionCoordinator"]) -> None:
+        """Take the function that returns the coordinator on this node, which may not exist yet."""
+        self._parts = parts
+        self._local = local
 
     def ensure(
         self,
@@ -53,12 +50,12 @@ class Participation:
 
         `done` gets NONE or the coordinator's error for each partition, maybe before the return.
         """
-        topic = self._parts.image.topics.get(TRANSACTIONS_TOPIC)
-        if topic is None:
+        image = self._parts.image
+        if TRANSACTIONS_TOPIC not in image.topics:
             done(dict.fromkeys(partitions, ErrorCode.COORDINATOR_NOT_AVAILABLE))
             return
-        index = partition_of(transactional_id, len(topic.partitions))
-        coordinator_id = topic.partitions[index].leader
+        find = partial(coordinator_of, image, TRANSACTIONS_TOPIC, transactional_id)
+        coordinator_id = find()
         if coordinator_id != self._parts.config.node_id:
             request = _request(transactional_id, producer, partitions, is_adding)
             answered = partial(_answered, partitions, done)
@@ -67,17 +64,17 @@ class Participation:
                 request,
                 AddPartitionsToTxnResponse,
                 answered,
-                lambda: topic.partitions[index].leader == coordinator_id,
+                lambda: find() == coordinator_id,
             )
         elif is_adding:
-            self._coordinator.add_partitions(
+            self._local().add_partitions(
                 transactional_id,
                 producer,
                 partitions,
                 lambda error: done(dict.fromkeys(partitions, error)),
             )
         else:
-            results = self._coordinator.verify(transactional_id, producer, partitions)
+            results = self._local().verify(transactional_id, producer, partitions)
             done(dict(results))
 
 

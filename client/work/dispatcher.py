@@ -17,11 +17,14 @@ from random import Random
 from typing import Any, Final, Generic, Protocol, cast
 
 from ..consumer import IsolationLevel
+from ..feed import Feed
 from ..network.network import Signal
 from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
-from .dead_letters.topic import AnyConsumer, DeadLetterSetup
+from .dead_letters.creation import DeadLetterSetup
+from .dead_letters.letter import dead_letter
+from .dead_letters.writing import LetterWriter
 from .handler import (
     CannotStartHandler,
     Handler,
@@ -37,8 +40,8 @@ from .handler import (
 from .pauses import Backoff, Pauses
 from .queue import W, WorkQueue
 from .real_time import monotonic_s
-from .results import DeadLetters, WorkStatistics, dead_letter
 from .runners import Concurrency, Runner, make_runner
+from .statistics import WorkStatistics
 from .waits import Waits
 
 log = logging.getLogger("minikafka.client.worker")
@@ -53,7 +56,7 @@ LAST_COMMIT_S: Final = 5.0
 """The least time for the last commit of a run, even if the handlers have used `stop_timeout_s`."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WorkSettings:
     """The options of a `Worker`."""
 
@@ -82,6 +85,11 @@ class Source(Protocol):
         """The dispatcher of these records."""
         ...
 
+    @property
+    def feed(self) -> Feed:
+        """The worker's interface to the consumer."""
+        ...
+
     async def start(self) -> None:
         """Start the consumer."""
         ...
@@ -105,11 +113,11 @@ class Dispatcher(Generic[W]):
     def __init__(
         self,
         settings: WorkSettings,
-        consumer: AnyConsumer,
+        feed: Feed,
         queue: WorkQueue[W],
         on_ended: Callable[[W], None],
         keep: Callable[[W, list[ProducerRecord], bool], object] | None = None,
-        letters: type[DeadLetters] = DeadLetters,
+        letters: type[LetterWriter] = LetterWriter,
     ) -> None:
         """`on_ended` is called after each call of the handler and each dead letter.
 
@@ -126,14 +134,14 @@ class Dispatcher(Generic[W]):
         self.idle.set()
         self.runner: Runner | None = None
         self.dead_letter_topic: DeadLetterSetup | None = None
-        self._dead_letters: DeadLetters | None = None
+        self._dead_letters: LetterWriter | None = None
         if settings.dead_letter_topic is not None:
-            self.dead_letter_topic = DeadLetterSetup(settings.dead_letter_topic, consumer)
+            self.dead_letter_topic = DeadLetterSetup(settings.dead_letter_topic, feed)
             if keep is None:
-                self._dead_letters = letters(self.dead_letter_topic, consumer, settings.producer)
+                self._dead_letters = letters(self.dead_letter_topic, feed, settings.producer)
         self._dead_letter_tasks: set[asyncio.Task[None]] = set()
         self._settings = settings
-        self._consumer = consumer
+        self._feed = feed
         self._queue = queue
         self._on_ended = on_ended
         self._keep = keep
@@ -194,7 +202,7 @@ class Dispatcher(Generic[W]):
     def stop(self) -> None:
         """Start no more handlers in this run, or in the next one if there is none."""
         self.is_stopping = True
-        self._consumer.interrupt()
+        self._feed.interrupt()
 
     def check(self, now_s: float) -> None:
         """Do what is due although no handler has ended."""

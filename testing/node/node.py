@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from ...broker.config.broker import BrokerConfig
 from ...broker.controller.command import CommandResult
-from ...broker.coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ...broker.log.recovery import Confirmed
 from ...broker.log.topic_partition import TopicPartition
 from ...broker.metadata.records import PartitionCreated, TopicDeleted
@@ -64,12 +63,12 @@ class TestedNode(Node):
     @property
     def groups(self) -> "GroupCoordinator | None":
         """The group coordinator, once it was needed."""
-        return self.parts.coordinators.find(OFFSETS_TOPIC)
+        return self.parts.coordinators.groups.running
 
     @property
     def transactions(self) -> "TransactionCoordinator | None":
         """The transaction coordinator, once it was needed."""
-        return self.parts.coordinators.find(TRANSACTIONS_TOPIC)
+        return self.parts.coordinators.transactions.running
 
     async def start(self) -> None:
         """Start the broker."""
@@ -91,8 +90,8 @@ class TestedNode(Node):
         if any(isinstance(each, TopicDeleted) and each.reset for each in records):
             self.first_epoch = self.parts.controller.committed_offset
             self._is_reset = self.parts.coordinators.parts.is_reset = True
-            if self.parts.coordinators.shares is not None:
-                await self.parts.coordinators.shares.clear()
+            if self.parts.coordinators.shares.running is not None:
+                await self.parts.coordinators.shares.running.clear()
         await self.parts.replica_host.prepare(records)
         place_logs(records, self.server.context, self.data_dir, self.save_checkpoints)
 

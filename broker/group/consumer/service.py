@@ -12,12 +12,13 @@ from typing import cast
 from ....protocol.errors import ErrorCode, Refusal
 from ...coordinator.node_parts import NodeParts
 from ...coordinator.shard import Done
-from .. import records
-from ..classic.group import Group, Join, Joined, Sync, Synced
+from ..classic.group import ClassicGroup, Join, Joined, Sync, Synced
+from ..classic.records import encode_group
 from ..classic.service import ClassicGroups
 from ..kind import Identity, loggable
 from ..modern.group import Settings
 from ..modern.service import ModernGroups
+from ..records import group_key
 from ..shard import FindShard, GroupShard, GroupState
 from .mixed import MixedGroup, protocols_of
 
@@ -110,7 +111,7 @@ class ConsumerGroups(ModernGroups[MixedGroup]):
 
     def _convert(self, state: GroupState) -> MixedGroup | Refusal:
         classic = state.group
-        if not isinstance(classic, Group):
+        if not isinstance(classic, ClassicGroup):
             return self._not_found(state)
         if not classic.is_empty and self._policy not in ("bidirectional", "upgrade"):
             message = f"the group is classic, and group.consumer.migration.policy={self._policy}"
@@ -122,7 +123,7 @@ class ConsumerGroups(ModernGroups[MixedGroup]):
         classic = state.group
         keys = super()._replace(shard, state, group)
         group.needs_first_record = True
-        if isinstance(classic, Group) and not classic.is_empty:
+        if isinstance(classic, ClassicGroup) and not classic.is_empty:
             log.info("group %s: changes to the consumer protocol", loggable(group.group_id))
             self._classic.retire(shard, state, classic)
         return keys
@@ -133,8 +134,8 @@ class ConsumerGroups(ModernGroups[MixedGroup]):
         for member_id, member in classic.roster.members.items():
             member.protocols = tuple(protocols_of(group.members[member_id]).items())
         tombstones = [(key, None) for key in state.replace_group(classic)]
-        value = records.encode_group(saved, self._parts.clock.now_ms())
-        shard.save(state, [*tombstones, (records.group_key(group.group_id), value)])
+        value = encode_group(saved, self._parts.clock.now_ms())
+        shard.save(state, [*tombstones, (group_key(group.group_id), value)])
         if group.members:
             log.info("group %s: changes to the classic protocol", loggable(group.group_id))
             self._classic.take_over(shard, state, classic)

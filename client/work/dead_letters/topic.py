@@ -1,86 +1,118 @@
-"""Creates a worker's dead-letter topic before the first dead letter, unless it exists.
+"""`DeadLetterTopic`, with which programs, commands and the web UI list and resend dead letters."""
 
-A topic that a broker creates on first use would delete dead letters after 7 days. It could also
-refuse that of a large record, because a dead letter has more headers and may be compressed less.
-"""
+import contextlib
+from collections.abc import AsyncGenerator, Callable, Container
+from contextlib import AsyncExitStack, aclosing
+from typing import NamedTuple, Unpack
 
-import asyncio
-import logging
-from typing import Final
-
-from ....protocol.errors import ErrorCode, KafkaError
-from ...admin import AdminClient, ConfigResource, NewTopic
-from ...consumer import Consumer
-from ...share_consumer import ShareConsumer
-
-log = logging.getLogger(__name__)
-
-AnyConsumer = Consumer | ShareConsumer
-
-DEFAULT_RECORD_BYTES: Final = 1_050_000
-"""The default of max.message.bytes, rounded up."""
-MAX_RECORD_BYTES: Final = 2**31 - 1
-"""The protocol's limit. The worker's own producers use it, so that only topics limit records."""
+from ...options.config import parse_servers, suggest_keywords
+from ...options.security import connector_of
+from ...options.security_options import SecurityOptions
+from .letter import DeadLetter
+from .resending import Clients, Run, in_batches, select
 
 
-class DeadLetterSetup:
-    """Provides the topic for the dead letters of one consumer's records."""
+class ResendResult(NamedTuple):
+    """The number of selected letters that a call has resent, and that were resent before."""
 
-    def __init__(self, name: str, consumer: AnyConsumer) -> None:
-        """`name` is a topic in the cluster of the consumer."""
-        self.name = name
-        self._consumer = consumer
-        self._lock = asyncio.Lock()
-        self._is_prepared = False
+    resent: int
+    already_resent: int
 
-    def reset(self) -> None:
-        """Look for the topic again, perhaps in another event loop."""
-        self._lock = asyncio.Lock()
-        self._is_prepared = False
 
-    async def prepare(self) -> None:
-        """Create the topic if it is missing; raises only a KafkaError that is retriable.
+class DeadLetterTopic:
+    """The dead letters in one topic. Each call opens its own connections, and closes them."""
 
-        If the cluster refuses, it may still create the topic on first use.
+    @suggest_keywords
+    def __init__(
+        self,
+        topic: str,
+        *,
+        bootstrap_servers: str | list[str] = "localhost:9092",
+        client_id: str = "minikafka",
+        request_timeout_ms: int = 30_000,
+        **security: Unpack[SecurityOptions],
+    ) -> None:
+        """`topic` has the letters of a worker or a share group. Raises ValueError or TypeError."""
+        parse_servers(bootstrap_servers)
+        self._topic = topic
+        self._clients = Clients(
+            bootstrap_servers, client_id, request_timeout_ms, connector_of(security)
+        )
+
+    async def letters(
+        self,
+        *,
+        partition: int | None = None,
+        offset: int | range | None = None,
+        since_ms: int | None = None,
+        until_ms: int | None = None,
+        error: str | None = None,
+    ) -> AsyncGenerator[DeadLetter]:
+        """Yield the present letters that meet all conditions, by partition and offset.
+
+        `offset` needs a `partition` if the topic has several. The time of the failure is at or
+        after `since_ms` and before `until_ms`, in ms since 1970. `error` is a part of the error,
+        in any case. Of several letters for one record, this yields the first.
+
+        Other records are left out, with a warning. Raises ValueError if there are only such
+        records or if a condition is invalid, and KafkaError.
         """
-        async with self._lock:
-            if self._is_prepared:
-                return
-            try:
-                await self._create()
-            except KafkaError as error:
-                if error.retriable:
-                    raise
-                if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
-                    log.warning("cannot create the dead-letter topic %s: %s", self.name, error)
-            self._is_prepared = True
+        selection = select(partition, offset, since_ms, until_ms, error)
+        async with self._open() as run:
+            await run.note_unfinished()
+            async with aclosing(run.letters(selection)) as letters:
+                async for letter in letters:
+                    yield letter
 
-    async def _create(self) -> None:
-        consumer = self._consumer
-        sources = consumer.subscription() | {name.topic for name in consumer.assignment()}
-        async with AdminClient(
-            bootstrap_servers=consumer.known_servers(), connector=consumer.connector
-        ) as admin:
-            existing = await admin.list_topics()
-            if self.name in existing:
-                return
-            largest = await _largest_record_bytes(admin, sources.intersection(existing))
-            configs = {
-                "cleanup.policy": "delete",
-                "retention.ms": "-1",
-                "retention.bytes": "-1",
-                "max.message.bytes": str(min(2 * largest, MAX_RECORD_BYTES)),
-            }
-            await admin.create_topics([NewTopic(self.name, configs=configs)])
+    async def resend(
+        self,
+        *,
+        partition: int | None = None,
+        offset: int | range | None = None,
+        since_ms: int | None = None,
+        until_ms: int | None = None,
+        error: str | None = None,
+        dry_run: bool = False,
+        on_letter: Callable[[DeadLetter], object] | None = None,
+    ) -> ResendResult:
+        """Write the selected letters to their original partitions, unless they were resent before.
 
+        Conditions and errors are as in `letters`. The records get a new timestamp and the header
+        "dead-letter.resent", and every group of their topic reads them. `on_letter` is called for
+        each letter that was written; with `dry_run`, for each that would be. After an error or a
+        crash, call this again: it waits for 20 s if a batch was unfinished, and then continues.
 
-async def _largest_record_bytes(admin: AdminClient, topics: set[str]) -> int:
-    """Return the highest max.message.bytes of these topics, and at least the default."""
-    try:
-        configs = await admin.describe_configs([ConfigResource.topic(each) for each in topics])
-    except KafkaError as error:
-        if error.retriable:
-            raise
-        return DEFAULT_RECORD_BYTES  # It needs a permission that a consumer may lack.
-    limits = [int(each["max.message.bytes"].value or 0) for each in configs.values()]
-    return max([DEFAULT_RECORD_BYTES, *limits])
+        A broker's letter without a copy is left out, with a warning, if its original is gone.
+        """
+        selection = select(partition, offset, since_ms, until_ms, error)
+        resent = selected = 0
+        async with (
+            self._open() as run,
+            aclosing(in_batches(run.letters(selection, needs_contents=True))) as batches,
+        ):
+            if dry_run:
+                await run.note_unfinished()
+            async for letters in batches:
+                written = await (run.rehearse(letters) if dry_run else run.resend(letters))
+                selected += len(letters)
+                resent += len(written)
+                if on_letter is not None:
+                    for letter in written:
+                        on_letter(letter)
+        return ResendResult(resent, selected - resent)
+
+    async def resent_offsets(self) -> Container[tuple[int, int]]:
+        """Return partition and offset of the resent letters, for `in`; raises as `letters` does."""
+        async with self._open() as run:
+            await run.note_unfinished()
+            return run.resent
+
+    @contextlib.asynccontextmanager
+    async def _open(self) -> AsyncGenerator[Run]:
+        async with AsyncExitStack() as stack:
+            admin = self._clients.admin()
+            await stack.enter_async_context(admin)
+            (topic,) = await admin.describe_topics([self._topic])
+            run = Run(topic, self._clients, admin, stack)
+            await run.start()
+            yield run

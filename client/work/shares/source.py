@@ -4,10 +4,10 @@
                 │  ^
                 └──┘ renew, after a third of the lock's time: also in a backoff or a pause
 
-The worker never rejects a record: it writes the dead letter itself (work/share_letters).
-It releases records only when it stops, and none that is spent (work/share_queue). So the broker's
+The worker never rejects a record: it writes the dead letter itself (dead_letters/writing).
+It releases records only when it stops, and none that is spent (shares/queue). So the broker's
 limit of deliveries is reached only if the worker dies while it writes such a dead letter; for this
-case, see work/share_group.
+case, see shares/group.
 
 If a lock is lost, as after a new leader, the record comes again, perhaps to another worker.
 """
@@ -21,7 +21,7 @@ from typing import Final, cast
 from ...record import ShareRecord
 from ...share.acquired import UnreadableRecord
 from ...share_consumer import ShareConsumer
-from ..dead_letters.share_letters import ShareLetters
+from ..dead_letters.writing import ShareLetterWriter
 from ..dispatcher import LAST_COMMIT_S, TURN_MS, Dispatcher, WorkSettings, log
 from ..handler import TooManyDeliveries
 from ..real_time import monotonic_s
@@ -53,22 +53,26 @@ class ShareSource:
             consumer.group_id
         )
         settings = replace(settings, dead_letter_topic=self._dead_letter_topic)
+        self.feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._consumer = consumer
         self._settings = settings
         self._queue = ShareQueue(
             slots_of(settings.concurrency), settings.max_in_flight, self._accept
         )
         self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
-            settings, consumer, self._queue, self._queue.survived, letters=ShareLetters
+            settings, self.feed, self._queue, self._queue.survived, letters=ShareLetterWriter
         )
         self._timer: asyncio.TimerHandle | None = None
-        consumer.hand_over()
+        self.feed.hand_over()
 
     async def start(self) -> None:
         """Configure the group, and start the consumer, which fetches nothing before a turn."""
         await self._consumer.start()
         self._queue.last_delivery = await prepare_group(
-            self._consumer, self._dead_letter_topic, self._settings.isolation_level
+            self.feed,
+            self._consumer.group_id,
+            self._dead_letter_topic,
+            self._settings.isolation_level,
         )
         self._keep_locks()
 
@@ -86,7 +90,7 @@ class ShareSource:
         if wanted := self._wanted():
             self._admit(chain(*(await self._consumer.getmany(TURN_MS, wanted)).values()))
         else:
-            self._admit(await self._consumer.take_fetched())
+            self._admit(await self.feed.take_fetched())
             if not self._wanted() and not self.dispatcher.is_stopping:
                 await self._wait_for_news()
 
@@ -97,7 +101,7 @@ class ShareSource:
         try:
             self._release_waiting()
             async with waits.until(deadline_s):
-                self._admit(await self._consumer.take_fetched())
+                self._admit(await self.feed.take_fetched())
                 while self._release_waiting():
                     await self._wait_for_news()
         finally:  # also if `run` is cancelled while it waits
@@ -129,7 +133,7 @@ class ShareSource:
             work.problem = record.error
         else:
             try:
-                work.record = self._consumer.deserialized(record)
+                work.record = self.feed.deserialized(record)
             except Exception as error:  # noqa: BLE001 - a user's function may raise anything
                 work.problem = error
         return work

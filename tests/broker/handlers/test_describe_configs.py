@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.broker.config.broker import BrokerConfig, BrokerFacts, CoarseTimes, format_address
+from minikafka.broker.config.broker import BrokerConfig, BrokerFacts, CoarseTimes
 from minikafka.broker.config.options import option_rules, option_texts
 from minikafka.broker.config.topic import TopicConfig
 from minikafka.protocol.api.describe_configs import (
@@ -19,6 +19,7 @@ from minikafka.protocol.api.describe_configs import (
 )
 from minikafka.protocol.control_frame import CONTROL_LISTENER
 from minikafka.protocol.errors import ErrorCode
+from minikafka.transport.addresses import format_address
 
 from ..in_process import ServedNode, serving
 

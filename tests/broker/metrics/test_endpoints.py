@@ -4,13 +4,14 @@ import asyncio
 
 import pytest
 
-from minikafka.broker.config.broker import BrokerConfig, format_address
+from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.metrics.endpoints import Endpoints
 from minikafka.broker.network.server import Server
 from minikafka.broker.node.node import Node
 from minikafka.broker.node.parts import NodeError
 from minikafka.testing.ports import ReservedPorts
+from minikafka.transport.addresses import format_address
 
 from ...agreement import Cluster
 from ...parts import parts_of

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.coordinator.shard import Done, partition_of
+from minikafka.broker.coordinator.shard import Done
+from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.transaction.coordinator import TransactionCoordinator
 from minikafka.broker.transaction.transaction import ProducerEpoch, State
 from minikafka.protocol.api.add_partitions_to_txn import (
@@ -32,7 +33,7 @@ DAY_MS = 24 * HOUR_MS
 
 def coordinator_of(node: ServedNode) -> TransactionCoordinator:
     """Return the transaction coordinator of a node."""
-    found = parts_of(node.node).coordinators.find("__transaction_state")
+    found = parts_of(node.node).coordinators.transactions.running
     assert found is not None
     return found
 

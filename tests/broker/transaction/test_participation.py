@@ -7,9 +7,9 @@ from typing import Any, cast
 
 import pytest
 
-from minikafka.broker.coordinator.brokers import Brokers
 from minikafka.broker.log.topic_partition import TopicPartition
 from minikafka.broker.metadata.image import PartitionImage, TopicImage
+from minikafka.broker.peers.brokers import Brokers
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.broker.transaction.markers import Results
 from minikafka.broker.transaction.participation import Participation
@@ -64,7 +64,7 @@ def participation_with(topic: TopicImage, brokers: Brokers) -> Participation:
     """Return the participation of a broker that has only this topic."""
     image, config = SimpleNamespace(topics={topic.name: topic}), SimpleNamespace(node_id=HERE)
     parts = SimpleNamespace(image=image, config=config, brokers=brokers)
-    return Participation(cast(Any, SimpleNamespace(parts=parts, start=lambda _: Coordinator())))
+    return Participation(cast(Any, parts), cast(Any, Coordinator))
 
 
 async def ask(

@@ -21,17 +21,14 @@ A command begins with the time in ms. A client remembers its epoch and its last 
 
 from dataclasses import replace
 
-from minikafka.broker.group.classic.group import Group, GroupLimits, Join, Sync
+from minikafka.broker.group.classic.group import ClassicGroup, GroupLimits, Join, Sync
+from minikafka.broker.group.classic.records import GroupMetadataValue, MemberMetadata
 from minikafka.broker.group.consumer.group import ConsumerHeartbeat
 from minikafka.broker.group.consumer.mixed import MixedGroup
 from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.modern.group import Settings
 from minikafka.broker.group.offsets import Change
-from minikafka.broker.group.records import (
-    GroupMetadataValue,
-    MemberMetadata,
-    decode_key,
-)
+from minikafka.broker.group.records import decode_key
 from minikafka.broker.metadata.image import Image, TopicImage
 from minikafka.protocol.assignors import partitions_by_topic, partitions_of
 from minikafka.protocol.consumer_protocol import (
@@ -218,7 +215,7 @@ class Player(World):
             member.subscription, member.assignment = subscription(["t"], parse(owned)), assignment
             saved.members.append(member)
             self.epochs[name] = saved.generation
-        classic = Group("g", GroupLimits(10, 0), str)
+        classic = ClassicGroup("g", GroupLimits(10, 0), str)
         classic.replay(saved, now_ms)
         assert self.group.upgrade(classic, now_ms) is None
         return []

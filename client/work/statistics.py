@@ -1,0 +1,25 @@
+"""What a worker counts and measures."""
+
+from dataclasses import dataclass, field
+
+from ...monitoring.durations import Durations
+
+
+@dataclass(slots=True)
+class WorkStatistics:
+    """The counters of one worker."""
+
+    in_flight: int = 0
+    """Records that wait or are being processed."""
+    done: int = 0
+    """Records that the handler processed."""
+    failed: int = 0
+    """Records whose last attempt failed: dead letters, or the one that stopped the worker."""
+    retried: int = 0
+    """Failed attempts that are repeated."""
+    overdue: int = 0
+    """Attempts that exceeded their time limit; each was logged once."""
+    wait: Durations = field(default_factory=Durations)
+    """Time from reading a record to the start of its first attempt."""
+    work: Durations = field(default_factory=Durations)
+    """Duration of each attempt."""
