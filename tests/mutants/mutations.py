@@ -137,7 +137,7 @@ MUTATIONS = (
         "broker/log/offset_checkpoints.py",
         "await self._files.flush(temporary)",
         "pass",
-        LOG_STATES,
+        "tests/broker/log/test_offset_checkpoints.py",
     ),
     _mutation(
         "checkpoint says what is written",

@@ -2,6 +2,7 @@
 
 import asyncio
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -18,6 +19,9 @@ from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Checksums, Confirmed
 from minikafka.broker.log.scan import Gaps
 
+from ...sim.crash import Way, crash
+from ...sim.disk import SimulatedDisk
+from ...sim.files import SimulatedFiles
 from ..replica.unreliable_files import FULL, UnreliableFiles
 
 ORDERS, BILLS = ("orders", 0), ("bills", 3)
@@ -150,3 +154,12 @@ def test_a_file_that_disappears_is_written_again(tmp_path, name):
     offsets.verify()
     offsets.save_now({ORDERS: ROW}, [])
     assert (offsets.damaged_files, (tmp_path / name).read_bytes()) == (1, intact)
+
+
+async def test_saved_offsets_survive_a_power_failure():
+    disk = SimulatedDisk()
+    files = SimulatedFiles(disk, is_instant=True)
+    files.make_directory("/data")
+    await OffsetCheckpoints(files, "/data").save({ORDERS: ROW}, [])
+    restarted = SimulatedFiles(crash(disk, Way.NOTHING, Random(1)))
+    assert OffsetCheckpoints(restarted, "/data").find(ORDERS) == ROW
