@@ -13,8 +13,9 @@ from typing import Final
 
 from minikafka.testing import Cluster
 
+from ..clients.installed import NODE_MODULES
 from ..kafka import apache_kafka
-from .programs import HERE, NODE_MODULES, commands
+from .programs import HERE, commands
 from .scenarios import OPTIONS, SCENARIOS, Outcome, Scenario, run
 
 PAGE: Final = HERE.parent.parent / "docs/client-behaviour.md"

@@ -9,12 +9,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
+from ..clients.installed import CACHE, NODE_MODULES, node_command
 from ..kafka import apache_kafka
 
 HERE: Final = Path(__file__).parent
-CACHE: Final = Path.home() / ".cache/minikafka/clients"
-NODE_MODULES: Final = CACHE / "node_modules"
-"""Where `make kafkajs` installs kafkajs."""
 DEADLINE_S: Final = 60.0
 PYTHON: Final = (sys.executable, str(HERE / "python_clients.py"))
 PYTHON_CLIENTS: Final[Mapping[str, Sequence[str]]] = {
@@ -70,11 +68,6 @@ class Program:
     def _read_line(self) -> str:
         assert self._process.stdout is not None
         return self._process.stdout.readline().strip()
-
-
-def node_command(program: Path) -> Sequence[str]:
-    """Return the command that runs a program with kafkajs."""
-    return ("env", f"NODE_PATH={NODE_MODULES}", "node", str(program))
 
 
 def commands() -> dict[str, Sequence[str]]:

@@ -11,7 +11,7 @@ from typing import TypeAlias
 
 from minikafka import Consumer, KafkaError, TopicPartition
 
-from ..compat.confluent_client import confluent
+from ..clients.confluent_client import confluent
 from ..waiting import DEADLINE_S
 from .progress import Progress
 

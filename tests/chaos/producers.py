@@ -16,9 +16,9 @@ from minikafka.client.producer import Producer
 from minikafka.protocol.records import Record
 from minikafka.testing.ledger import Fault, Ledger
 
-from ..compat.asyncio_clients import aiokafka
-from ..compat.confluent_client import confluent
-from ..compat.kafka_python_client import kafka
+from ..clients.aiokafka_client import aiokafka
+from ..clients.confluent_client import confluent
+from ..clients.kafka_python_client import kafka
 from ..waiting import DEADLINE_S
 
 PARTITIONS = 3

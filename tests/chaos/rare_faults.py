@@ -14,7 +14,7 @@ from uuid import uuid4
 from minikafka import ElectionType, KafkaError, NewTopic, TopicPartition
 from minikafka.sync import AdminClient, Producer
 
-from ..compat.confluent_client import confluent
+from ..clients.confluent_client import confluent
 from ..stored.content import read_records
 from ..waiting import carry_out
 from .cluster_faults import HOLD_S, Fault

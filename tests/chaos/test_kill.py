@@ -17,7 +17,7 @@ import pytest
 from minikafka.testing.broker import Broker
 
 from .. import effort
-from ..compat.confluent_client import ConfluentClient
+from ..clients.confluent_client import ConfluentClient
 from .load import Load
 from .producers import IMPATIENT, PARTITIONS
 

@@ -22,12 +22,8 @@ from minikafka import Consumer, KafkaError, Producer, TopicPartition
 from minikafka.sync import AdminClient
 from minikafka.testing.kafka import Kafka
 
-from ..compat.confluent_client import ConfluentClient, confluent
-from ..compat.transactional_clients import (
-    ConfluentTransactions,
-    MinikafkaTransactions,
-    TransactionalClient,
-)
+from ..clients.confluent_client import ConfluentClient, confluent
+from ..clients.transactions import ConfluentTransactions, MinikafkaTransactions, TransactionalClient
 from .producers import PARTITIONS
 from .progress import Progress
 

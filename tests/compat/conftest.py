@@ -8,12 +8,13 @@ from confluent_kafka import Producer
 
 from minikafka.testing.broker import Broker
 
+from ..clients.aiokafka_client import AiokafkaClient
+from ..clients.client import AdminClient, Client
+from ..clients.confluent_client import ConfluentClient
+from ..clients.kafka_python_client import KafkaPythonClient
+from ..clients.kcat_client import PROGRAM, KcatClient
+from ..clients.minikafka_client import MinikafkaClient
 from ..waiting import DEADLINE_S
-from .asyncio_clients import AiokafkaClient, MinikafkaClient
-from .clients import AdminClient, Client
-from .confluent_client import ConfluentClient
-from .kafka_python_client import KafkaPythonClient
-from .kcat_client import PROGRAM, KcatClient
 
 ADMIN_CLIENTS: Sequence[type[AdminClient]] = (
     ConfluentClient,

@@ -12,7 +12,8 @@ import pytest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from .asyncio_clients import aiokafka_admin, errors, started
+from ..clients.aiokafka_client import aiokafka_admin, errors
+from ..clients.asyncio_client import started
 from .operations import check_accounted_for
 
 # It has no types.

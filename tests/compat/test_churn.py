@@ -22,7 +22,7 @@ from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
 from .. import effort
-from .asyncio_clients import MinikafkaClient
+from ..clients.minikafka_client import MinikafkaClient
 from .churn import Churn, Flow
 from .group_worker import COOPERATIVE, EAGER, HEARTBEAT_MS, KINDS, NEW_KINDS
 from .ownership import Finding

@@ -18,11 +18,11 @@ from minikafka import KafkaError, NewTopic
 from minikafka.sync import AdminClient as OurAdminClient
 
 from ..agreement import Cluster
+from ..clients.client import Client
+from ..clients.confluent_client import ConfluentClient, confluent
+from ..clients.kafka_python_client import KafkaPythonClient, kafka
+from ..clients.minikafka_client import MinikafkaClient
 from ..waiting import DEADLINE_S, block_until, carry_out
-from .asyncio_clients import MinikafkaClient
-from .clients import Client
-from .confluent_client import ConfluentClient, confluent
-from .kafka_python_client import KafkaPythonClient, kafka
 
 Onlooker: TypeAlias = partial[Client]
 TOPIC = "seen"

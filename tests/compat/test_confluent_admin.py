@@ -7,9 +7,9 @@ import pytest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
+from ..clients.client import Refused, record
+from ..clients.confluent_client import ConfluentClient, admin, confluent, finish
 from ..waiting import DEADLINE_S
-from .clients import Refused, record
-from .confluent_client import ConfluentClient, admin, confluent, finish
 from .operations import check_accounted_for
 
 LEFT_OUT = {

@@ -9,10 +9,11 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
+from ..clients.aiokafka_client import AiokafkaClient
+from ..clients.client import record
+from ..clients.confluent_client import ConfluentClient
+from ..clients.minikafka_client import MinikafkaClient
 from ..waiting import DEADLINE_MS, DEADLINE_S
-from .asyncio_clients import AiokafkaClient, MinikafkaClient
-from .clients import record
-from .confluent_client import ConfluentClient
 from .conftest import ADMIN_CLIENTS, CLIENTS
 
 TOPIC = "half"

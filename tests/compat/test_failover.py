@@ -16,11 +16,12 @@ from minikafka.protocol.records import Record
 
 from ..agreement import Cluster, create_topics
 from ..chaos.producers import PARTITIONS, PRODUCERS, Sent, faults_of
+from ..clients.aiokafka_client import AiokafkaClient
+from ..clients.client import Client
+from ..clients.confluent_client import ConfluentClient
+from ..clients.kafka_python_client import KafkaPythonClient
+from ..clients.minikafka_client import MinikafkaClient
 from ..waiting import block_until
-from .asyncio_clients import AiokafkaClient, MinikafkaClient
-from .clients import Client
-from .confluent_client import ConfluentClient
-from .kafka_python_client import KafkaPythonClient
 
 CLIENTS = (ConfluentClient, KafkaPythonClient, AiokafkaClient, MinikafkaClient)
 AT_ONCE = 200

@@ -10,10 +10,10 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
+from ..clients import client as clients
+from ..clients.client import Refused
+from ..clients.confluent_client import ConfluentClient, confluent, finish
 from ..waiting import DEADLINE_S
-from . import clients
-from .clients import Refused
-from .confluent_client import ConfluentClient, confluent, finish
 
 PARTITIONS = 3
 C_TEXT_END = "\0"

@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
+from ..clients.client import record
+from ..clients.kcat_client import PROGRAM
 from ..waiting import DEADLINE_S
-from .clients import record
 from .group_worker import COOPERATIVE, EAGER, KINDS
-from .kcat_client import PROGRAM
 from .team import PARTITIONS, produce, share_all, team
 
 WITHOUT_COOPERATIVE = {"aiokafka"}

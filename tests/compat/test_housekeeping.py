@@ -10,9 +10,9 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.testing.broker import Broker
 
+from ..clients.client import Refused, contents, record
+from ..clients.confluent_client import ConfluentClient
 from ..waiting import block_until
-from .clients import Refused, contents, record
-from .confluent_client import ConfluentClient
 from .conftest import CLIENTS
 
 COMPACTED = {

@@ -8,8 +8,8 @@ from confluent_kafka import Producer
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches, read_header
 
+from ..clients.client import NOW, Client, Refused, compressed, contents, record
 from ..waiting import DEADLINE_S
-from .clients import NOW, Client, Refused, compressed, contents, record
 
 LARGEST_BYTES = 900_000
 TIME_MS = 1_700_000_000_123

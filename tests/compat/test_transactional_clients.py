@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.testing import Broker
 
-from .transactional_clients import CLIENTS, END, missing
+from ..clients.transactions import CLIENTS, END, missing
 
 FENCED = re.compile("fenced|epoch", re.IGNORECASE)
 """Two errors tell a producer that another one has its transactional id."""

@@ -15,8 +15,8 @@ from ..broker.log.linked import linked_batch
 from ..broker.replica.test_store import close, store_of
 from ..broker.replica.test_transactions import BATCHES, fetched, follower
 from ..broker.transactions import FOLDER
-from ..compat.asyncio_clients import MinikafkaClient
-from ..compat.clients import compressed, record
+from ..clients.client import compressed, record
+from ..clients.minikafka_client import MinikafkaClient
 from ..waiting import block_until
 from .apache_kafka import ApacheKafka, JavaRecord, KafkaTools
 from .json_program import ProgramError

@@ -17,11 +17,12 @@ from minikafka.testing.ports import ReservedPorts
 from minikafka.tutorials import small_broker
 from minikafka.tutorials.stages import stage
 
-from ..compat.asyncio_clients import AiokafkaClient, MinikafkaClient
-from ..compat.clients import Client, contents, record
-from ..compat.confluent_client import ConfluentClient
-from ..compat.kafka_python_client import KafkaPythonClient
-from ..compat.kcat_client import PROGRAM, KcatClient
+from ..clients.aiokafka_client import AiokafkaClient
+from ..clients.client import Client, contents, record
+from ..clients.confluent_client import ConfluentClient
+from ..clients.kafka_python_client import KafkaPythonClient
+from ..clients.kcat_client import PROGRAM, KcatClient
+from ..clients.minikafka_client import MinikafkaClient
 from ..compat.team import team
 from ..waiting import DEADLINE_S, block_until
 

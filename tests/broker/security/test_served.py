@@ -14,8 +14,8 @@ import pytest
 
 from minikafka.protocol import scram
 
-from ...compat.confluent_client import confluent
-from ...compat.kafka_python_client import kafka
+from ...clients.confluent_client import confluent
+from ...clients.kafka_python_client import kafka
 from ...hostile.memory import MemoryLimit
 from ...waiting import DEADLINE_S, block_until
 from ..in_process import RawClient

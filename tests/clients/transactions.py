@@ -23,10 +23,10 @@ from typing import Any, ClassVar
 import minikafka
 from minikafka.protocol.errors import KafkaError
 
-from ..behaviour.programs import NODE_MODULES, node_command
 from ..kafka import apache_kafka
 from ..kafka.json_program import JsonProgram, ProgramError
 from ..waiting import DEADLINE_MS, DEADLINE_S
+from .installed import NODE_MODULES, node_command
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # kafka-python reads its schemas by a deprecated function.

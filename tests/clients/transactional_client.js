@@ -1,4 +1,4 @@
-// The program for kafkajs; transactional_clients.py describes its operations.
+// The program for kafkajs; transactions.py describes its operations.
 
 const readline = require("node:readline");
 const { Kafka, logLevel } = require("kafkajs");

@@ -15,7 +15,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, RecordHeader
 
 from ..waiting import DEADLINE_S
-from .clients import Client, Cluster, PartitionView, Refused
+from .client import Client, Cluster, PartitionView, Refused
 
 PROGRAM = shutil.which("kcat")
 

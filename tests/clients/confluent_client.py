@@ -12,7 +12,7 @@ from typing import Any
 from minikafka.protocol.records import Record
 
 from ..waiting import DEADLINE_S
-from .clients import NOW, AdminClient, Cluster, PartitionView, Refused
+from .client import NOW, AdminClient, Cluster, PartitionView, Refused
 
 # The types that it comes with leave most things unknown.
 confluent: Any = import_module("confluent_kafka")

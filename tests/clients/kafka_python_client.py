@@ -9,7 +9,7 @@ from typing import Any
 from minikafka.protocol.records import Record
 
 from ..waiting import DEADLINE_MS, DEADLINE_S
-from .clients import NOW, AdminClient, Cluster, PartitionView, Refused, pythonic, record_of
+from .client import NOW, AdminClient, Cluster, PartitionView, Refused, pythonic, record_of
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # It reads its schemas by a deprecated function.

@@ -1,0 +1,1 @@
+"""One adapter for each client library, so that a test is written once for all of them."""
