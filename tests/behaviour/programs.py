@@ -14,7 +14,7 @@ from ..kafka import apache_kafka
 
 HERE: Final = Path(__file__).parent
 DEADLINE_S: Final = 60.0
-PYTHON: Final = (sys.executable, str(HERE / "python_clients.py"))
+PYTHON: Final = (sys.executable, "-m", "tests.behaviour.python_clients")
 PYTHON_CLIENTS: Final[Mapping[str, Sequence[str]]] = {
     "confluent-kafka": (*PYTHON, "confluent"),
     "kafka-python": (*PYTHON, "kafka-python"),
@@ -40,6 +40,7 @@ class Program:
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             text=True,
+            cwd=HERE.parents[1],
         )
         self._timer = threading.Timer(2 * DEADLINE_S, self._process.kill)
         self._timer.start()

@@ -1,121 +1,43 @@
-"""The programs for the Python clients: `python_clients.py CLIENT produce|consume BOOTSTRAP ...`."""
+"""The programs for the Python clients.
+
+python -m tests.behaviour.python_clients CLIENT produce|consume BOOTSTRAP ...
+"""
 
 import asyncio
 import logging
 import os
 import sys
-import time
-from collections.abc import Callable
+
+from ..clients import library
+from ..clients.client import Library
 
 FIRST, SECOND = b"first", b"second"
 
 
-def produce(send: Callable[[bytes], object]) -> None:
-    """Write both records; `send` returns when the record is acknowledged."""
-    send(FIRST)
+async def produce(client: Library, topic: str) -> None:
+    """Write both records."""
+    producer = client.new_producer()
+    await producer.start()
+    await producer.send_and_wait(topic, FIRST)
     print("ready", flush=True)
-    sys.stdin.readline()
-    send(SECOND)
+    await asyncio.to_thread(sys.stdin.readline)
+    await producer.send_and_wait(topic, SECOND)
+    finish("ok")
 
 
-def work(value: bytes, seconds: str) -> None:
-    """Take some time for the second record."""
-    if value == SECOND:
-        time.sleep(int(seconds))
-
-
-def confluent_produce(bootstrap: str, topic: str) -> None:
-    from confluent_kafka import KafkaException, Producer
-
-    producer = Producer({"bootstrap.servers": bootstrap, "log_level": 0})
-
-    def send(value: bytes) -> None:
-        results = []
-        producer.produce(topic, value, on_delivery=lambda error, _: results.append(error))
-        while not results:
-            producer.poll(0.1)
-        if results[0] is not None:
-            raise KafkaException(results[0])
-
-    produce(send)
-
-
-def confluent_consume(bootstrap: str, topic: str, group: str, work_s: str) -> None:
-    from confluent_kafka import Consumer
-
-    consumer = Consumer(
-        {
-            "bootstrap.servers": bootstrap,
-            "group.id": group,
-            "auto.offset.reset": "earliest",
-            "log_level": 0,
-        }
-    )
-    consumer.subscribe([topic])
+async def consume(client: Library, topic: str, group: str, work_s: str) -> None:
+    """Read and commit both records, and take some time for the second one."""
+    consumer = client.new_consumer(topic, group_id=group, auto_offset_reset="earliest")
+    await consumer.start()
     for wanted in (FIRST, SECOND):
-        while (message := consumer.poll(0.1)) is None or message.value() != wanted:
+        while (await consumer.get_one()).value != wanted:
             pass
-        work(wanted, work_s)
-        consumer.commit(asynchronous=False)
+        if wanted == SECOND:
+            await asyncio.sleep(int(work_s))
+        await consumer.commit()
         if wanted == FIRST:
             print("ready", flush=True)
-
-
-def kafka_python_produce(bootstrap: str, topic: str) -> None:
-    from kafka import KafkaProducer
-
-    producer = KafkaProducer(bootstrap_servers=bootstrap)
-    produce(lambda value: producer.send(topic, value).get())
-
-
-def kafka_python_consume(bootstrap: str, topic: str, group: str, work_s: str) -> None:
-    from kafka import KafkaConsumer
-
-    consumer = KafkaConsumer(
-        topic, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest"
-    )
-    for wanted in (FIRST, SECOND):
-        while next(consumer).value != wanted:
-            pass
-        work(wanted, work_s)
-        consumer.commit()
-        if wanted == FIRST:
-            print("ready", flush=True)
-
-
-def aiokafka_produce(bootstrap: str, topic: str) -> None:
-    from aiokafka import AIOKafkaProducer
-
-    async def run() -> None:
-        producer = AIOKafkaProducer(bootstrap_servers=bootstrap)
-        await producer.start()
-        await producer.send_and_wait(topic, FIRST)
-        print("ready", flush=True)
-        await asyncio.to_thread(sys.stdin.readline)
-        await producer.send_and_wait(topic, SECOND)
-        finish("ok")
-
-    asyncio.run(run())
-
-
-def aiokafka_consume(bootstrap: str, topic: str, group: str, work_s: str) -> None:
-    from aiokafka import AIOKafkaConsumer
-
-    async def run() -> None:
-        consumer = AIOKafkaConsumer(
-            topic, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest"
-        )
-        await consumer.start()
-        for wanted in (FIRST, SECOND):
-            while (await consumer.getone()).value != wanted:
-                pass
-            await asyncio.to_thread(work, wanted, work_s)
-            await consumer.commit()
-            if wanted == FIRST:
-                print("ready", flush=True)
-        finish("ok")
-
-    asyncio.run(run())
+    finish("ok")
 
 
 def finish(result: str) -> None:
@@ -134,12 +56,12 @@ def name_of(error: BaseException) -> str:
 def main() -> None:
     """Run one program, and print its result."""
     logging.disable()
-    client, task, *arguments = sys.argv[1:]
+    name, task, bootstrap, *arguments = sys.argv[1:]
+    program = {"produce": produce, "consume": consume}[task]
     try:
-        globals()[f"{client.replace('-', '_')}_{task}"](*arguments)
+        asyncio.run(program(library(name, bootstrap), *arguments))
     except Exception as error:  # noqa: BLE001 - the result of the program
         finish(f"error {name_of(error)}")
-    finish("ok")
 
 
 if __name__ == "__main__":

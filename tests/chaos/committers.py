@@ -7,15 +7,17 @@ notes each commit that was acknowledged. What it noted must be committed in the 
 import asyncio
 import threading
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TypeAlias
 
-from minikafka import Consumer, KafkaError, TopicPartition
+from minikafka import TopicPartition
 
-from ..clients.confluent_client import confluent
+from ..clients import library
+from ..clients.client import next_offsets
 from ..waiting import DEADLINE_S
 from .progress import Progress
 
-POLL_S = 0.2
+POLL_MS = 200
 POLL_RECORDS = 500
 
 
@@ -45,67 +47,25 @@ Commit: TypeAlias = Callable[[str, str, Commits, threading.Event], None]
 """(bootstrap, topic, commits, stop)"""
 
 
-def commit_with_minikafka(
-    bootstrap: str, topic: str, commits: Commits, stop: threading.Event
-) -> None:
-    """Our own consumer, in an event loop of its own."""
+def commit(name: str, bootstrap: str, topic: str, commits: Commits, stop: threading.Event) -> None:
+    """Read and commit with one of the client libraries, in an event loop of its own."""
 
     async def run() -> None:
-        consumer = Consumer(
-            topic,
-            bootstrap_servers=bootstrap,
-            group_id=commits.group,
-            auto_offset_reset="earliest",
-            enable_auto_commit=False,
-        )
-        async with consumer:
+        client = library(name, bootstrap)
+        async with client.new_consumer(
+            topic, group_id=commits.group, auto_offset_reset="earliest", enable_auto_commit=False
+        ) as consumer:
             while not stop.is_set():
-                batches = await consumer.getmany(int(POLL_S * 1000), POLL_RECORDS)
-                offsets = {each: records[-1].offset + 1 for each, records in batches.items()}
-                if offsets:
+                if offsets := next_offsets(await consumer.poll(POLL_MS, POLL_RECORDS)):
                     try:
                         await asyncio.wait_for(consumer.commit(offsets), DEADLINE_S)
-                    except (KafkaError, TimeoutError):
+                    except (client.error, TimeoutError):
                         continue  # What it read is read again, or the next commit is behind it.
-                    commits.note(offsets)
+                    commits.note({TopicPartition(topic, each): offsets[each] for each in offsets})
 
     asyncio.run(run())
 
 
-def commit_with_confluent(
-    bootstrap: str, topic: str, commits: Commits, stop: threading.Event
-) -> None:
-    """Librdkafka, with commits that are waited for."""
-    consumer = confluent.Consumer(
-        {
-            "bootstrap.servers": bootstrap,
-            "group.id": commits.group,
-            "auto.offset.reset": "earliest",
-            "enable.auto.commit": False,
-        }
-    )
-    consumer.subscribe([topic])
-    while not stop.is_set():
-        messages = consumer.consume(POLL_RECORDS, POLL_S)
-        offsets = {
-            TopicPartition(topic, each.partition()): each.offset() + 1
-            for each in messages
-            if each.error() is None
-        }
-        if offsets:
-            try:
-                committed = consumer.commit(
-                    offsets=[confluent.TopicPartition(*each, end) for each, end in offsets.items()],
-                    asynchronous=False,
-                )
-            except confluent.KafkaException:
-                continue
-            if all(each.error is None for each in committed):
-                commits.note(offsets)
-    consumer.close()
-
-
 COMMITTERS: Mapping[str, Commit] = {
-    "minikafka": commit_with_minikafka,
-    "confluent": commit_with_confluent,
+    name: partial(commit, name) for name in ("minikafka", "confluent")
 }

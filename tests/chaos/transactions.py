@@ -15,15 +15,18 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from itertools import zip_longest
 from typing import Any, TypeAlias
 
-from minikafka import Consumer, KafkaError, Producer, TopicPartition
+from minikafka import TopicPartition
 from minikafka.sync import AdminClient
 from minikafka.testing.kafka import Kafka
 
+from ..clients import library
+from ..clients.client import next_offsets
 from ..clients.confluent_client import ConfluentClient, confluent
-from ..clients.transactions import ConfluentTransactions, MinikafkaTransactions, TransactionalClient
+from ..clients.transactions import LibraryTransactions
 from .producers import PARTITIONS
 from .progress import Progress
 
@@ -40,6 +43,15 @@ SESSION_TIMEOUT_MS = 10_000
 """Of copiers: a member that failed leaves the group soon, even if its LeaveGroup request reached a
 former coordinator. Clients do not repeat that request, and the other members wait."""
 GROUP = "copiers"
+COPIER_OPTIONS: Mapping[str, Mapping[str, Any]] = {
+    "confluent": {
+        # A member that hangs (see TransactionTrial) must not hold up a rebalance for long.
+        "max_poll_interval_ms": SESSION_TIMEOUT_MS,
+        # With a callback, a rebalance waits until the consumer is polled again.
+        "on_change": lambda *_: None,
+    },
+    "minikafka": {},
+}
 
 Contents: TypeAlias = Sequence[Sequence[bytes]]
 """The committed values of each partition."""
@@ -94,7 +106,7 @@ def create_topics(kafka: Kafka, replicas: int) -> None:
 
 def write_transactions(
     bootstrap: str,
-    client_class: type[TransactionalClient],
+    client_name: str,
     transactions: Transactions,
     stop: threading.Event,
 ) -> None:
@@ -102,7 +114,7 @@ def write_transactions(
 
     No transaction is open at the end.
     """
-    client: Any = client_class(bootstrap)
+    client = LibraryTransactions(client_name, bootstrap)
     producers = 0
     needs_producer = True
     while needs_producer or not stop.wait(PAUSE_S):
@@ -129,101 +141,48 @@ def write_transactions(
     client.close()
 
 
-def copy_with_confluent(bootstrap: str, name: str, copied: Progress, stop: threading.Event) -> None:
-    """Copy with librdkafka; after an error, continue as a new member."""
-    while not stop.is_set():
-        consumer = confluent.Consumer(
-            {
-                "bootstrap.servers": bootstrap,
-                "group.id": GROUP,
-                "auto.offset.reset": "earliest",
-                "enable.auto.commit": False,
-                "isolation.level": "read_committed",
-                "session.timeout.ms": SESSION_TIMEOUT_MS,
-                # A member that hangs (see TransactionTrial) must not hold up a rebalance for long.
-                "max.poll.interval.ms": SESSION_TIMEOUT_MS,
-            }
-        )
-        producer = confluent.Producer(
-            {
-                "bootstrap.servers": bootstrap,
-                "transactional.id": name,
-                "transaction.timeout.ms": TRANSACTION_TIMEOUT_MS,
-            }
-        )
-        # With a callback, a rebalance waits until the consumer is polled again.
-        consumer.subscribe([TRANSACTIONS], on_revoke=lambda *_: None)
-        try:
-            producer.init_transactions(TIMEOUT_S)
-            while not stop.is_set():
-                messages = [
-                    each for each in consumer.consume(POLL_RECORDS, POLL_S) if each.error() is None
-                ]
-                if not messages:
-                    continue
-                ends = {each.partition(): each.offset() + 1 for each in messages}
-                producer.begin_transaction()
-                for each in messages:
-                    producer.produce(COPIES, each.value(), partition=each.partition())
-                producer.send_offsets_to_transaction(
-                    [confluent.TopicPartition(TRANSACTIONS, *end) for end in ends.items()],
-                    consumer.consumer_group_metadata(),
-                    TIMEOUT_S,
-                )
-                producer.commit_transaction(TIMEOUT_S)
-                copied.acknowledged_count += len(messages)
-        except confluent.KafkaException:
-            pass  # The next producer aborts the transaction.
-        finally:
-            consumer.close()
+def copy(
+    client_name: str, bootstrap: str, name: str, copied: Progress, stop: threading.Event
+) -> None:
+    """Copy with one of the client libraries; after an error, continue as a new member."""
+    client = library(client_name, bootstrap)
 
-
-def copy_with_minikafka(bootstrap: str, name: str, copied: Progress, stop: threading.Event) -> None:
-    """Copy with our own client; after an error, continue as a new member."""
-
-    async def copy() -> None:
+    async def copy_as_member() -> None:
         async with (
-            Consumer(
+            client.new_consumer(
                 TRANSACTIONS,
-                bootstrap_servers=bootstrap,
                 group_id=GROUP,
                 auto_offset_reset="earliest",
                 enable_auto_commit=False,
                 isolation_level="read_committed",
                 session_timeout_ms=SESSION_TIMEOUT_MS,
+                **COPIER_OPTIONS[client_name],
             ) as consumer,
-            Producer(
-                bootstrap_servers=bootstrap,
-                transactional_id=name,
-                transaction_timeout_ms=TRANSACTION_TIMEOUT_MS,
+            client.new_producer(
+                TIMEOUT_S, transactional_id=name, transaction_timeout_ms=TRANSACTION_TIMEOUT_MS
             ) as producer,
         ):
             while not stop.is_set():
-                batches = await consumer.getmany(int(POLL_S * 1000), POLL_RECORDS)
-                if not batches:
+                if not (rows := await consumer.poll(int(POLL_S * 1000), POLL_RECORDS)):
                     continue
-                membership = consumer.group_metadata()
+                offsets, membership = next_offsets(rows), consumer.group_metadata()
                 async with producer.transaction():
-                    for partition, records in batches.items():
-                        values = [each.value for each in records]
-                        await producer.send_many(COPIES, values, partition=partition.partition)
-                    offsets = {each: records[-1].offset + 1 for each, records in batches.items()}
-                    await producer.send_offsets_to_transaction(offsets, membership)
-                copied.acknowledged_count += sum(map(len, batches.values()))
+                    for partition in offsets:
+                        values = [each.value for each in rows if each.partition == partition]
+                        await producer.send_many(COPIES, values, partition=partition)
+                    await producer.send_offsets(TRANSACTIONS, offsets, membership)
+                copied.acknowledged_count += len(rows)
 
     while not stop.is_set():
         try:
-            asyncio.run(copy())
-        except KafkaError:
-            continue  # Its transaction was aborted.
+            asyncio.run(copy_as_member())
+        except client.error:
+            continue  # Its transaction was aborted, or the next producer aborts it.
 
 
-WRITERS: Mapping[str, type[TransactionalClient]] = {
-    f"writer-{each.name}": each for each in (ConfluentTransactions, MinikafkaTransactions)
-}
+WRITERS: Mapping[str, str] = {f"writer-{name}": name for name in ("confluent", "minikafka")}
 COPIERS: Mapping[str, Callable[[str, str, Progress, threading.Event], None]] = {
-    "copier-confluent": copy_with_confluent,
-    "copier-minikafka": copy_with_minikafka,
+    f"copier-{name}": partial(copy, name) for name in COPIER_OPTIONS
 }
 
 
@@ -261,7 +220,7 @@ def transaction_faults(bootstrap: str, writers: Iterable[Transactions]) -> list[
     originals = committed_values(bootstrap, TRANSACTIONS)
     stop = threading.Event()
     last = threading.Thread(
-        target=copy_with_confluent, args=(bootstrap, "last-copier", Progress("last-copier"), stop)
+        target=copy, args=("confluent", bootstrap, "last-copier", Progress("last-copier"), stop)
     )
     last.start()
     deadline_s = time.monotonic() + 2 * TIMEOUT_S
@@ -284,7 +243,7 @@ def transaction_faults(bootstrap: str, writers: Iterable[Transactions]) -> list[
 
 def _first_difference(originals: Sequence[bytes], copies: Sequence[bytes]) -> str:
     """Describe where two sequences begin to differ."""
-    for number, (original, copy) in enumerate(zip_longest(originals, copies)):
-        if original != copy:
-            return f"record {number} is {original!r}, its copy {copy!r}"
+    for number, (original, copied) in enumerate(zip_longest(originals, copies)):
+        if original != copied:
+            return f"record {number} is {original!r}, its copy {copied!r}"
     return "equal"

@@ -10,6 +10,10 @@ from .client import Cluster, PartitionView, Refused
 aiokafka: Any = import_module("aiokafka")
 aiokafka_admin: Any = import_module("aiokafka.admin")
 errors: Any = import_module("aiokafka.errors")
+roundrobin: Any = import_module("aiokafka.coordinator.assignors.roundrobin")
+
+ASSIGNORS = {"roundrobin": roundrobin.RoundRobinPartitionAssignor}
+"""It has no cooperative strategy."""
 
 
 class AiokafkaClient(AsyncioClient):
@@ -21,6 +25,12 @@ class AiokafkaClient(AsyncioClient):
     consumer = aiokafka.AIOKafkaConsumer
     admin = aiokafka_admin.AIOKafkaAdminClient
     partition = aiokafka.TopicPartition
+    listener = aiokafka.ConsumerRebalanceListener
+
+    def new_consumer(self, topic, on_change=None, **options):
+        if strategy := options.get("partition_assignment_strategy"):
+            options["partition_assignment_strategy"] = [ASSIGNORS[strategy]]
+        return super().new_consumer(topic, on_change, **options)
 
     def code_of(self, error):
         return error.errno if isinstance(error, errors.BrokerResponseError) else None

@@ -1,10 +1,39 @@
 """Our own client."""
 
+from typing import Any
+
 from minikafka import AdminClient as MinikafkaAdminClient
-from minikafka import Consumer, KafkaError, NewTopic, Producer, TopicPartition
+from minikafka import (
+    Consumer,
+    KafkaError,
+    NewTopic,
+    Producer,
+    RebalanceListener,
+    TopicPartition,
+    sync,
+)
 
 from .asyncio_client import AsyncioClient, with_client
-from .client import Cluster, PartitionView
+from .client import Cluster, Delivery, PartitionView, ShareConsumer
+
+
+class MinikafkaShareConsumer(ShareConsumer):
+    def __init__(self, consumer: Any, max_records: int | None) -> None:
+        self._consumer, self._max_records = consumer, max_records
+        self.close = consumer.close
+
+    def poll(self, timeout_ms):
+        return [
+            Delivery(each.partition, each.offset, each.delivery_count, each.value, each)
+            for batch in self._consumer.getmany(timeout_ms, self._max_records).values()
+            for each in batch
+        ]
+
+    def acknowledge(self, delivery, kind):
+        self._consumer.acknowledge(delivery.original, kind)
+
+    def commit(self):
+        return {name.partition: error.code for name, error in self._consumer.commit().items()}
 
 
 class MinikafkaClient(AsyncioClient):
@@ -16,6 +45,12 @@ class MinikafkaClient(AsyncioClient):
     consumer = Consumer
     admin = MinikafkaAdminClient
     partition = TopicPartition
+    listener = RebalanceListener
+
+    def new_share_consumer(self, topic, config, max_records=None):
+        config = {"bootstrap.servers": self.bootstrap, **config}
+        consumer = sync.ShareConsumer.from_config(config, topic).start()
+        return MinikafkaShareConsumer(consumer, max_records)
 
     def code_of(self, error):
         return error.code

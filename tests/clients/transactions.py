@@ -13,272 +13,91 @@ A producer has a name here, so that two of them can have the same transactional 
 """
 
 import asyncio
-import warnings
-from collections.abc import Iterable, Iterator
-from contextlib import closing
-from importlib import import_module
 from pathlib import Path
-from typing import Any, ClassVar
-
-import minikafka
-from minikafka.protocol.errors import KafkaError
+from typing import Any
 
 from ..kafka import apache_kafka
 from ..kafka.json_program import JsonProgram, ProgramError
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..waiting import DEADLINE_S
+from . import LIBRARIES, library
+from .client import Consumer, Producer, next_offsets
 from .installed import NODE_MODULES, node_command
-
-with warnings.catch_warnings():
-    warnings.simplefilter("ignore")  # kafka-python reads its schemas by a deprecated function.
-    kafka: Any = import_module("kafka")
-aiokafka: Any = import_module("aiokafka")
-confluent: Any = import_module("confluent_kafka")
 
 HERE = Path(__file__).parent
 END = "end"
+CLIENTS = (*LIBRARIES, "Java", "kafkajs")
 
 
-class TransactionalClient:
-    """Base class: the producers by their names, and the options of a consumer."""
+class LibraryTransactions:
+    """A client in this process; the event loop runs only during an operation."""
 
-    name: ClassVar[str]
-    error: ClassVar[type[Exception]]
-    """The class of the exceptions for errors of the broker."""
-
-    def __init__(self, bootstrap: str) -> None:
-        self.bootstrap = bootstrap
-        self.producers: dict[str, Any] = {}
-
-    def stop(self, producer: str) -> None:
-        """Close a producer; its transaction may stay open."""
-
-    def close(self) -> None:
-        """Close everything."""
-        for producer in list(self.producers):
-            self.stop(producer)
-
-    def _consumer_options(self, topic: str, group: str | None) -> dict[str, Any]:
-        return {
-            "bootstrap_servers": self.bootstrap,
-            "group_id": group or f"readers of {topic}",
-            "auto_offset_reset": "earliest",
-            "enable_auto_commit": False,
-            "isolation_level": "read_committed",
-        }
-
-
-def before_the_end(values: Iterable[bytes]) -> Iterator[str]:
-    """Yield the values before the last one."""
-    for value in values:
-        if value.decode() == END:
-            return
-        yield value.decode()
-
-
-class ConfluentTransactions(TransactionalClient):
-    """confluent-kafka, which is librdkafka in Python."""
-
-    name = "confluent"
-    error = confluent.KafkaException
-
-    def start(self, producer, transactional_id):
-        self.producers[producer] = confluent.Producer(
-            {
-                "bootstrap.servers": self.bootstrap,
-                "transactional.id": transactional_id,
-                "log_level": 0,
-            }
-        )
-        self.producers[producer].init_transactions(DEADLINE_S)
-
-    def begin(self, producer):
-        self.producers[producer].begin_transaction()
-
-    def send(self, producer, topic, *values, partition=0):
-        for value in values:
-            self.producers[producer].produce(topic, value, partition=partition)
-        assert self.producers[producer].flush(DEADLINE_S) == 0
-
-    def copy(self, producer, source, target, group):
-        with self._consumer(source, group) as consumer:
-            (message,) = consumer.consume(1, DEADLINE_S)
-            self.send(producer, target, message.value())
-            next_offset = confluent.TopicPartition(source, 0, message.offset() + 1)
-            self.producers[producer].send_offsets_to_transaction(
-                [next_offset], consumer.consumer_group_metadata(), DEADLINE_S
-            )
-
-    def commit(self, producer):
-        self.producers[producer].commit_transaction(DEADLINE_S)
-
-    def abort(self, producer):
-        self.producers[producer].abort_transaction(DEADLINE_S)
-
-    def read(self, topic):
-        with self._consumer(topic) as consumer:
-            messages = (each for _ in iter(int, 1) for each in consumer.consume(1, DEADLINE_S))
-            return list(before_the_end(each.value() for each in messages))
-
-    def stop(self, producer):
-        del self.producers[producer]
-
-    def _consumer(self, topic: str, group: str | None = None) -> Any:
-        options = self._consumer_options(topic, group)
-        consumer = confluent.Consumer(
-            {name.replace("_", "."): value for name, value in options.items()}
-        )
-        consumer.subscribe([topic])
-        return closing(consumer)
-
-
-class KafkaPythonTransactions(TransactionalClient):
-    """kafka-python."""
-
-    name = "kafka-python"
-    error = kafka.errors.KafkaError
-
-    def start(self, producer, transactional_id):
-        self.producers[producer] = kafka.KafkaProducer(
-            bootstrap_servers=self.bootstrap, transactional_id=transactional_id
-        )
-        self.producers[producer].init_transactions()
-
-    def begin(self, producer):
-        self.producers[producer].begin_transaction()
-
-    def send(self, producer, topic, *values, partition=0):
-        for value in values:
-            self.producers[producer].send(topic, value, partition=partition).get(DEADLINE_S)
-
-    def copy(self, producer, source, target, group):
-        with self._consumer(source, group) as consumer:
-            record = next(consumer)
-            self.send(producer, target, record.value)
-            next_offset = kafka.structs.OffsetAndMetadata(record.offset + 1, "", -1)
-            self.producers[producer].send_offsets_to_transaction(
-                {kafka.TopicPartition(source, 0): next_offset}, consumer.group_metadata()
-            )
-
-    def commit(self, producer):
-        self.producers[producer].commit_transaction()
-
-    def abort(self, producer):
-        self.producers[producer].abort_transaction()
-
-    def read(self, topic):
-        with self._consumer(topic) as consumer:
-            return list(before_the_end(record.value for record in consumer))
-
-    def stop(self, producer):
-        self.producers.pop(producer).close(timeout=0)
-
-    def _consumer(self, topic: str, group: str | None = None) -> Any:
-        options = self._consumer_options(topic, group)
-        return closing(kafka.KafkaConsumer(topic, **options, consumer_timeout_ms=DEADLINE_MS))
-
-
-class AsyncioTransactions(TransactionalClient):
-    """aiokafka and minikafka have the same methods; the event loop runs during an operation."""
-
-    producer_class: ClassVar[Any]
-    consumer_class: ClassVar[Any]
-    partition_class: ClassVar[Any]
-
-    def __init__(self, bootstrap: str) -> None:
-        super().__init__(bootstrap)
+    def __init__(self, name: str, bootstrap: str) -> None:
+        self._library = library(name, bootstrap)
+        self.error = self._library.error
+        self._options = {"log_level": 0} if name == "confluent" else {}
+        self._producers: dict[object, Producer] = {}
         self._runner = asyncio.Runner()
 
     def start(self, producer, transactional_id):
         async def start() -> None:
-            self.producers[producer] = self.producer_class(
-                bootstrap_servers=self.bootstrap, transactional_id=transactional_id
-            )
-            await self.producers[producer].start()
+            new = self._library.new_producer(transactional_id=transactional_id, **self._options)
+            self._producers[producer] = new
+            await new.start()
 
         self._runner.run(start())
 
     def begin(self, producer):
-        self._runner.run(self.producers[producer].begin_transaction())
+        self._runner.run(self._producers[producer].begin())
 
     def send(self, producer, topic, *values, partition=0):
-        async def send() -> None:
-            for value in values:
-                await self.producers[producer].send_and_wait(topic, value, partition=partition)
-
-        self._runner.run(send())
+        self._runner.run(
+            self._producers[producer].send_and_wait(topic, *values, partition=partition)
+        )
 
     def copy(self, producer, source, target, group):
-        async def copy() -> None:
+        async def copy(producer: Producer) -> None:
             async with self._consumer(source, group) as consumer:
-                record = await consumer.getone()
-                await self.producers[producer].send_and_wait(target, record.value)
-                await self.producers[producer].send_offsets_to_transaction(
-                    {self.partition_class(source, 0): record.offset + 1},
-                    self.group_of(consumer, group),
-                )
+                row = await consumer.get_one()
+                await producer.send_and_wait(target, row.value, partition=0)
+                await producer.send_offsets(source, next_offsets([row]), consumer.group_metadata())
 
-        self._runner.run(asyncio.wait_for(copy(), DEADLINE_S))
+        self._runner.run(asyncio.wait_for(copy(self._producers[producer]), DEADLINE_S))
 
     def commit(self, producer):
-        self._runner.run(self.producers[producer].commit_transaction())
+        self._runner.run(self._producers[producer].commit())
 
     def abort(self, producer):
-        self._runner.run(self.producers[producer].abort_transaction())
+        self._runner.run(self._producers[producer].abort())
 
     def read(self, topic):
         async def read() -> list[str]:
             values: list[str] = []
-            async with self._consumer(topic) as consumer:
-                while (value := (await consumer.getone()).value.decode()) != END:
+            async with self._consumer(topic, f"readers of {topic}") as consumer:
+                while (value := (await consumer.get_one()).value.decode()) != END:
                     values.append(value)
             return values
 
         return self._runner.run(asyncio.wait_for(read(), DEADLINE_S))
 
-    def stop(self, producer):
-        self._runner.run(self.producers.pop(producer).__aexit__(None, None, None))
-
     def close(self):
-        super().close()
+        """Close all producers; their transactions may stay open."""
+        while self._producers:
+            self._runner.run(self._producers.popitem()[1].close())
         self._runner.close()
 
-    def group_of(self, consumer: Any, group: str) -> Any:
-        """Return what `send_offsets_to_transaction` needs of a group."""
-
-    def _consumer(self, topic: str, group: str | None = None) -> Any:
-        return self.consumer_class(topic, **self._consumer_options(topic, group))
-
-
-class AiokafkaTransactions(AsyncioTransactions):
-    """aiokafka."""
-
-    name = "aiokafka"
-    error = aiokafka.errors.KafkaError
-    producer_class = aiokafka.AIOKafkaProducer
-    consumer_class = aiokafka.AIOKafkaConsumer
-    partition_class = aiokafka.TopicPartition
-
-    def group_of(self, consumer, group):
-        return group
-
-
-class MinikafkaTransactions(AsyncioTransactions):
-    """Our own client."""
-
-    name = "minikafka"
-    error = KafkaError
-    producer_class = minikafka.Producer
-    consumer_class = minikafka.Consumer
-    partition_class = minikafka.TopicPartition
-
-    def group_of(self, consumer, group):
-        return consumer.group_metadata()
+    def _consumer(self, topic: str, group: str) -> Consumer:
+        return self._library.new_consumer(
+            topic,
+            group_id=group,
+            auto_offset_reset="earliest",
+            enable_auto_commit=False,
+            isolation_level="read_committed",
+        )
 
 
 class ProgramTransactions:
     """A client of another language; its program gets each operation as a line of JSON."""
 
-    name: ClassVar[str]
     error = ProgramError
 
     def __init__(self, *command: str) -> None:
@@ -313,38 +132,20 @@ class ProgramTransactions:
         return self._program.ask(operation=operation, **arguments)["values"]
 
 
-class JavaTransactions(ProgramTransactions):
-    """The Java client."""
-
-    name = "Java"
-
-    def __init__(self, bootstrap: str) -> None:
-        super().__init__(*apache_kafka.JAVA, str(HERE / "TransactionalClient.java"), bootstrap)
-
-
-class KafkajsTransactions(ProgramTransactions):
-    """kafkajs."""
-
-    name = "kafkajs"
-
-    def __init__(self, bootstrap: str) -> None:
-        super().__init__(*node_command(HERE / "transactional_client.js"), bootstrap)
+def transactions_of(name: str, bootstrap: str) -> LibraryTransactions | ProgramTransactions:
+    """Start one of CLIENTS; its `error` is the class of the exceptions for errors of the broker."""
+    if name == "Java":
+        program = str(HERE / "TransactionalClient.java")
+        return ProgramTransactions(*apache_kafka.JAVA, program, bootstrap)
+    if name == "kafkajs":
+        return ProgramTransactions(*node_command(HERE / "transactional_client.js"), bootstrap)
+    return LibraryTransactions(name, bootstrap)
 
 
-CLIENTS = (
-    ConfluentTransactions,
-    KafkaPythonTransactions,
-    AiokafkaTransactions,
-    MinikafkaTransactions,
-    JavaTransactions,
-    KafkajsTransactions,
-)
-
-
-def missing(client: type) -> str | None:
+def missing(name: str) -> str | None:
     """Return why a client cannot run here; None if it can."""
-    if client is JavaTransactions:
+    if name == "Java":
         return apache_kafka.missing()
-    if client is KafkajsTransactions and not (NODE_MODULES / "kafkajs").exists():
+    if name == "kafkajs" and not (NODE_MODULES / "kafkajs").exists():
         return "kafkajs is not installed: install Node.js and npm, then run `make kafkajs`"
     return None

@@ -24,9 +24,11 @@ import json
 import signal
 import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Protocol
+from typing import Any
+
+from ..clients import LIBRARIES, library
+from ..clients.client import next_offsets
 
 HEARTBEAT_MS = 300
 POLL_MS = 100
@@ -37,8 +39,8 @@ SLEEP_S = 1.0
 EAGER = "roundrobin"
 COOPERATIVE = "cooperative-sticky"
 
-Row = tuple[int, int, str]
-"""Partition, offset, value."""
+KINDS = tuple(LIBRARIES)
+NEW_KINDS = ("confluent-848", "minikafka-848")
 
 
 def say(what: str, detail: Any) -> None:
@@ -59,56 +61,19 @@ class Post:
     instance: str | None = None
     is_classic: bool = True
 
-    def keywords(self) -> dict[str, Any]:
-        """As options of the three clients in Python, which agree on their names."""
-        classic = {"session_timeout_ms": self.session_ms, "heartbeat_interval_ms": HEARTBEAT_MS}
+    def options(self) -> dict[str, Any]:
+        """Return the options of its consumer."""
+        classic = {
+            "session_timeout_ms": self.session_ms,
+            "heartbeat_interval_ms": HEARTBEAT_MS,
+            "partition_assignment_strategy": self.strategy,
+        }
         return (classic if self.is_classic else {"group_protocol": "consumer"}) | {
-            "bootstrap_servers": self.bootstrap,
             "group_id": self.group,
             "group_instance_id": self.instance,
             "auto_offset_reset": "earliest",
             "enable_auto_commit": False,
         }
-
-    def properties(self) -> dict[str, Any]:
-        """As options of librdkafka."""
-        classic = {
-            "session.timeout.ms": self.session_ms,
-            "heartbeat.interval.ms": HEARTBEAT_MS,
-            "partition.assignment.strategy": self.strategy,
-        }
-        properties = (classic if self.is_classic else {"group.protocol": "consumer"}) | {
-            "bootstrap.servers": self.bootstrap,
-            "group.id": self.group,
-            "auto.offset.reset": "earliest",
-            "enable.auto.commit": False,
-        }
-        return properties | ({"group.instance.id": self.instance} if self.instance else {})
-
-
-class Member(Protocol):
-    """What the loop below needs of a client; those that block do so inside."""
-
-    error: type[Exception]
-    """What it raises when the coordinator says no."""
-
-    def __init__(self, post: Post) -> None: ...
-
-    async def start(self) -> None:
-        """Subscribe."""
-        ...
-
-    async def poll(self) -> Sequence[Row]:
-        """What has come within POLL_MS; changes of the assignment are said meanwhile."""
-        ...
-
-    async def commit(self, offsets: Mapping[int, int]) -> None:
-        """Commit, and wait until the coordinator has it."""
-        ...
-
-    async def close(self) -> None:
-        """Leave."""
-        ...
 
 
 class Changes:
@@ -117,181 +82,10 @@ class Changes:
     count = 0
 
     @classmethod
-    def say(cls, what: str, names: Iterable[Any]) -> None:
+    def say(cls, what: str, partitions: list[int]) -> None:
         """The numbers alone: a worker has one topic."""
         cls.count += 1
-        say(what, sorted(each.partition for each in names))
-
-
-class Listener:
-    """The methods that the listeners of all three clients in Python have."""
-
-    def on_partitions_assigned(self, assigned: Iterable[Any]) -> None:
-        """All of them, or cooperatively those that are new."""
-        Changes.say("assigned", assigned)
-
-    def on_partitions_revoked(self, revoked: Iterable[Any]) -> None:
-        """Before the others get them."""
-        Changes.say("revoked", revoked)
-
-    def on_partitions_lost(self, lost: Iterable[Any]) -> None:
-        """Too late to commit."""
-        Changes.say("lost", lost)
-
-
-def rows_of(polled: Mapping[Any, Iterable[Any]]) -> list[Row]:
-    """The records of a poll, as the three clients in Python return them."""
-    return [
-        (record.partition, record.offset, record.value.decode())
-        for records in polled.values()
-        for record in records
-    ]
-
-
-class ConfluentMember:
-    """confluent-kafka, which is librdkafka."""
-
-    def __init__(self, post: Post) -> None:
-        from confluent_kafka import Consumer, KafkaException, TopicPartition
-
-        self.error = KafkaException
-        self._topic = post.topic
-        self._position = TopicPartition
-        self._consumer = Consumer(post.properties())
-
-    async def start(self) -> None:
-        self._consumer.subscribe(
-            [self._topic],
-            on_assign=lambda _, names: Changes.say("assigned", names),
-            on_revoke=lambda _, names: Changes.say("revoked", names),
-            on_lost=lambda _, names: Changes.say("lost", names),
-        )
-
-    async def poll(self) -> Sequence[Row]:
-        rows: list[Row] = []
-        for message in self._consumer.consume(BATCH, POLL_MS / 1000):
-            error = message.error()
-            if error is None:
-                rows.append((message.partition(), message.offset(), message.value().decode()))
-            elif error.fatal():
-                raise self.error(error)
-        return rows
-
-    async def commit(self, offsets: Mapping[int, int]) -> None:
-        wanted = [self._position(self._topic, each, offset) for each, offset in offsets.items()]
-        for answer in self._consumer.commit(offsets=wanted, asynchronous=False):
-            if answer.error is not None:
-                raise self.error(answer.error)
-
-    async def close(self) -> None:
-        self._consumer.close()
-
-
-class KafkaPythonMember:
-    """kafka-python."""
-
-    def __init__(self, post: Post) -> None:
-        from kafka import KafkaConsumer
-        from kafka.consumer.subscription_state import ConsumerRebalanceListener
-        from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor
-        from kafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
-        from kafka.errors import KafkaError
-
-        assignors = {EAGER: RoundRobinPartitionAssignor, COOPERATIVE: CooperativeStickyAssignor}
-        consumer = KafkaConsumer(
-            partition_assignment_strategy=[assignors[post.strategy]], **post.keywords()
-        )
-
-        class KafkaPythonListener(Listener, ConsumerRebalanceListener):  # type: ignore[misc]
-            def on_partitions_assigned(self, assigned: Iterable[Any]) -> None:
-                # It keeps a question for committed offsets that took longer than a poll, and takes
-                # the answer for new when the same partitions come back to it, much later.
-                consumer._coordinator._offset_fetch_futures.clear()
-                super().on_partitions_assigned(assigned)
-
-        self.error = KafkaError
-        self._topic = post.topic
-        self._consumer = consumer
-        self._listener = KafkaPythonListener()
-
-    async def start(self) -> None:
-        self._consumer.subscribe([self._topic], listener=self._listener)
-
-    async def poll(self) -> Sequence[Row]:
-        return rows_of(self._consumer.poll(timeout_ms=POLL_MS, max_records=BATCH))
-
-    async def commit(self, offsets: Mapping[int, int]) -> None:
-        from kafka.structs import OffsetAndMetadata, TopicPartition
-
-        self._consumer.commit(
-            {
-                TopicPartition(self._topic, each): OffsetAndMetadata(offset, "", -1)
-                for each, offset in offsets.items()
-            }
-        )
-
-    async def close(self) -> None:
-        self._consumer.close()
-
-
-class AsyncioMember:
-    """Base class for aiokafka and minikafka, whose consumers have the same methods."""
-
-    def __init__(self, post: Post, consumer: Any, listener: Any, partition: Any) -> None:
-        self._topic, self._partition = post.topic, partition
-        self._consumer = consumer
-        consumer.subscribe([post.topic], listener=listener)
-
-    async def start(self) -> None:
-        await self._consumer.start()
-
-    async def poll(self) -> Sequence[Row]:
-        return rows_of(await self._consumer.getmany(timeout_ms=POLL_MS, max_records=BATCH))
-
-    async def commit(self, offsets: Mapping[int, int]) -> None:
-        await self._consumer.commit(
-            {self._partition(self._topic, each): offset for each, offset in offsets.items()}
-        )
-
-
-class AiokafkaMember(AsyncioMember):
-    """aiokafka, which has no cooperative strategy."""
-
-    def __init__(self, post: Post) -> None:
-        from aiokafka import AIOKafkaConsumer, ConsumerRebalanceListener, TopicPartition
-        from aiokafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
-        from aiokafka.errors import KafkaError
-
-        class AiokafkaListener(Listener, ConsumerRebalanceListener):  # type: ignore[misc]
-            pass
-
-        self.error = KafkaError
-        assignors = {EAGER: RoundRobinPartitionAssignor}
-        consumer = AIOKafkaConsumer(
-            partition_assignment_strategy=[assignors[post.strategy]], **post.keywords()
-        )
-        super().__init__(post, consumer, AiokafkaListener(), TopicPartition)
-
-    async def close(self) -> None:
-        await self._consumer.stop()
-
-
-class MinikafkaMember(AsyncioMember):
-    """Our own."""
-
-    def __init__(self, post: Post) -> None:
-        from minikafka import Consumer, KafkaError, RebalanceListener, TopicPartition
-
-        class MinikafkaListener(Listener, RebalanceListener):
-            pass
-
-        self.error = KafkaError
-        strategy: Any = {"partition_assignment_strategy": post.strategy} if post.is_classic else {}
-        consumer = Consumer(**strategy, **post.keywords())
-        super().__init__(post, consumer, MinikafkaListener(), TopicPartition)
-
-    async def close(self) -> None:
-        await self._consumer.close()
+        say(what, partitions)
 
 
 class Stop:
@@ -305,43 +99,35 @@ class Stop:
         self.is_set = True
 
 
-KINDS: dict[str, type[Member]] = {
-    "confluent": ConfluentMember,
-    "kafka-python": KafkaPythonMember,
-    "aiokafka": AiokafkaMember,
-    "minikafka": MinikafkaMember,
-}
-NEW_KINDS: dict[str, type[Member]] = {
-    "confluent-848": ConfluentMember,
-    "minikafka-848": MinikafkaMember,
-}
-
-
 async def work(kind: str, post: Post, stop: Stop) -> None:
     """Read, commit what was read, and go on until told to stop.
 
     Who wakes up from a long sleep commits what it had read before, as if it had been about to: the
     coordinator has to refuse that if others have the partitions by then.
     """
-    member = (KINDS | NEW_KINDS)[kind](post)
+    client = library(kind.removesuffix("-848"), post.bootstrap)
+    member = client.new_consumer(post.topic, Changes.say, **post.options())
     say("ready", None)
     sys.stdin.readline()
     await member.start()
     offsets: dict[int, int] = {}
     while not stop.is_set:
         asked_s, changes = time.monotonic(), Changes.count
-        rows = await member.poll()
+        rows = await member.poll(POLL_MS, BATCH)
         if changes != Changes.count:
             offsets = {}
         if rows:
-            say("consumed", rows)
-            offsets = {partition: offset + 1 for partition, offset, _ in rows}
+            say(
+                "consumed",
+                [(partition, offset, value.decode()) for partition, offset, value in rows],
+            )
+            offsets = next_offsets(rows)
         elif time.monotonic() - asked_s < SLEEP_S or not offsets:
             continue
         asked_s = time.monotonic()
         try:
             await member.commit(offsets)
-        except member.error as error:
+        except client.error as error:
             say("refused", repr(error))
             continue
         say("committed", [asked_s, offsets])

@@ -14,11 +14,12 @@ The group has the topic's name. The output is that of `group_worker`, with these
 import signal
 import sys
 import time
-from collections.abc import Sequence
-from typing import Any
 
+from ..clients import library
+from ..clients.client import ShareConsumer
 from .group_worker import Stop, say
 
+KINDS = ("minikafka", "confluent")
 POLL_MS = 200
 BATCH = 20
 UNKNOWN = -1
@@ -31,65 +32,22 @@ def is_accepted(offset: int, delivery_count: int) -> bool:
     return offset % 100 != 7 and (offset % 20 != 3 or delivery_count > 1)
 
 
-class MinikafkaMember:
-    def __init__(self, bootstrap: str, topic: str) -> None:
-        from minikafka.sync import ShareConsumer
-
-        self._consumer = ShareConsumer(
-            topic, group_id=topic, bootstrap_servers=bootstrap, acknowledgement_mode="explicit"
-        ).start()
-        self.close = self._consumer.close
-
-    def poll(self) -> Sequence[tuple[Any, int, int, int]]:
-        """Return each record with its partition, offset and delivery count."""
-        batches = self._consumer.getmany(POLL_MS, BATCH).values()
-        return [(r, r.partition, r.offset, r.delivery_count) for each in batches for r in each]
-
-    def acknowledge(self, record: Any, accepts: bool) -> None:
-        self._consumer.acknowledge(record, "accept" if accepts else "release")
-
-    def commit(self) -> dict[int, int]:
-        """Return the error code of each partition that is not confirmed."""
-        return {name.partition: error.code for name, error in self._consumer.commit().items()}
-
-
-class ConfluentMember:
-    def __init__(self, bootstrap: str, topic: str) -> None:
-        from confluent_kafka import AcknowledgeType, ShareConsumer
-
-        settings = {"bootstrap.servers": bootstrap, "group.id": topic, "max.poll.records": BATCH}
-        self._consumer = ShareConsumer(settings | {"share.acknowledgement.mode": "explicit"})
-        self._consumer.subscribe([topic])
-        self._types = AcknowledgeType
-        self.close = self._consumer.close
-
-    def poll(self) -> Sequence[tuple[Any, int, int, int]]:
-        messages = self._consumer.poll(POLL_MS / 1000)
-        return [
-            (m, m.partition(), m.offset(), m.delivery_count()) for m in messages if not m.error()
-        ]
-
-    def acknowledge(self, record: Any, accepts: bool) -> None:
-        self._consumer.acknowledge(record, self._types.ACCEPT if accepts else self._types.RELEASE)
-
-    def commit(self) -> dict[int, int]:
-        results = self._consumer.commit_sync().items()
-        return {name.partition: error.args[0].code() for name, error in results if error}
-
-
-KINDS = {"minikafka": MinikafkaMember, "confluent": ConfluentMember}
+def start_member(kind: str, bootstrap: str, topic: str) -> ShareConsumer:
+    """Join the group that has the topic's name, with explicit acknowledgement."""
+    config = {"group.id": topic, "share.acknowledgement.mode": "explicit"}
+    return library(kind, bootstrap).new_share_consumer(topic, config, BATCH)
 
 
 def work(kind: str, bootstrap: str, topic: str) -> None:
     """Be a member until SIGTERM."""
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGUSR1, signal.SIGCONT})
     stop, since_s = Stop(), time.monotonic()
-    member = KINDS[kind](bootstrap, topic)
+    member = start_member(kind, bootstrap, topic)
     while not stop.is_set:
         # A fetch may outlast a poll, but neither client fetches while it has records.
-        if not (polled := member.poll()):
+        if not (polled := member.poll(POLL_MS)):
             continue
-        rows = [(*row, is_accepted(*row[1:])) for _, *row in polled]
+        rows = [(*each[:3], is_accepted(each.offset, each.delivery_count)) for each in polled]
         say("acquired", [since_s, rows])
         if signal.SIGUSR1 in signal.sigpending():
             signal.sigwait({signal.SIGUSR1})
@@ -97,8 +55,8 @@ def work(kind: str, bootstrap: str, topic: str) -> None:
             signal.sigwait({signal.SIGCONT})
         time.sleep(HOLD_S)
         say("acknowledging", None)
-        for (record, *_), (*_, accepts) in zip(polled, rows, strict=True):
-            member.acknowledge(record, accepts)
+        for delivery, (*_, accepts) in zip(polled, rows, strict=True):
+            member.acknowledge(delivery, "accept" if accepts else "release")
         since_s = time.monotonic()
         errors = member.commit()
         if kind == "minikafka":

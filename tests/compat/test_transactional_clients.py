@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.testing import Broker
 
-from ..clients.transactions import CLIENTS, END, missing
+from ..clients.transactions import CLIENTS, END, missing, transactions_of
 
 FENCED = re.compile("fenced|epoch", re.IGNORECASE)
 """Two errors tell a producer that another one has its transactional id."""
@@ -22,12 +22,12 @@ def cluster(kafka_session_broker: Broker) -> Broker:
     return kafka_session_broker
 
 
-@pytest.fixture(scope="module", params=CLIENTS, ids=lambda each: each.name)
+@pytest.fixture(scope="module", params=CLIENTS)
 def transactions(cluster: Broker, request: pytest.FixtureRequest) -> Iterator[Any]:
     """Each client in turn."""
     if reason := missing(request.param):
         pytest.skip(reason)
-    client = request.param(cluster.bootstrap_servers)
+    client = transactions_of(request.param, cluster.bootstrap_servers)
     yield client
     client.close()
 

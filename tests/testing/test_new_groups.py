@@ -17,7 +17,7 @@ from minikafka.testing import Broker, Cluster
 from minikafka.testing.faults import Stage
 
 from ..broker.in_process import RawClient
-from ..compat.share_worker import KINDS
+from ..compat.share_worker import KINDS, POLL_MS, start_member
 from ..waiting import block_until
 
 JOBS = "jobs"
@@ -73,19 +73,19 @@ class Taker:
     """A member of the share group."""
 
     def __init__(self, client: str, kafka: Broker | Cluster) -> None:
-        self._member = KINDS[client](kafka.bootstrap_servers, JOBS)
+        self._member = start_member(client, kafka.bootstrap_servers, JOBS)
         self._held: list = []
         self.close = self._member.close
 
     def take(self) -> list[tuple[int, int]]:
         """Wait for records, and return their offsets and delivery counts."""
-        block_until(lambda: self._held.extend(self._member.poll()) or self._held)
-        return [(offset, count) for _, _, offset, count in self._held]
+        block_until(lambda: self._held.extend(self._member.poll(POLL_MS)) or self._held)
+        return [(each.offset, each.delivery_count) for each in self._held]
 
     def finish(self, accepts: bool = True) -> dict[int, int]:
         """Acknowledge the records, and return the error code of each partition."""
         while self._held:
-            self._member.acknowledge(self._held.pop(0)[0], accepts)
+            self._member.acknowledge(self._held.pop(0), "accept" if accepts else "release")
         return self._member.commit()
 
 
@@ -158,7 +158,7 @@ def test_an_advance_expires_a_lock_once_and_keeps_the_members(kafka, client):
     with closing(Taker(client, kafka)) as slow:
         assert slow.take() == [(0, 1)]
         with closing(Taker("confluent", kafka)) as waiting:
-            block_until(lambda: not waiting._member.poll() and len(member_ids(kafka)) == 2)
+            block_until(lambda: not waiting._member.poll(POLL_MS) and len(member_ids(kafka)) == 2)
             kafka.clock.advance(hours=1)
             assert len(member_ids(kafka)) == 2
             assert slow.finish() == {0: ErrorCode.INVALID_RECORD_STATE}
@@ -306,4 +306,4 @@ def test_errors_of_partitions_reach_a_share_consumer_and_keep_its_session(kafka,
         with kafka.faults.error("ShareFetch", "SHARE_SESSION_NOT_FOUND", count=1) as fault:
             kafka.clock.advance(minutes=1)
             assert (taker.take(), taker.finish()) == ([(0, 2)], {})
-            block_until(lambda: taker._member.poll() or fault.fired)
+            block_until(lambda: taker._member.poll(POLL_MS) or fault.fired)

@@ -10,17 +10,16 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from functools import partial
-from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from minikafka import ErrorCode, KafkaError, RebalanceListener, TopicPartition, sync
 
+from ...clients import library
+from ...clients.confluent_client import confluent, for_librdkafka
 from ...kafka.apache_kafka import JAVA
 from ...kafka.json_program import JsonProgram
 from ...waiting import DEADLINE_S, block_until
-
-confluent: Any = import_module("confluent_kafka")
 
 POLL_MS = 100
 Config = dict[str, Any]
@@ -142,26 +141,6 @@ class OurConsumer(Consumer, RebalanceListener):
         self._consumer.close()
 
 
-class OurShareConsumer(ShareConsumer):
-    def __init__(self, config: Config, topic: str) -> None:
-        self._consumer = sync.ShareConsumer.from_config(config, topic).start()
-        self._held: dict[int, Any] = {}
-
-    def poll(self):
-        batches = self._consumer.getmany(POLL_MS).values()
-        self._held = {int(each.value): each for batch in batches for each in batch}
-        return {value: each.delivery_count for value, each in self._held.items()}
-
-    def acknowledge(self, value, kind):
-        self._consumer.acknowledge(self._held[value], kind)
-
-    def commit(self):
-        return [error.code for error in self._consumer.commit().values()]
-
-    def close(self):
-        self._consumer.close()
-
-
 class ConfluentConsumer(Consumer):
     def __init__(self, config: Config, subscription: Subscription) -> None:
         super().__init__()
@@ -199,30 +178,31 @@ class ConfluentConsumer(Consumer):
         self._consumer.close()
 
 
-class ConfluentShareConsumer(ShareConsumer):
-    def __init__(self, config: Config, topic: str) -> None:
-        assert config.pop("share.acquire.mode", "batch_optimized") == "batch_optimized"
-        self._consumer = confluent.ShareConsumer(_for_librdkafka(config))
-        self._consumer.subscribe([topic])
+class LibraryShareConsumer(ShareConsumer):
+    def __init__(self, name: str, config: Config, topic: str) -> None:
+        config = _for_librdkafka(config) if name == "confluent" else config
+        self._consumer = library(name, config["bootstrap.servers"]).new_share_consumer(
+            topic, config
+        )
         self._held: dict[int, Any] = {}
 
     def poll(self):
-        self._held = {int(each.value()): each for each in self._consumer.poll(POLL_MS / 1000)}
-        return {value: each.delivery_count() for value, each in self._held.items()}
+        self._held = {int(each.value): each for each in self._consumer.poll(POLL_MS)}
+        assert not self._consumer.errors
+        return {value: each.delivery_count for value, each in self._held.items()}
 
     def acknowledge(self, value, kind):
-        self._consumer.acknowledge(self._held[value], confluent.AcknowledgeType[kind.upper()])
+        self._consumer.acknowledge(self._held[value], kind)
 
     def commit(self):
-        return [error.args[0].code() for error in self._consumer.commit_sync().values() if error]
+        return list(self._consumer.commit().values())
 
     def close(self):
         self._consumer.close()
 
 
 def _for_librdkafka(config: Config) -> Config:
-    names = {"fetch.max.wait.ms": "fetch.wait.max.ms"}
-    return {names.get(name, name): value for name, value in config.items()} | {"log_level": 0}
+    return for_librdkafka(config | {"log_level": 0})
 
 
 def _translated(error: Any) -> KafkaError:
@@ -325,5 +305,5 @@ class JavaShareConsumer(ShareConsumer):
         self._java.end_with("share_close")
 
 
-OURS = Client(OurConsumer, OurShareConsumer)
-CONFLUENT = Client(ConfluentConsumer, ConfluentShareConsumer)
+OURS = Client(OurConsumer, partial(LibraryShareConsumer, "minikafka"))
+CONFLUENT = Client(ConfluentConsumer, partial(LibraryShareConsumer, "confluent"))
