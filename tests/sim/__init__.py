@@ -39,7 +39,8 @@ world       runs a cluster with all of these, and checks safety and liveness
 watch       checks invariants during the run
 owners      checks that each partition has one owner in the group
 share_history    what happened to the jobs of the share group, and the checks of it
-cluster_history, cluster_check    what the clients sent and read, and the checks of it
-as_events   the same history for the checker in `minikafka.history`
+cluster_history  what the clients sent and read
+as_events        gives that to the checker in `minikafka.history`
+cluster_check    the checks that this checker lacks
 quorum_world, voter    a quorum of controllers without brokers
 """

@@ -1,7 +1,5 @@
 """Converts the history of a simulated cluster to events for the checker in `minikafka.history`.
 
-    report = check(events_of(history), Promises(is_drained=True))
-
 Each send is a separate process, because a client starts a send before the last one has ended. The
 order of a producer's records is therefore checked only by `cluster_check`. Each commit is a
 separate process too, because a failed one has an unknown outcome.
@@ -10,6 +8,7 @@ separate process too, because a failed one has an unknown outcome.
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from minikafka.history.check import Report, check
 from minikafka.history.event import (
     ASSIGN,
     COMMIT,
@@ -22,6 +21,7 @@ from minikafka.history.event import (
     SUBSCRIBE,
     Event,
 )
+from minikafka.history.evidence import Promises
 
 from .clients import TOPIC
 from .cluster_history import ClusterHistory, Commit, Send
@@ -39,6 +39,12 @@ class Moment(NamedTuple):
     type: str
     f: str
     value: Any = None
+
+
+def report_on(history: ClusterHistory) -> Report:
+    """Run the checker; it allows duplicates if any producer is not safe."""
+    is_idempotent = all(send.is_safe for send in history.sends)
+    return check(events_of(history), Promises(is_idempotent=is_idempotent, is_drained=True))
 
 
 def events_of(history: ClusterHistory) -> list[Event]:

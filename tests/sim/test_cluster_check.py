@@ -4,6 +4,7 @@ from copy import deepcopy
 
 import pytest
 
+from .as_events import report_on
 from .cluster_check import check_history
 from .cluster_history import (
     ClusterHistory,
@@ -56,8 +57,9 @@ def counted() -> ClusterHistory:
 
 
 def complaints(history: ClusterHistory) -> set[str]:
-    """Return the kinds of the violations."""
-    return {sentence.partition(":")[0] for sentence in check_history(history)}
+    """Return the kinds of the violations that both checkers find."""
+    own = {sentence.partition(":")[0] for sentence in check_history(history)}
+    return own | set(report_on(history).violated)
 
 
 def test_a_valid_history_has_no_violations():
@@ -75,7 +77,7 @@ def test_a_lost_record():
 def test_a_record_at_another_offset_than_acknowledged():
     history = good()
     history.sends[0].offset = 1
-    assert {"lost", "moved"} <= complaints(history)
+    assert {"lost", "inconsistent-offsets"} <= complaints(history)
 
 
 @pytest.mark.parametrize("outcome", ["info", "fail"])
@@ -95,11 +97,18 @@ def test_two_consumers_read_two_values_at_one_offset():
     history = good()
     history.sends.append(Send("p3", 0, b"d", False, 7.0))
     history.polls.append(Poll("r2", False, 8.0, {0: [(2, b"d")]}))
-    assert complaints(history) == {"moved"}
+    assert complaints(history) == {"inconsistent-offsets", "read-stability", "real-time-order"}
 
 
 def test_a_record_with_two_offsets():
     history = good()
+    history.final[0] = [*history.final[0], (3, C)]
+    assert complaints(history) == {"duplicate"}
+
+
+def test_a_record_with_two_offsets_beside_an_unsafe_producer():
+    history = good()
+    history.sends[0].is_safe = False
     history.final[0] = [*history.final[0], (3, C)]
     assert complaints(history) == {"duplicate"}
 
@@ -128,7 +137,7 @@ def test_a_record_of_a_failed_send():
     history = good()
     history.sends.append(Send("p2", 0, b"d", True, 7.0, 8.0, "fail"))
     history.polls.append(Poll("r", False, 8.0, {0: [(3, b"d")]}))
-    assert complaints(history) == {"phantom"}
+    assert complaints(history) == {"G1a"}
 
 
 def test_records_of_one_producer_in_another_order():
@@ -142,7 +151,7 @@ def test_records_of_one_producer_in_another_order():
 def test_records_of_two_producers_in_the_wrong_real_time_order():
     history = good()
     history.sends[2].began_s, history.sends[2].ended_s = 0.1, 0.2
-    assert complaints(history) == {"disordered"}
+    assert complaints(history) == {"real-time-order"}
 
 
 def test_records_sent_at_the_same_time_may_be_in_any_order():
@@ -154,9 +163,9 @@ def test_records_sent_at_the_same_time_may_be_in_any_order():
 def test_a_consumer_that_skips_a_record_or_goes_back():
     history = good()
     history.polls[1].records = {0: [(2, C)]}
-    assert complaints(history) == {"skipped"}
+    assert complaints(history) == {"poll-skip"}
     history.polls[1].records = {0: [(0, A)]}
-    assert complaints(history) == {"skipped"}
+    assert complaints(history) == {"nonmonotonic-poll"}
 
 
 def test_a_member_may_start_at_another_offset():
@@ -164,14 +173,14 @@ def test_a_member_may_start_at_another_offset():
     history.polls.append(Poll("m", True, 9.0, {0: [(1, B), (2, C)]}))
     assert complaints(history) == set()
     history.polls[-1].records = {0: [(0, A), (2, C)]}
-    assert complaints(history) == {"skipped"}
+    assert complaints(history) == {"int-poll-skip", "read-stability"}
 
 
 def test_a_gap_in_the_final_records():
     history = good()
     history.sends[1].outcome = "info"
     history.final[0] = [(0, A), (2, C)]
-    assert complaints(history) == {"skipped"}
+    assert complaints(history) == {"gap", "int-poll-skip", "read-stability"}
 
 
 def test_a_commit_of_records_that_no_member_read():
@@ -183,9 +192,9 @@ def test_a_commit_of_records_that_no_member_read():
 def test_a_lost_commit():
     history = good()
     history.committed = {0: 2}
-    assert complaints(history) == {"forgotten"}
+    assert complaints(history) == {"commit-durability"}
     history.committed = {}
-    assert complaints(history) == {"forgotten"}
+    assert complaints(history) == {"commit-durability"}
 
 
 def test_a_commit_with_unknown_outcome_may_take_effect_late_or_never():
@@ -194,16 +203,16 @@ def test_a_commit_with_unknown_outcome_may_take_effect_late_or_never():
     for found in (1, 3):
         history.committed = {0: found}
         assert complaints(history) == set()
-    history.commits[0].outcome = "fail"
+    history.commits[0].ended_s, history.commits[0].outcome = 3.0, "fail"
     history.committed = {0: 1}
-    assert complaints(history) == {"forgotten"}
+    assert complaints(history) == {"commit-durability"}
 
 
 def test_an_overwritten_commit_is_not_allowed():
     history = good()
     history.commits.insert(0, Commit("m", {0: 1}, 2.0, 3.0, "ok"))
     history.committed = {0: 1}
-    assert complaints(history) == {"forgotten"}
+    assert complaints(history) == {"commit-durability"}
 
 
 def test_two_members_own_a_partition_in_one_generation():
@@ -211,13 +220,13 @@ def test_two_members_own_a_partition_in_one_generation():
     history.owned = [Owned("m", 1, (0, 1)), Owned("m", 2, (0,)), Owned("n", 2, (1,))]
     assert complaints(history) == set()
     history.owned.append(Owned("o", 2, (0,)))
-    assert complaints(history) == {"shared"}
+    assert complaints(history) == {"group-exclusivity"}
 
 
 def test_a_member_with_a_decreasing_generation():
     history = good()
     history.owned = [Owned("m", 2, (0,)), Owned("m", 1, (1,))]
-    assert complaints(history) == {"shared"}
+    assert complaints(history) == {"outdated"}
 
 
 def test_a_recreated_topic_with_a_wrong_record():
@@ -235,13 +244,13 @@ def test_two_replicas_that_differ():
     other = deepcopy(history.replicas[1])
     other.records[0] = (0, C)
     history.replicas.append(other)
-    assert complaints(history) == {"different"}
+    assert complaints(history) == {"ground-truth"}
 
 
 def test_a_replica_with_a_missing_record_below_its_high_watermark():
     history = good()
     history.replicas[0].records = history.replicas[0].records[1:]
-    assert complaints(history) == {"different"}
+    assert complaints(history) == {"gap"}
 
 
 def test_replicas_may_differ_above_their_high_watermarks():

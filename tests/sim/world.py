@@ -26,13 +26,11 @@ from minikafka.client.administration.configs import ConfigResource
 from minikafka.client.consumer import Consumer
 from minikafka.client.errors import KafkaError
 from minikafka.client.record import ConsumerRecord
-from minikafka.history.check import check
-from minikafka.history.evidence import Promises
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
 from ..parts import parts_of
-from .as_events import events_of
+from .as_events import report_on
 from .clients import (
     API_TIMEOUT_MS,
     REQUEST_TIMEOUT_MS,
@@ -306,12 +304,7 @@ class World:
             await self._as_client(self._read_jobs())
         self._read_disks()
         self.violations += check_history(self.history) + check_shares(self.history.shares)
-        self._run_history_checker()
-
-    def _run_history_checker(self) -> None:
-        """Check the history with `minikafka.history` too."""
-        promises = Promises(is_idempotent=not self.setup.unsafe_producers, is_drained=True)
-        report = check(events_of(self.history), promises)
+        report = report_on(self.history)
         if not report.is_valid:
             self.violations.append(report.text())
 
