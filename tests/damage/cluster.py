@@ -2,85 +2,69 @@
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine
+from collections.abc import Coroutine
 from contextlib import suppress
 from random import Random
 from typing import Any
 
 from minikafka import ElectionType
-from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.log.reserve import STEP_BYTES
 from minikafka.client.errors import KafkaError
 from minikafka.protocol.topic_partition import TopicPartition
 
 from ..parts import parts_of
-from ..sim.loop import SimulatedLoop
+from ..sim.cluster import DATA_DIR, WAIT_S, SimulatedCluster, voters
 from ..sim.machine import EPOCH_MS, Machine
-from ..sim.world import CLIENT_PORT, CONTROL_PORT, DATA_DIR, node_host
 from .content import OPTIONS, Clients
 
 VERIFY_INTERVAL_S = 10
 FIRST_PASS_S = 3.0
 """Time after a start in which the first background pass ends."""
-WAIT_S = 60.0
-CHECK_EVERY_S = 0.1
 CLIENT_TIMEOUT_MS = 5000
 MAX_TURNS = 300_000
 MAX_DISK_OPERATIONS = 10_000
 """In one run of a node. Both limits end an endless loop."""
 
 
-class Cluster(logging.Handler):
+class Cluster(SimulatedCluster):
     """One node or three in a new simulation; it keeps their warnings and errors."""
 
     def __init__(self, nodes: int, now_s: float = 0.0) -> None:
-        super().__init__(logging.WARNING)
-        self.loop = loop = SimulatedLoop(Random(1))
+        super().__init__(Random(1))
+        loop = self.loop
         loop.now_s, loop.max_turns = now_s, MAX_TURNS
-        self.machines = [self._machine(node_id, nodes) for node_id in range(1, nodes + 1)]
+        for node_id in range(1, nodes + 1):
+            machine = self.add_machine(
+                Random(node_id),
+                voters=voters(nodes) if nodes > 1 else "",
+                log_verify_interval_ms=VERIFY_INTERVAL_S * 1000,
+                **OPTIONS,
+            )
+            machine.on_end = self._note_end
         self.messages: list[str] = []
         """What the nodes have logged, and the reasons for which they have ended."""
         self.ended: dict[Machine, str] = {}
         """The nodes that have ended by themselves, with their reasons."""
         self._uncaught: list[str] = []
-        bootstrap = [f"{each.host}:{CLIENT_PORT}" for each in self.machines]
-        options = {"bootstrap_servers": bootstrap, "random": Random(1)}
+        options = {"bootstrap_servers": self.bootstrap, "random": Random(1)}
         self.clients = Clients(options, CLIENT_TIMEOUT_MS, lambda: EPOCH_MS / 1000 + loop.now_s)
-
-    def _machine(self, node_id: int, nodes: int) -> Machine:
-        host = node_host(node_id)
-        voters = [f"{each}@{node_host(each)}:{CONTROL_PORT}" for each in range(1, nodes + 1)]
-        config = BrokerConfig(
-            node_id=node_id,
-            listen=f"{host}:{CLIENT_PORT}",
-            controller_listen=f"{host}:{CONTROL_PORT}",
-            voters=",".join(voters) if nodes > 1 else "",
-            data_dir=DATA_DIR,
-            log_verify_interval_ms=VERIFY_INTERVAL_S * 1000,
-            **OPTIONS,
-        )
-        machine = Machine(self.loop, host, config, Random(node_id))
-        machine.on_end = self._note_end
-        return machine
 
     def run(self, work: Coroutine[Any, Any, Any]) -> Any:
         """Run a coroutine in a client's process, and end the simulation."""
-        logger = logging.getLogger("minikafka")
-        logger.addHandler(self)
-        self.loop.set_exception_handler(self._note_uncaught)
-        asyncio.set_event_loop(self.loop)
-        try:
-            task = self.loop.new_process("127.0.2.1", "client").create_task(work)
-            result = self.loop.run_until_complete(task)
+
+        async def checked() -> Any:
+            result = await work
             assert not self._uncaught, self._uncaught[0]
             return result
-        finally:
-            logger.removeHandler(self)
-            asyncio.set_event_loop(None)
-            self.loop.end()
 
-    def emit(self, record: logging.LogRecord) -> None:
-        self.messages.append(record.getMessage())
+        logger, handler = logging.getLogger("minikafka"), logging.Handler(logging.WARNING)
+        handler.emit = lambda record: self.messages.append(record.getMessage())
+        logger.addHandler(handler)
+        self.loop.set_exception_handler(self._note_uncaught)
+        try:
+            return self.run_client(checked())
+        finally:
+            logger.removeHandler(handler)
 
     def _note_end(self, machine: Machine, reason: str) -> None:
         self.ended[machine] = reason
@@ -91,16 +75,6 @@ class Cluster(logging.Handler):
             self._uncaught.append(f"{context['message']}: {error!r}")
 
     # State
-
-    @property
-    def controller(self) -> Machine | None:
-        """The machine with the active controller."""
-        running = (each for each in self.machines if each.is_ready and not each.process.is_paused)
-        return next((each for each in running if parts_of(each.node).controller.is_active), None)
-
-    def others(self, machine: Machine) -> list[Machine]:
-        """Return all machines but one."""
-        return [each for each in self.machines if each is not machine]
 
     def _faults(self) -> list[str]:
         """Return what keeps the cluster from being whole: all nodes vote and are in sync."""
@@ -126,13 +100,8 @@ class Cluster(logging.Handler):
                     faults.append(f"{name} on {machine.name} has uncommitted records")
         return list(dict.fromkeys(faults))
 
-    async def until(self, condition: Callable[[], object], explain: Callable[[], object]) -> None:
-        """Wait for a condition; fails if a node ends, or after WAIT_S."""
-        give_up_s = self.loop.now_s + WAIT_S
-        while not condition():
-            assert not self.ended, f"a node has ended: {[*self.ended.values()]}"
-            assert self.loop.now_s < give_up_s, f"after {WAIT_S:.0f} s: {explain()}"
-            await asyncio.sleep(CHECK_EVERY_S)
+    def _check_while_waiting(self) -> None:
+        assert not self.ended, f"a node has ended: {[*self.ended.values()]}"
 
     async def until_whole(self) -> None:
         """Wait until all nodes vote and all replicas are in sync."""
@@ -152,14 +121,9 @@ class Cluster(logging.Handler):
                 machine.start()
                 machine._files.reserve_bytes = STEP_BYTES  # An endless disk would have no reserve.
 
-    async def stop(self, machine: Machine) -> None:
-        """Shut a node down."""
-        machine.stop()
-        await self.until(lambda: not machine.is_on, lambda: f"{machine.name} does not stop")
-
     async def replace_disk(self, machine: Machine) -> None:
         """Give a node an empty disk, and wait until it has copied everything."""
-        await self.stop(machine)
+        await self.shut_down(machine)
         machine.replace_disk()
         self.start()
         await self.until_whole()
@@ -182,7 +146,7 @@ class Cluster(logging.Handler):
         paused.pause()
         await self.until(lambda: self.controller, lambda: "no other controller is elected")
         paused.resume()
-        await asyncio.sleep(CHECK_EVERY_S)
+        await asyncio.sleep(self.check_every_s)
 
     async def _elect(self, machine: Machine) -> None:
         replicas = [each.config.node_id for each in (machine, *self.others(machine))]
@@ -191,7 +155,7 @@ class Cluster(logging.Handler):
                 targets = dict.fromkeys(partitions_of(machine), replicas)
                 await admin.alter_partition_reassignments(targets)
                 await admin.elect_leaders(ElectionType.PREFERRED)
-        await asyncio.sleep(CHECK_EVERY_S)
+        await asyncio.sleep(self.check_every_s)
 
 
 def _leads_all(machine: Machine, witness: Machine) -> bool:

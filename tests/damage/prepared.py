@@ -66,11 +66,11 @@ class Prepared:
                 await self._restart(cluster)
         self.content = await cluster.clients.read()
         for machine in reversed(machines):
-            await cluster.stop(machine)
+            await cluster.shut_down(machine)
 
     async def _restart(self, cluster: Cluster) -> None:
         for machine in cluster.machines:
-            await cluster.stop(machine)
+            await cluster.shut_down(machine)
             machine.lose_power()
             cluster.start()
             await cluster.until_whole()

@@ -16,9 +16,9 @@ the file. It must never return anything wrong.
 import asyncio
 from posixpath import split
 
+from ..sim.cluster import DATA_DIR
 from ..sim.damage import damage_file
 from ..sim.machine import Machine
-from ..sim.world import DATA_DIR
 from .cases import METADATA, Case, find_file, unknown_files
 from .cluster import FIRST_PASS_S, files_of
 from .content import differences, topics_behind

@@ -12,7 +12,8 @@ log_run     random operations on one partition, with flushes and restarts
 log_check   starts the partition on the disk after a crash, and checks it
 log_states  checks many crash states of a log run
 node_run, node_check, node_states    the same for a whole node
-transaction_states                   the same for a node with open transactions
+crash_sample                         the same for a node that a subclass uses and checks:
+transaction_states, share_states     with open transactions, and with a share partition
 
 Network and processes:
 
@@ -28,6 +29,7 @@ Clusters:
 
 setup       the parameters of a run, drawn from its seed
 machine     a host with its disk, clock and node
+cluster     the machines of a cluster, for `world`, `three_nodes` and tests/damage
 clients     producers, consumers and members of a group
 counting    clients that count records in transactions
 pipelining  producers that judge their first batches like librdkafka
@@ -36,6 +38,8 @@ sharing     a share group, and the client that writes its jobs
 operator    moves partitions, changes options, and recreates a topic
 nemesis     injects faults
 world       runs a cluster with all of these, and checks safety and liveness
+scenario    a world without clients and random faults, which a test drives step by step
+three_nodes three nodes with one partition, without checks of invariants
 watch       checks invariants during the run
 owners      checks that each partition has one owner in the group
 share_history    what happened to the jobs of the share group, and the checks of it

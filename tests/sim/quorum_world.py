@@ -15,6 +15,7 @@ from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.metadata.records import ProducerIdsReserved, decode
 
 from ..parts import parts_of
+from .cluster import CONTROL_PORT, node_host
 from .loop import SimulatedLoop
 from .machine import Machine
 from .nemesis import Nemesis
@@ -22,7 +23,7 @@ from .process import Process
 from .setup import FAULTS, Setup
 from .voter import VoterNode
 from .watch import Watch
-from .world import CONTROL_PORT, LivenessError, node_host
+from .world import LivenessError
 
 QUORUM_FAULTS = tuple(each for each in FAULTS if each not in ("bad-disk", "full-disk", "client"))
 LIVENESS_S = 30.0

@@ -14,9 +14,7 @@ from minikafka.client.producer import Producer
 from ..parts import parts_of
 from .machine import EPOCH_MS, Machine
 from .setup import Setup
-from .world import CHECK_EVERY_S, START_S, World
-
-DATA_DIR = "/srv/minikafka"
+from .world import START_S, World
 
 
 class Scenario(World):
@@ -34,34 +32,23 @@ class Scenario(World):
         assert not violations, "\n".join(violations)
 
     async def _main(self) -> None:
-        await self.until(lambda: all(each.is_ready for each in self.machines))
+        await self.restart_until(lambda: all(each.is_ready for each in self.machines))
         await self._as_client(self._story(self))
 
-    async def until(self, condition: Callable[[], Any]) -> None:
+    async def restart_until(self, condition: Callable[[], Any]) -> None:
         """Start the nodes that are off, and wait for a condition."""
         await self._until(condition, "the condition of the story", START_S)
 
     async def heal(self) -> None:
         """Wait until all nodes run, vote and are in sync."""
-        await self.until(
+        await self.restart_until(
             lambda: self._is_healthy() and all(map(self.watch.has_recovered, self.machines))
         )
-
-    async def stop(self, machine: Machine) -> None:
-        """Shut a node down cleanly."""
-        machine.stop()
-        while machine.is_on:
-            await _pause()
-
-    @property
-    def controller(self) -> Machine:
-        """The machine of the active controller."""
-        return next(each for each in self.machines if parts_of(each.node).controller.is_active)
 
     @property
     def follower(self) -> Machine:
         """The machine of another voter."""
-        return next(each for each in self.machines if each is not self.controller)
+        return self.others(self.controller)[0]
 
     def admin(self) -> AdminClient:
         """Return a client for `async with`."""
@@ -76,7 +63,7 @@ class Scenario(World):
         await self._prepare(lambda admin: admin.create_topics([topic]))
         images = [parts_of(each.node).controller.image for each in self.machines if each.is_ready]
         while not all(topic.name in each.topics for each in images):
-            await _pause()
+            await asyncio.sleep(self.check_every_s)
 
     async def write(self, topic: str, partitions: int, value: bytes) -> None:
         """Write one record to each partition."""
@@ -89,7 +76,3 @@ class Scenario(World):
         return [
             each.value for each in await self._read_topic(topic, partitions, "read_uncommitted")
         ]
-
-
-async def _pause() -> None:
-    await asyncio.sleep(CHECK_EVERY_S)

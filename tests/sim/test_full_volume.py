@@ -9,8 +9,9 @@ from minikafka.client.admin import NewTopic
 from minikafka.client.errors import KafkaError
 
 from ..parts import parts_of
+from .cluster import DATA_DIR
 from .machine import EPOCH_MS
-from .scenario import DATA_DIR, Scenario
+from .scenario import Scenario
 
 CAPACITY_BYTES = 3_000_000
 LONG_S = 70.0
@@ -57,7 +58,7 @@ def test_full_nodes_start_serve_reads_and_make_room(nodes, end, deleted):
                 getattr(machine, end)()
             while any(each.is_on for each in world.machines):
                 await asyncio.sleep(0.1)
-            await world.until(lambda: all(each.is_ready for each in world.machines))
+            await world.restart_until(lambda: all(each.is_ready for each in world.machines))
             assert await world.read("small", 1) == [b"kept"]
         async with world.admin() as admin:
             if deleted == "topic":
@@ -67,7 +68,9 @@ def test_full_nodes_start_serve_reads_and_make_room(nodes, end, deleted):
         await world.write("small", 1, bytes(50_000))
         await world.heal()
         for machine in world.machines:
-            await world.until(lambda each=machine: not parts_of(each.node).files.reserve.is_short)
+            await world.restart_until(
+                lambda each=machine: not parts_of(each.node).files.reserve.is_short
+            )
             assert machine.disk.lexists(f"{DATA_DIR}/reserved-space")
 
     small_cluster(nodes).play(story)
@@ -97,7 +100,7 @@ def test_reads_go_on_if_no_node_can_store_metadata():
         first.fill_disk(is_full=True)
         async with world.admin() as admin:
             await admin.create_topics([NewTopic("late", 1, 1)])
-        await world.until(lambda: parts_of(first.node).controller.lacks_space)
+        await world.restart_until(lambda: parts_of(first.node).controller.lacks_space)
         for machine in world.machines:
             machine.fill_disk(is_full=True)
         await asyncio.sleep(10)
@@ -115,11 +118,11 @@ def test_a_single_node_that_cannot_store_metadata_is_fenced():
         first.fill_disk(is_full=True)
         async with world.admin() as admin:
             await admin.create_topics([NewTopic("late", 1, 1)])
-        await world.until(lambda: not image.is_alive(first.config.node_id))
+        await world.restart_until(lambda: not image.is_alive(first.config.node_id))
         await asyncio.sleep(LONG_S)
         assert not image.is_alive(first.config.node_id)
         assert parts_of(first.node).replicas.is_suspended
         first.fill_disk(is_full=False)
-        await world.until(lambda: image.is_alive(first.config.node_id))
+        await world.restart_until(lambda: image.is_alive(first.config.node_id))
 
     Scenario(3).play(story)

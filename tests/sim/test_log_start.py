@@ -25,7 +25,7 @@ def test_a_follower_deletes_nothing_that_its_leader_keeps():
 def test_idle_followers_free_their_disks_after_the_leader():
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
-        sessions = parts_of(nodes.machines[1].node).replicas.follower_sessions.by_follower
+        sessions = parts_of(nodes.machine(1).node).replicas.follower_sessions.by_follower
         await nodes.until(lambda: not any(each.moved for each in sessions.values()))
         expire_everything(nodes, 1)
         await nodes.until(lambda: nodes.first_stored() == [10, 10, 10])
@@ -38,7 +38,7 @@ def test_a_leader_without_a_lease_deletes_nothing():
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
         for each in (2, 3):
-            nodes.machines[each].pause()
+            nodes.machine(each).pause()
         await nodes.until(lambda: nodes.replica(1).is_suspended)
         assert nodes.replica(1).is_led_here
         expire_everything(nodes, 1)

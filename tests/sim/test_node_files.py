@@ -14,10 +14,11 @@ from minikafka.protocol.batch import iterate_batches
 
 from .. import effort
 from ..parts import parts_of
+from .cluster import DATA_DIR
 from .crash import Way, crash
 from .disk import FileNode, SimulatedDisk
 from .machine import Machine
-from .scenario import DATA_DIR, Scenario
+from .scenario import Scenario
 
 METADATA = f"{DATA_DIR}/__cluster_metadata-0"
 SEGMENT = f"{METADATA}/{0:020}.log"
@@ -78,7 +79,7 @@ async def fill(world: Scenario) -> None:
 
 
 async def check_repaired(world: Scenario, machine: Machine, old_id: str) -> None:
-    await world.until(lambda: machine.is_ready and disk_id(machine) != old_id)
+    await world.restart_until(lambda: machine.is_ready and disk_id(machine) != old_id)
     await world.heal()
     assert f"{os.path.basename(METADATA)}.0-damaged" in set_aside(machine)
     assert not [each for each in set_aside(machine) if each.startswith(("orders", "single"))]
@@ -110,7 +111,7 @@ def test_an_observer_copies_a_damaged_metadata_log_again():
         await fill(world)
         machine = world.machines[-1]
         old_id = disk_id(machine)
-        await world.stop(machine)
+        await world.shut_down(machine)
         put(machine, SEGMENT, flipped(content(machine, SEGMENT), 70))
         await check_repaired(world, machine, old_id)
 
@@ -121,7 +122,7 @@ def test_a_voter_that_lost_a_committed_record_elects_no_controller_without_it():
     async def story(world):
         leader, voter = world.controller, world.follower
         (behind,) = (each for each in world.machines if each not in (leader, voter))
-        await world.stop(behind)
+        await world.shut_down(behind)
         before = content(voter, SEGMENT)
         await world.create(NewTopic("late", 1, 2))
         leader.pause()
@@ -144,7 +145,7 @@ def test_a_controller_that_reads_damage_resigns_and_repairs_itself(position):
         await fill(world)
         machine, reader = world.controller, world.follower
         old_id, lives = disk_id(machine), machine.lives
-        await world.stop(reader)
+        await world.shut_down(reader)
         data = content(machine, SEGMENT)
         await world.create(NewTopic("late", 1, 2))
         put(machine, SEGMENT, flipped(content(machine, SEGMENT), len(data) + position))
@@ -216,8 +217,8 @@ def test_a_node_stops_while_it_waits_for_the_metadata():
                 other.pause()
         put(machine, SEGMENT, flipped(content(machine, SEGMENT), 70))
         verify(machine)
-        await world.until(lambda: set_aside(machine))
-        await world.stop(machine)
+        await world.restart_until(lambda: set_aside(machine))
+        await world.shut_down(machine)
         for other in world.machines:
             other.resume()
         await world.heal()
@@ -233,11 +234,11 @@ def test_a_crash_does_not_end_the_repair(step):
         await fill(world)
         machine = world.follower
         old_id = disk_id(machine)
-        await world.stop(machine)
+        await world.shut_down(machine)
         put(machine, SEGMENT, content(machine, SEGMENT)[:-5])
         disk, images = machine.disk, list[SimulatedDisk]()
         disk.on_operation = lambda: images.append(crash(disk, way, Random(step)))
-        await world.until(lambda: len(images) >= step)
+        await world.restart_until(lambda: len(images) >= step)
         machine.kill()
         machine.disk = images[step - 1]
         await check_repaired(world, machine, old_id)
@@ -251,7 +252,7 @@ def test_a_voter_remembers_its_vote_if_one_of_two_files_does(path, damage):
     async def story(world):
         machine = world.follower
         older = content(machine, path)
-        await world.stop(world.controller)
+        await world.shut_down(world.controller)
         await world.heal()
         vote, old_id = parts_of(machine.node).controller.quorum._raft.vote, disk_id(machine)
         machine.kill()
@@ -260,7 +261,9 @@ def test_a_voter_remembers_its_vote_if_one_of_two_files_does(path, damage):
         put(machine, path, {"a bit": lower, "cut short": data[:-3], "older": older}.get(damage))
         for other in world.machines:
             other.pause()
-        await world.until(lambda: machine.is_on and parts_of(machine.node).controller.quorum._raft)
+        await world.restart_until(
+            lambda: machine.is_on and parts_of(machine.node).controller.quorum._raft
+        )
         assert parts_of(machine.node).controller.quorum._raft.vote == vote
         assert (disk_id(machine), content(machine, path)) == (old_id, data)
 
@@ -273,7 +276,7 @@ def test_a_voter_without_any_copy_of_its_vote_becomes_a_new_disk(vote):
         await fill(world)
         machine = world.follower
         old_id = disk_id(machine)
-        await world.stop(machine)
+        await world.shut_down(machine)
         put(machine, MANIFEST, None)
         put(machine, VOTE, vote)
         await check_repaired(world, machine, old_id)
@@ -288,7 +291,7 @@ def test_a_node_starts_although_a_file_cannot_be_read(path):
     async def story(world):
         await fill(world)
         machine = world.follower
-        await world.stop(machine)
+        await world.shut_down(machine)
         machine.disk.make_unreadable(path)
         await world.heal()
         assert bool(set_aside(machine)) == (path == SEGMENT)
@@ -313,7 +316,7 @@ async def refusal(world: Scenario, machine: Machine) -> str:
 def test_a_voter_that_no_majority_can_replace_names_the_file_and_the_remedy(nodes):
     async def story(world):
         machine = world.machines[0]
-        await world.stop(machine)
+        await world.shut_down(machine)
         put(machine, SEGMENT, flipped(content(machine, SEGMENT), 70))
         message = await refusal(world, machine)
         assert SEGMENT in message
@@ -327,7 +330,7 @@ def test_a_node_that_cannot_tell_who_it_is_says_what_to_do(name):
     async def story(world):
         await fill(world)
         machine = world.follower
-        await world.stop(machine)
+        await world.shut_down(machine)
         data = content(machine, IDENTITY)
         put(machine, IDENTITY, flipped(data, data.index(name) + len(name)))
         assert "remove meta.properties" in await refusal(world, machine)
@@ -342,7 +345,7 @@ def test_the_marker_of_an_earlier_shutdown_does_not_prevent_log_recovery():
     async def story(world):
         (machine,) = world.machines
         await world.create(NewTopic("orders", 1, 1))
-        await world.stop(machine)
+        await world.shut_down(machine)
         marker = content(machine, MARKER)
         await world.heal()
         await world.write("orders", 1, b"kept")

@@ -20,7 +20,6 @@ from functools import partial
 from random import Random
 from typing import Any
 
-from minikafka.broker.config.broker import BrokerConfig
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.administration.configs import ConfigResource
 from minikafka.client.consumer import Consumer
@@ -44,11 +43,11 @@ from .clients import (
     UnsafeClient,
     Visitor,
 )
+from .cluster import CONTROL_PORT, SimulatedCluster, node_host, voters
 from .cluster_check import check_history
 from .cluster_history import ClusterHistory, Replica
 from .compacted import COMPACTED_CONFIGS, KeyClient, keys_of
 from .counting import COUNTERS, COUNTS, COUNTS_PARTITIONS, CountingClient, CountsReader
-from .loop import SimulatedLoop
 from .machine import Machine
 from .nemesis import Nemesis
 from .operator import OperatorClient
@@ -68,8 +67,6 @@ from .sharing import (
 )
 from .watch import COMPACTED, GROUP, READ_BYTES, Watch
 
-CLIENT_PORT, CONTROL_PORT = 9092, 19092
-DATA_DIR = "/srv/minikafka"
 START_S = 60.0
 LIVENESS_S = 60.0
 """Simulated time after the last fault until the cluster must be healthy again."""
@@ -102,12 +99,14 @@ class Result:
     virtual_s: float = 0.0
 
 
-class World:
+class World(SimulatedCluster):
     """A simulated cluster with its clients."""
+
+    check_every_s = CHECK_EVERY_S
 
     def __init__(self, setup: Setup) -> None:
         self.setup = setup
-        self.loop = SimulatedLoop(self._random_for("loop"))
+        super().__init__(self._random_for("loop"))
         self.history = ClusterHistory()
         self.history.shares.delivery_limit = setup.shares.delivery_limit
         self.violations: list[str] = []
@@ -115,7 +114,8 @@ class World:
         network = self.loop.network
         network.delay_s, network.jitter_s = setup.delay_s, setup.jitter_s
         network.split = setup.split
-        self.machines = [self._machine(node_id) for node_id in range(1, setup.nodes + 1)]
+        for node_id in range(1, setup.nodes + 1):
+            self._add_node(node_id)
         self.watch = Watch(self.machines)
         self.clients = self._make_clients()
         dice = self._random_for("nemesis")
@@ -189,18 +189,9 @@ class World:
     def _random_for(self, purpose: str) -> Random:
         return Random(f"{purpose} {self.setup.seed}")
 
-    @property
-    def bootstrap(self) -> str:
-        """The bootstrap servers for clients."""
-        return ",".join(f"{machine.host}:{CLIENT_PORT}" for machine in self.machines)
-
-    def _machine(self, node_id: int) -> Machine:
-        setup, host = self.setup, node_host(node_id)
+    def _add_node(self, node_id: int) -> None:
+        setup = self.setup
         options: dict[str, Any] = {
-            "node_id": node_id,
-            "listen": f"{host}:{CLIENT_PORT}",
-            "controller_listen": f"{host}:{CONTROL_PORT}",
-            "data_dir": DATA_DIR,
             "flush": setup.flush,
             "log_segment_bytes": setup.segment_bytes,
             "log_cleaner_enable": "away" in setup.faults,
@@ -222,15 +213,13 @@ class World:
                 options[f"{name}_session_timeout_ms"] = SESSION_TIMEOUT_MS
                 options[f"{name}_heartbeat_interval_ms"] = SESSION_TIMEOUT_MS // 3
         if setup.nodes > 1:
-            voters = range(1, setup.nodes - setup.observers + 1)
-            if node_id in voters:
-                options["voters"] = ",".join(f"{i}@{node_host(i)}:{CONTROL_PORT}" for i in voters)
+            count = setup.nodes - setup.observers
+            if node_id <= count:
+                options["voters"] = voters(count)
             else:
-                options["join"] = ",".join(f"{node_host(i)}:{CONTROL_PORT}" for i in voters)
-        dice = self._random_for(f"node {node_id}")
-        machine = Machine(self.loop, host, BrokerConfig(**options), dice)
-        machine.on_end = self._node_ended
-        return machine
+                hosts = map(node_host, range(1, count + 1))
+                options["join"] = ",".join(f"{host}:{CONTROL_PORT}" for host in hosts)
+        self.add_machine(self._random_for(f"node {node_id}"), **options).on_end = self._node_ended
 
     def _make_clients(self) -> list[Client]:
         setup = self.setup
@@ -558,11 +547,6 @@ async def _create_topic(topic: NewTopic, admin: AdminClient) -> None:
 
 def _end_of(records: list[tuple[int, bytes]]) -> int:
     return records[-1][0] + 1 if records else 0
-
-
-def node_host(node_id: int) -> str:
-    """Return the address of a node, which has its own host."""
-    return f"127.0.1.{node_id}"
 
 
 def read_log(log: Any, end_offset: int) -> list[tuple[int, bytes]]:

@@ -48,7 +48,7 @@ def test_each_broker_of_a_cluster_has_its_own_limit(monkeypatch, caplog):
         await nodes.start(node_id)
 
     async def test(nodes: ThreeNodes) -> None:
-        admin, other = nodes.admin, nodes.controller_id
+        admin, other = nodes.admin, nodes.controller.config.node_id
         small = other % 3 + 1
         await restart(nodes, small, 2)
         assert f"broker {small} " in await refusal(admin.create_topics([NewTopic("t", 3, 3)]))

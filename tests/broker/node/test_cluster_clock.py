@@ -75,7 +75,7 @@ def test_a_leader_that_starts_with_a_wrong_clock_deletes_nothing(node_id, caplog
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([node_id])
         await nodes.stop(1, 2, 3)
-        nodes.machines[node_id].clock.ahead_ms = 8 * DAY_MS
+        nodes.machine(node_id).clock.ahead_ms = 8 * DAY_MS
         await nodes.start(1, 2, 3)
         await nodes.checks()
         assert nodes.replica(node_id).is_leader
@@ -87,14 +87,16 @@ def test_a_leader_that_starts_with_a_wrong_clock_deletes_nothing(node_id, caplog
 
 def test_a_controller_with_a_wrong_clock_does_not_stop_retention_on_the_others():
     async def test(nodes: ThreeNodes) -> None:
-        wrong = nodes.controller_id
-        nodes.machines[wrong].clock.ahead_ms = 8 * DAY_MS
+        wrong = nodes.controller.config.node_id
+        nodes.machine(wrong).clock.ahead_ms = 8 * DAY_MS
         await nodes.fill(
             [*(each for each in (1, 2, 3) if each != wrong), wrong], retention_ms="9000"
         )
         await nodes.until(lambda: nodes.first_stored() == [10, 10, 10])
         trusted = {
-            each for each, one in nodes.machines.items() if parts_of(one.node).clock.is_trusted()
+            each
+            for each, one in enumerate(nodes.machines, 1)
+            if parts_of(one.node).clock.is_trusted()
         }
         assert trusted == {1, 2, 3} - {wrong}
 
@@ -104,10 +106,10 @@ def test_a_controller_with_a_wrong_clock_does_not_stop_retention_on_the_others()
 def test_retention_goes_on_after_the_clock_of_the_leader_was_ahead():
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3], retention_ms="30000")
-        nodes.machines[1].clock.ahead_ms = 8 * DAY_MS
+        nodes.machine(1).clock.ahead_ms = 8 * DAY_MS
         await nodes.checks()
         assert nodes.first_stored() == [0, 0, 0]
-        nodes.machines[1].clock.ahead_ms = 0
+        nodes.machine(1).clock.ahead_ms = 0
         await nodes.until(lambda: nodes.first_stored() == [10, 10, 10])
 
     ThreeNodes().run(test)
@@ -116,7 +118,7 @@ def test_retention_goes_on_after_the_clock_of_the_leader_was_ahead():
 @pytest.mark.parametrize("timestamp_type", ["CreateTime", "LogAppendTime"])
 def test_the_next_leader_keeps_what_a_leader_with_a_clock_behind_has_stored(timestamp_type):
     async def test(nodes: ThreeNodes) -> None:
-        nodes.machines[1].clock.ahead_ms = -8 * DAY_MS
+        nodes.machine(1).clock.ahead_ms = -8 * DAY_MS
         await nodes.checks(2)
         await nodes.fill([1, 2, 3], message_timestamp_type=timestamp_type)
         await nodes.stop(1)
@@ -137,7 +139,7 @@ def test_a_follower_that_starts_with_a_wrong_clock_keeps_tombstones_and_producer
         await (await nodes.producer.send("orders", None, key=b"0"))
         await write(nodes)
         await nodes.stop(3)
-        nodes.machines[3].clock.ahead_ms = 8 * DAY_MS
+        nodes.machine(3).clock.ahead_ms = 8 * DAY_MS
         await nodes.start(3)
         await nodes.checks()
         replica = nodes.replica(3)

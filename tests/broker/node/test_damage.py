@@ -19,11 +19,11 @@ VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 6 * 8
 
 
 def set_aside(nodes: ThreeNodes, node_id: int) -> list[str]:
-    return parts_of(nodes.machines[node_id].node).store.damaged_directories()
+    return parts_of(nodes.machine(node_id).node).store.damaged_directories()
 
 
 async def read_keys(nodes: ThreeNodes, count: int, first: int = 0) -> list[int]:
-    async with Consumer(bootstrap_servers=nodes.servers, random=Random(1)) as consumer:
+    async with Consumer(bootstrap_servers=nodes.bootstrap, random=Random(1)) as consumer:
         consumer.assign([("orders", 0)])
         consumer.seek(("orders", 0), first)
         return [int((await consumer.getone()).key) for _ in range(count)]
@@ -35,8 +35,8 @@ def test_a_new_disk_never_copies_a_hole() -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3], segment_bytes="14")
         await nodes.stop(3)
-        nodes.machines[1].disk.flip_bit(FIRST_LOG, BASE_OFFSET_BIT)
-        nodes.machines[3].disk = SimulatedDisk()
+        nodes.machine(1).disk.flip_bit(FIRST_LOG, BASE_OFFSET_BIT)
+        nodes.machine(3).disk = SimulatedDisk()
         await nodes.start(3)
         await nodes.until(lambda: set_aside(nodes, 1) and len(nodes.replica(2).isr) == 3)
         assert nodes.replica(2).is_leader
@@ -48,11 +48,11 @@ def test_a_new_disk_never_copies_a_hole() -> None:
 def test_the_background_pass_repairs_a_follower() -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
-        intact = nodes.machines[2].disk.tree()[FIRST_LOG]
-        nodes.machines[2].disk.flip_bit(FIRST_LOG, VALUE_BIT)
+        intact = nodes.machine(2).disk.tree()[FIRST_LOG]
+        nodes.machine(2).disk.flip_bit(FIRST_LOG, VALUE_BIT)
         await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
-        assert nodes.machines[2].disk.tree()[FIRST_LOG] == intact
-        (warning,) = parts_of(nodes.machines[2].node).control_context().report_storage().warnings
+        assert nodes.machine(2).disk.tree()[FIRST_LOG] == intact
+        (warning,) = parts_of(nodes.machine(2).node).control_context().report_storage().warnings
         assert set_aside(nodes, 2)[0] in warning
 
     ThreeNodes(log_verify_interval_ms=2000).run(test)
@@ -61,7 +61,7 @@ def test_the_background_pass_repairs_a_follower() -> None:
 def test_a_batch_that_the_followers_reject_makes_the_leader_resign() -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
-        leader, disk = nodes.replica(1), nodes.machines[1].disk
+        leader, disk = nodes.replica(1), nodes.machine(1).disk
         write = disk.writev
 
         def write_and_damage(descriptor: int, chunks: list[memoryview]) -> int:
@@ -84,7 +84,7 @@ def test_the_last_complete_replica_stays_until_another_has_its_records() -> None
         await nodes.fill([1, 2], min_insync_replicas="1")
         await nodes.stop(2)
         await (await nodes.producer.send("orders", b"value", key=b"10"))
-        nodes.machines[1].disk.flip_bit(FIRST_LOG, VALUE_BIT)
+        nodes.machine(1).disk.flip_bit(FIRST_LOG, VALUE_BIT)
         await nodes.until(lambda: nodes.replica(1).damage is not None)
         await nodes.checks()
         assert not set_aside(nodes, 1)
@@ -99,13 +99,13 @@ def test_the_last_complete_replica_stays_until_another_has_its_records() -> None
 def test_a_full_leader_hands_over_and_gets_no_leadership_until_it_has_room() -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
-        nodes.machines[1].fill_disk(is_full=True, min_bytes=5000)
+        nodes.machine(1).fill_disk(is_full=True, min_bytes=5000)
         began_s = nodes.loop.now_s
         await (await nodes.producer.send("orders", bytes(6000)))
         assert nodes.loop.now_s - began_s < 5  # No replica.lag.time.max.ms has to pass.
         await nodes.checks()
         assert nodes.replica(2).is_leader
-        nodes.machines[1].fill_disk(is_full=False)
+        nodes.machine(1).fill_disk(is_full=False)
         await nodes.until(lambda: nodes.replica(1).is_leader)
         assert nodes.replica(1).log.log_end_offset == 11
 
@@ -115,7 +115,7 @@ def test_a_full_leader_hands_over_and_gets_no_leadership_until_it_has_room() -> 
 def test_leadership_does_not_circle_if_all_disks_are_full() -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
-        for machine in nodes.machines.values():
+        for machine in nodes.machines:
             machine.fill_disk(is_full=True, min_bytes=5000)
         sent = await nodes.producer.send("orders", bytes(6000))
         await nodes.checks(10)
@@ -123,8 +123,8 @@ def test_leadership_does_not_circle_if_all_disks_are_full() -> None:
         await nodes.checks(10)
         assert nodes.replica(1).leader_epoch == epoch
         assert await read_keys(nodes, 10) == list(range(10))
-        nodes.machines[2].fill_disk(is_full=False)
-        nodes.machines[3].fill_disk(is_full=False)
+        nodes.machine(2).fill_disk(is_full=False)
+        nodes.machine(3).fill_disk(is_full=False)
         assert (await sent).offset == 10
 
     ThreeNodes(leader_imbalance_check_interval_seconds=1).run(test)
@@ -136,14 +136,14 @@ def test_an_older_version_of_a_compacted_segment_is_replaced() -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3], cleanup_policy="compact", min_cleanable_dirty_ratio="0")
         await nodes.checks()
-        disk = nodes.machines[2].disk
+        disk = nodes.machine(2).disk
         older = disk.tree()[FIRST_LOG]
         for key in (1, *range(10, 20)):
             await (await nodes.producer.send("orders", None, key=b"%d" % key))
         await nodes.until(lambda: disk.tree()[FIRST_LOG] != older)
         await nodes.checks()
         await nodes.stop(2)
-        SimulatedFiles(nodes.machines[2].disk).write_atomically(FIRST_LOG, older)
+        SimulatedFiles(nodes.machine(2).disk).write_atomically(FIRST_LOG, older)
         await nodes.start(2)
         await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
 
@@ -157,9 +157,9 @@ def test_a_log_that_is_cut_while_all_nodes_have_crashed_loses_nothing(victim, ab
 
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3], segment_bytes="100000")
-        for machine in nodes.machines.values():
+        for machine in nodes.machines:
             machine.kill()
-        disk = nodes.machines[victim].disk
+        disk = nodes.machine(victim).disk
         SimulatedFiles(disk).write_atomically(FIRST_LOG, disk.tree()[FIRST_LOG][:100])
         started = [each for each in (1, 2, 3) if not absent or each != victim % 3 + 1]
         await nodes.start(*started)
@@ -176,8 +176,8 @@ def test_a_coordinator_that_cannot_store_its_resignation_returns_no_old_offsets(
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
         await nodes.admin.alter_group_offsets("g", {("orders", 0): 1})
-        topic = parts_of(nodes.machines[1].node).controller.image.topics["__consumer_offsets"]
-        former = nodes.machines[topic.partitions[0].leader]
+        topic = parts_of(nodes.machine(1).node).controller.image.topics["__consumer_offsets"]
+        former = nodes.machine(topic.partitions[0].leader)
         connection = await Connector().connect(former.host, 9092, timeout_ms=3000)
         former.fill_disk(is_full=True)
         await nodes.admin.alter_group_offsets("g", {("orders", 0): 7})
