@@ -9,14 +9,12 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
+from ..clients.installed import CACHE, NODE_MODULES, node_command
 from ..kafka import apache_kafka
 
 HERE: Final = Path(__file__).parent
-CACHE: Final = Path.home() / ".cache/minikafka/clients"
-NODE_MODULES: Final = CACHE / "node_modules"
-"""Where `make kafkajs` installs kafkajs."""
 DEADLINE_S: Final = 60.0
-PYTHON: Final = (sys.executable, str(HERE / "python_clients.py"))
+PYTHON: Final = (sys.executable, "-m", "tests.behaviour.python_clients")
 PYTHON_CLIENTS: Final[Mapping[str, Sequence[str]]] = {
     "confluent-kafka": (*PYTHON, "confluent"),
     "kafka-python": (*PYTHON, "kafka-python"),
@@ -42,6 +40,7 @@ class Program:
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             text=True,
+            cwd=HERE.parents[1],
         )
         self._timer = threading.Timer(2 * DEADLINE_S, self._process.kill)
         self._timer.start()
@@ -70,11 +69,6 @@ class Program:
     def _read_line(self) -> str:
         assert self._process.stdout is not None
         return self._process.stdout.readline().strip()
-
-
-def node_command(program: Path) -> Sequence[str]:
-    """Return the command that runs a program with kafkajs."""
-    return ("env", f"NODE_PATH={NODE_MODULES}", "node", str(program))
 
 
 def commands() -> dict[str, Sequence[str]]:
