@@ -178,7 +178,7 @@ async def _fail_over(cluster: ThreeNodes, recording: Recording) -> None:
     await cluster.producer.send_and_wait("orders", b"apples")
     hosts = _hosts(cluster, {"controller": controller, "new leader": successor})
     with recording.watching(hosts | {"producer": CLIENT_HOST}):
-        cluster.machines[leader].kill()
+        cluster.machine(leader).kill()
         await cluster.producer.send_and_wait("orders", b"pears")
 
 
@@ -195,7 +195,7 @@ async def _fail_job(cluster: ThreeNodes, recording: Recording) -> None:
     await cluster.producer.send_and_wait("orders", b"apples")
     consumer = Consumer(
         "orders",
-        bootstrap_servers=cluster.servers,
+        bootstrap_servers=cluster.bootstrap,
         group_id="shop",
         auto_offset_reset="earliest",
         random=Random(1),
@@ -228,11 +228,13 @@ def _simulated(
 
 async def _create_orders(cluster: ThreeNodes, replicas: int) -> list[int]:
     """Create a partition and return its nodes: the leader first, and the controller last."""
-    nodes = sorted(cluster.machines, key=lambda each: each == cluster.controller_id)[:replicas]
+    nodes = sorted((1, 2, 3), key=lambda each: cluster.machine(each) is cluster.controller)[
+        :replicas
+    ]
     await cluster.admin.create_topics([NewTopic("orders", replica_assignments={0: nodes})])
     await cluster.checks(1)  # Until the fetch requests of the followers wait at the leader.
     return nodes
 
 
 def _hosts(cluster: ThreeNodes, nodes: Mapping[str, int]) -> dict[str, str]:
-    return {role: cluster.machines[node_id].host for role, node_id in nodes.items()}
+    return {role: cluster.machine(node_id).host for role, node_id in nodes.items()}
