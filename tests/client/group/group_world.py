@@ -1,12 +1,12 @@
 """Group members and their coordinator, without clocks and sockets.
 
-The members are the client's `ClassicMember`, the coordinator is the broker's `Group`. Neither does
-any I/O, so the test decides when each message arrives and how time passes. The partitions are those
-of TOPIC.
+The members are the client's `ClassicMember`, the coordinator is the broker's `ClassicGroup`.
+Neither does any I/O, so the test decides when each message arrives and how time passes. The
+partitions are those of TOPIC.
 """
 
 from minikafka.broker.group.classic.group import (
-    Group,
+    ClassicGroup,
     GroupLimits,
     Join,
     Joined,
@@ -95,7 +95,7 @@ class World:
         self.group = self.new_group()
 
     def new_group(self):
-        return Group("g", LIMITS, self.new_id)
+        return ClassicGroup("g", LIMITS, self.new_id)
 
     def new_id(self, prefix):
         self.ids += 1
