@@ -15,7 +15,7 @@ from ...sim.files import SimulatedFiles
 from ...sim.three_nodes import ThreeNodes
 
 FIRST_LOG = f"/srv/minikafka/orders-0/{0:020d}.log"
-VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 6 * 8
+VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 7 * 8
 
 
 def set_aside(nodes: ThreeNodes, node_id: int) -> list[str]:
