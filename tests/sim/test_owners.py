@@ -20,7 +20,7 @@ def coordinator(leader_epoch: int, *members: ConsumerMember) -> Any:
     coordinators = SimpleNamespace(
         groups=SimpleNamespace(running=SimpleNamespace(_shards={0: shard}))
     )
-    node = SimpleNamespace(_coordinators=coordinators)
+    node = SimpleNamespace(parts=SimpleNamespace(coordinators=coordinators))
     return SimpleNamespace(name="node", is_ready=True, node=node)
 
 

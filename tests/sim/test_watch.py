@@ -67,17 +67,18 @@ class Node:
             _log=Log(),
         )
         self.controller = controller
+        parts = SimpleNamespace(
+            controller=controller,
+            replicas=SimpleNamespace(partitions={NAME: self.partition}),
+            member=SimpleNamespace(_session=session),
+        )
         self.machine: Any = SimpleNamespace(
             name=f"node-{node_id}",
             config=SimpleNamespace(node_id=node_id),
             is_ready=True,
             may_have_lost=False,
             process=SimpleNamespace(name=f"node-{node_id}.1"),
-            node=SimpleNamespace(
-                _controller=controller,
-                _replicas=SimpleNamespace(partitions={NAME: self.partition}),
-                _member=SimpleNamespace(_session=session),
-            ),
+            node=SimpleNamespace(parts=parts),
         )
 
 

@@ -26,11 +26,14 @@ class VoterNode:
     def __init__(
         self, config: BrokerConfig, *, files: Files, clock: WallClock, random: Random
     ) -> None:
+        self.parts = self
+        """For `parts_of`."""
         self._config = config
         self._files = files
         self._clock = clock
         self._random = random
-        self._controller: Controller
+        self.controller: Controller
+        self.member = None
         self._checkpoints: OffsetCheckpoints
         self._control: ControlServer
         self.stopping: asyncio.Future[Exception | None]
@@ -45,7 +48,7 @@ class VoterNode:
         files, data_dir = self._files, self._config.data_dir or ""
         files.make_directory(data_dir)
         self._checkpoints = OffsetCheckpoints(files, data_dir)
-        self._controller = Controller.open(
+        self.controller = Controller.open(
             files,
             data_dir,
             self._clock,
@@ -57,17 +60,17 @@ class VoterNode:
                 voters=self._config.voter_addresses,
             ),
         )
-        self._controller.on_failure = self._fail
+        self.controller.on_failure = self._fail
         none = cast(Any, None)
-        await self._control.serve(ControlContext(self._controller, none, none, none))
-        await self._controller.start()
+        await self._control.serve(ControlContext(self.controller, none, none, none))
+        await self.controller.start()
         self._checkpointing = loop.create_task(self._checkpoint_rounds())
 
     async def stop(self) -> None:
         """Shut down cleanly."""
         self._checkpointing.cancel()
         await self._control.stop()
-        await self._controller.close()
+        await self.controller.close()
 
     def _fail(self, error: Exception) -> None:
         if not self.stopping.done():
@@ -77,4 +80,4 @@ class VoterNode:
     async def _checkpoint_rounds(self) -> None:
         while True:
             await asyncio.sleep(CHECKPOINT_S)
-            await self._checkpoints.save({METADATA_LOG: self._controller.confirmed}, {})
+            await self._checkpoints.save({METADATA_LOG: self.controller.confirmed}, {})

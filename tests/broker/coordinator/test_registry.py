@@ -79,7 +79,7 @@ def register(monkeypatch: pytest.MonkeyPatch, feature: NeededFeature | None = No
     options = TopicOptions(3, -1, {"cleanup.policy": "delete", "retention.ms": "-1"})
     row = InternalTopic(KEY_TYPE, lambda _: options, feature)
     monkeypatch.setitem(INTERNAL_TOPICS, TOPIC, row)
-    monkeypatch.setattr("minikafka.broker.node.node.Coordinators", WithCounters)
+    monkeypatch.setattr("minikafka.broker.node.parts.Coordinators", WithCounters)
 
 
 async def find_coordinator(node: ServedNode) -> tuple[int, int]:
