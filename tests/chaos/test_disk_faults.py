@@ -190,8 +190,8 @@ def test_a_full_disk_refuses_writes_serves_reads_and_recovers(disk, start, flush
             for _ in range(20):
                 await orders.produce()  # Some may find the room that a failed roll has left.
             assert await orders.read() == orders.acknowledged
-            refused = [await orders.create(f"topic-{index}") for index in range(50)]
-            assert ErrorCode.KAFKA_STORAGE_ERROR in refused
+            for index in range(50):  # The metadata log has the reserve.
+                assert await orders.create(f"topic-{index}") == ErrorCode.NONE
             ballast.unlink()
             for _ in range(MAX_BATCHES):
                 if await orders.produce() == ErrorCode.NONE:

@@ -13,6 +13,7 @@ from minikafka import ElectionType, KafkaError, NewTopic, TopicPartition, sync
 from minikafka.testing.broker import Broker
 from minikafka.testing.replica_files import differing_partitions
 
+from .. import effort
 from ..agreement import Cluster, create_topics
 from ..sim.damage import damaged
 from ..volumes import small_volume
@@ -94,7 +95,7 @@ def has_content(path: Path, content: bytes) -> bool:
     return False
 
 
-@pytest.mark.parametrize("case", CASES, ids=str)
+@pytest.mark.parametrize("case", effort.variants(CASES, CASES[0]), ids=str)
 def test_three_nodes_repair(cluster, stored, case):
     victim, *others = cluster.brokers.values()
     make_leader(cluster, victim if case.role == "leader" else others[0])

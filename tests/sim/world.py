@@ -204,6 +204,10 @@ class World(SimulatedCluster):
             "share_coordinator_state_topic_num_partitions": 2,
             "group_share_min_record_lock_duration_ms": 1000,
         }
+        if options["log_cleaner_enable"]:
+            # A jump of the clock would close the segments of the internal topics. The cleaner
+            # would then rewrite batches that `Watch` compares byte for byte.
+            options["log_roll_ms"] = 2**62
         if "damage" in setup.faults:
             options["log_verify_interval_ms"] = 2000
         if "wrong-day" in setup.faults:  # No record is older than the default retention time.

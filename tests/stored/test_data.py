@@ -17,6 +17,7 @@ import pytest
 
 from minikafka.testing import Broker
 
+from .. import effort
 from ..agreement import Cluster
 from ..waiting import DEADLINE_S, block_until
 from .content import confluent, read_content, read_records
@@ -25,11 +26,12 @@ RELEASES = Path(__file__).parent
 MANIFESTS = {
     path.parent.name: json.loads(path.read_text()) for path in RELEASES.glob("*/manifest.json")
 }
-ARCHIVES = [
-    pytest.param(release, name, id=f"{release}-{name}")
-    for release, manifest in MANIFESTS.items()
-    for name in manifest["archives"]
-]
+ARCHIVES = effort.variants(
+    (f"{release}/{name}" for release, each in MANIFESTS.items() for name in each["archives"]),
+    "1618d42/lone-killed",
+    "e687fdc/lone-clean",
+    "3f07961/cluster-clean",
+)
 
 CENTURY_MS = 100 * 365 * 86_400_000
 NO_EXPIRY = {
@@ -45,8 +47,9 @@ NO_EXPIRY = {
 """The archives grow old, and what is in them must not expire."""
 
 
-@pytest.mark.parametrize(("release", "name"), ARCHIVES)
-def test_stored_data_opens_whole_and_can_be_written_to(release, name, tmp_path):
+@pytest.mark.parametrize("path", ARCHIVES)
+def test_stored_data_opens_whole_and_can_be_written_to(path, tmp_path):
+    release, name = path.split("/")
     archive = MANIFESTS[release]["archives"][name]
     before, count = archive["content"], archive["nodes"]
     archive_path = RELEASES / release / f"{name}.tar.gz"

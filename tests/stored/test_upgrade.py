@@ -16,6 +16,7 @@ from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer
 from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.transport.connection import UnsupportedByCluster
 
+from .. import effort
 from ..broker.clusters import Cluster
 from ..broker.config.test_listeners import NO_LISTEN, advertised
 from ..broker.handlers.test_incremental_alter_configs import resource_of
@@ -30,6 +31,7 @@ ROOT = Path(__file__).parent.parent.parent
 RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/surface.json"))
 WITHOUT_TRANSACTIONS = "1618d42"
 WITHOUT_NEW_GROUPS = "e687fdc"
+LATEST = "3f07961"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
@@ -66,7 +68,9 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
         assert not trial.finish()
 
 
-@pytest.mark.parametrize("release", sorted({*RELEASES} - {WITHOUT_TRANSACTIONS}), indirect=True)
+@pytest.mark.parametrize(
+    "release", effort.variants([WITHOUT_NEW_GROUPS, LATEST], LATEST), indirect=True
+)
 def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
     with TransactionTrial(tmp_path, environment=release) as trial:
         for node_id in trial.cluster.brokers:
