@@ -164,7 +164,7 @@ async def write(
                 await producer.send(topic, b"%d" % number, key=b"key-%d" % key)
 
 
-@pytest.mark.parametrize("concurrency", CONCURRENCIES)
+@pytest.mark.parametrize("concurrency", effort.variants(CONCURRENCIES, "processes"))
 async def test_kill_9_of_a_worker_loses_no_record_and_no_order(
     broker, tmp_path, concurrency, capsys
 ):

@@ -174,11 +174,20 @@ def test_each_task_has_a_mutant():
     assert tasks <= {(chapter, task) for chapter, task, *_ in MUTANTS}
 
 
+ONE_FOR_EACH_CHAPTER = {each[0]: each for each in MUTANTS}.values()
+
+
 @pytest.mark.usefixtures("only_this_chapter")
 @pytest.mark.parametrize(
     ("chapter", "task", "old", "new", "expected"),
-    MUTANTS,
-    ids=[f"{chapter}-{task or 'given'}" for chapter, task, *_ in MUTANTS],
+    [
+        pytest.param(
+            *each,
+            id=f"{each[0]}-{each[1] or 'given'}",
+            marks=() if each in ONE_FOR_EACH_CHAPTER else pytest.mark.long,
+        )
+        for each in MUTANTS
+    ],
 )
 def test_a_mutant_is_caught(
     chapter: int, task: str, old: str, new: str, expected: str | AtTheEnd, file: Path
