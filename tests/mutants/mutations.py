@@ -8,10 +8,6 @@ from dataclasses import dataclass
 
 STATES = 6000
 LOG_STATES = "tests/sim/test_log_states.py::test_no_crash_takes_what_was_acknowledged_after_a_flush"
-OS_STATES = (
-    "tests/sim/test_log_states.py"
-    "::test_without_flushes_no_crash_takes_what_the_recovery_point_confirms"
-)
 NODE_STATES = (
     "tests/sim/test_node_states.py::test_no_crash_takes_a_topic_or_a_record_that_was_acknowledged"
 )
@@ -151,7 +147,7 @@ MUTATIONS = (
         "broker/replica/partition.py",
         "min(self.high_watermark, recovery_point)",
         "self.high_watermark",
-        OS_STATES,
+        STORE,
     ),
     _mutation(
         "a voter forgets the end of its metadata log",
@@ -209,7 +205,7 @@ MUTATIONS = (
         "broker/log/log.py",
         "(old_file, *index_paths, self._directory)",
         "(old_file, self._directory)",
-        LOG_STATES,
+        "tests/broker/log/test_log.py",
     ),
     _mutation(
         "a closed segment not flushed",
@@ -265,7 +261,7 @@ MUTATIONS = (
         "broker/log/files.py",
         "        self.truncate(self.size_bytes)\n        raise error\n",
         "        raise error\n",
-        SHORT_WRITE,
+        "tests/sim/test_disk.py::test_a_partial_write_to_a_full_disk_is_undone",
     ),
     _mutation(
         "appends behind a failure of the disk",

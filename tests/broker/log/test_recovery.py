@@ -303,11 +303,12 @@ def test_the_indexes_of_a_segment_that_ends_at_the_recovery_point_are_rebuilt(
     """All records were confirmed, but the indexes, written at the end, were lost."""
     write(tmp_path, (0, VALID), (6, b""))
     recover(tmp_path).close()
+    intact = content(tmp_path)
     (tmp_path / f"{0:020d}.{ending}").write_bytes(left)
     log = recover(tmp_path, recovery_point=6)
+    assert content(tmp_path) == intact
     assert log.offset_for_time(1004, 6) == (4, 1004, 0)
     assert log.max_timestamp(6) == (4, 1004, 0)
-    assert content(tmp_path)[f"{0:020d}.timeindex"] not in (b"", left)
 
 
 def test_segments_below_the_log_start_may_be_missing(tmp_path):

@@ -360,7 +360,8 @@ def test_the_checkpoint_stays_below_an_unsaved_epoch(tmp_path: Path) -> None:
     checkpoint(store, partition)
     lead(partition, 1)
     send(partition, 1)
-    assert partition.confirmed.recovery_point == 1
+    assert partition.high_watermark == 2
+    assert (partition.confirmed.recovery_point, partition.confirmed.high_watermark) == (1, 1)
     checkpoint(store, partition)
     assert partition.confirmed.recovery_point == 2
     store.before_truncation(partition, 1)
