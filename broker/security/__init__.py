@@ -1,4 +1,4 @@
-"""Who may connect, and as whom. `requests/` decides what a principal may then do.
+"""Authentication of clients and nodes. Authorization is in `requests/`.
 
 exposure          refuses a start that would let strangers in
 entrances         which ports authenticate their peers
