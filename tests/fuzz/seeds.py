@@ -27,7 +27,7 @@ from minikafka.protocol.control import (
 from minikafka.protocol.control_frame import SIZE, encode
 from minikafka.protocol.records import HEADER_BYTES, Record, build_batch
 
-from . import corpus, credentials, jobs, registry, security, small_files
+from . import corpus, credentials, http_calls, jobs, registry, security, small_files
 from .grammar import Greedy, Writer
 from .log_files import DIRECTORY, OPTIONS, SEGMENT, valid_batches
 from .memory_files import MemoryFiles
@@ -207,4 +207,6 @@ _MADE: dict[str, Callable[[], Iterator[bytes]]] = {
     "json_schemas": registry.json_seeds,
     "protobuf_schemas": registry.protobuf_seeds,
     "framed_values": registry.value_seeds,
+    "http_requests": http_calls.request_seeds,
+    "registry_calls": http_calls.call_seeds,
 }

@@ -13,6 +13,7 @@ from . import (
     credentials,
     decompression,
     frames,
+    http_calls,
     jobs,
     log_files,
     messages,
@@ -59,6 +60,8 @@ _FUNCTIONS: tuple[Target, ...] = (
     registry.json_schemas,
     registry.protobuf_schemas,
     registry.framed_values,
+    http_calls.http_requests,
+    http_calls.registry_calls,
     control.control,
     conversation.conversation,
 )

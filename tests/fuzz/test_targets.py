@@ -16,7 +16,7 @@ from .targets import TARGETS
 
 EXECUTIONS = effort.rounds("MINIKAFKA_FUZZ", 1500)
 SEED = 2026
-SLOW = {"json_schemas": 4}
+SLOW = {"json_schemas": 4, "registry_calls": 4}
 """These targets get their executions divided by this number."""
 NEED_PROTOC = ("protobuf_schemas", "framed_values")
 
