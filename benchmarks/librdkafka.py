@@ -55,18 +55,18 @@ class CheckedProducer:
     def _note_failure(self, error: object, message: Message) -> None:
         self._errors.append(error)
 
-    def flush(self) -> None:
+    def flush(self, timeout_s: float = DEADLINE_S) -> None:
         """Wait for all acknowledgements; raises TimeoutError or KafkaException."""
-        if left := self.client.flush(DEADLINE_S):
+        if left := self.client.flush(timeout_s):
             raise TimeoutError(f"{left} records were not acknowledged")
         if self._errors:
             raise KafkaException(self._errors[0])
 
-    def send_to_each(self, topic: str, partitions: int) -> None:
+    def send_to_each(self, topic: str, partitions: int, timeout_s: float = DEADLINE_S) -> None:
         """Write a record to each partition, and wait for the acknowledgements."""
         for partition in range(partitions):
             self.client.produce(topic, bytes(100), partition=partition)
-        self.flush()
+        self.flush(timeout_s)
 
 
 def produce(

@@ -16,6 +16,8 @@ from ..suite import Case, Effort, Rounds, Suite
 from ..targets import KAFKA, MINIKAFKA, Setup
 
 TOPIC_PARTITIONS: Final = 1_000
+FIRST_WRITE_S: Final = 290.0
+"""On two cores, Kafka can need minutes for a new topic beside thousands of partitions."""
 
 
 def _beside_idle(topics: int, cluster: Cluster, effort: Effort) -> Rounds:
@@ -28,8 +30,8 @@ def _beside_idle(topics: int, cluster: Cluster, effort: Effort) -> Rounds:
     for _ in range(existing, topics):
         topic = cluster.create_topic(effort.count(TOPIC_PARTITIONS))
         with CheckedProducer(cluster, {}) as producer:  # It retries if a leader changes.
-            producer.send_to_each(topic, effort.count(TOPIC_PARTITIONS))
-    wire.wait_until(partial(_is_in_sync, cluster), "all replicas")
+            producer.send_to_each(topic, effort.count(TOPIC_PARTITIONS), FIRST_WRITE_S)
+        wire.wait_until(partial(_is_in_sync, cluster), "all replicas")
     with closing(latency("all", cluster, effort)) as latencies:
         for figures in latencies:
             time.sleep(effort.seconds(0.5))
