@@ -1,5 +1,6 @@
 """The runner of the benchmarks: selection, order of the rounds, failures, and tables."""
 
+import re
 import sys
 from dataclasses import replace
 
@@ -99,3 +100,11 @@ def test_the_page_has_one_place_for_each_suite():
     lines = (ROOT / "docs/performance.md").read_text("utf-8").splitlines()
     markers = [line for line in lines if line.startswith("<!-- measured: ")]
     assert sorted(markers) == sorted(f"<!-- measured: {suite.name} -->" for suite in SUITES)
+
+
+@pytest.mark.parametrize("readme", ["README.md", "README.ko.md"])
+@pytest.mark.parametrize("row", ["`send`, 100 B", "`getmany`, 100 B"])
+def test_the_readme_has_the_measured_rates_in_thousands(readme, row):
+    page = (ROOT / "docs/performance.md").read_text("utf-8")
+    (thousands,) = re.findall(rf"\| {row} \| records/s \| ([\d,]+),\d{{3}} \|", page)
+    assert f" {thousands},000" in (ROOT / readme).read_text("utf-8")
