@@ -214,7 +214,7 @@ the ranges of the figures, and the commands to repeat them.
 <!-- end -->
 
 **Waiting: use a pool.** The formula gives 5,000 × 0.001 = 5 threads, and the pool has up to ten.
-Five new threads per request gain much less, because starting them takes time.
+Five new threads per request do not help, because starting them takes time.
 
 **Computing: a pool does not help.** The section after the next shows why.
 
