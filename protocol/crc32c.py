@@ -14,9 +14,12 @@ Invariant: memoryviews are not copied.
 from collections.abc import Callable
 from importlib.machinery import PathFinder
 from importlib.util import find_spec, module_from_spec
-from typing import cast
+from typing import Final, cast
 
 from .primitives import Buffer
+
+_POLYNOMIAL: Final = 0x105EC76F1
+"""Castagnoli's, with its bits reversed."""
 
 
 def _load() -> Callable[[Buffer, int], int]:
@@ -41,3 +44,11 @@ def crc32c(data: Buffer, value: int = 0) -> int:
     `value` is the checksum of the bytes before `data`.
     """
     return _crc32c(data, value)
+
+
+def completion(data: Buffer, checksum: int) -> bytes:
+    """Return the only four bytes after `data` with which the whole has this checksum."""
+    difference = crc32c(bytes(4), crc32c(data)) ^ checksum
+    for _ in range(32):  # The steps of the CRC, backwards.
+        difference = difference << 1 ^ (_POLYNOMIAL if difference >> 31 else 0)
+    return difference.to_bytes(4, "little")

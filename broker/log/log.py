@@ -99,7 +99,7 @@ def _ignore_roll(base_offset: int) -> None:
     """Do nothing when a segment begins: the default of `Log.on_roll`."""
 
 
-def _ignore_damage(damage: CorruptLog) -> None:
+def _ignore_damage(damage: object) -> None:
     """Do nothing: the default of `Log.on_damage`, and of `before_keeping` in `Log.open`."""
 
 

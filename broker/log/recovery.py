@@ -40,6 +40,7 @@ import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import contextmanager
+from itertools import chain, count
 from typing import NamedTuple, TypeAlias
 
 from ...protocol.batch import MAX_BATCH_OFFSETS
@@ -63,7 +64,7 @@ log = logging.getLogger(__name__)
 
 INDEX_INTERVAL_BYTES = 4096
 """The default of `index.interval.bytes`, for commands, which do not know the topic's."""
-BeforeKeeping: TypeAlias = Callable[[CorruptLog], None]
+BeforeKeeping: TypeAlias = Callable[["Damage"], None]
 """Called with the damage before valid batches are moved to .cut files; may raise to prevent it."""
 _LOG_NAME = re.compile(r"(\d{20})\.log", re.ASCII)
 _INDEX_NAME = re.compile(r"(\d{20})\.(?:index|timeindex|txnindex)", re.ASCII)
@@ -375,8 +376,9 @@ def _truncate_unconfirmed(
     lost_bytes, file = bytes_after(segments, damage), segments[damage.segment_index].file
     if file.has_failed:
         raise damage.error  # What cannot be read cannot be kept.
-    if _has_batches_after(segments, damage) or not is_torn(file, damage.error.position):
-        before_keeping(damage.error)
+    position = damage.error.position
+    if _has_batches_after(segments, damage) or not is_torn(file, position, damage.offset):
+        before_keeping(damage)
         kept = ", ".join(truncate_at(files, segments, damage, keep=True))
         message = "%s; log recovery cut %d bytes that may contain records, and kept them as %s"
         log.error(message, damage.error, lost_bytes, kept)
@@ -446,13 +448,9 @@ def copy_to_cut(files: Files, segment: Segment, position: int) -> list[str]:
 
 
 def free_path(files: Files, path: str) -> str:
-    """Return an unused name for a .cut file: `path`, with .cut added until no such file exists.
-
-    So files that were kept earlier are not overwritten.
-    """
-    while files.exists(path):
-        path += ".cut"
-    return path
+    """Return an unused name for a .cut file: `path`, or else `path`.2.cut, `path`.3.cut, …"""
+    names = chain([path], (f"{path}.{number}.cut" for number in count(2)))
+    return next(name for name in names if not files.exists(name))
 
 
 @contextmanager

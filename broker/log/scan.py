@@ -32,7 +32,7 @@ from ...protocol.batch import (
     BatchHeader,
     read_header,
 )
-from ...protocol.crc32c import crc32c
+from ...protocol.crc32c import completion, crc32c
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record, iterate
 from .files import CorruptLog, File
@@ -240,11 +240,12 @@ def find_batch(file: File, position: int, base_offset: int) -> int | None:
     return None
 
 
-def is_torn(file: File, position: int) -> bool:
+def is_torn(file: File, position: int, offset: int) -> bool:
     """Return whether a part of the batch at `position` has never been written to the disk.
 
     Such a part reads as zeros up to the end of its sector, which flipped bits do not. If the write
-    went on in a new segment, this one may also end before the batch does.
+    went on in a new segment, this one may also end before the batch does. `offset` is the smallest
+    valid base offset of the batch.
     """
     head = file.pread(HEADER_BYTES, position)
     if len(head) < HEADER_BYTES:
@@ -257,9 +258,24 @@ def is_torn(file: File, position: int) -> bool:
     for sector in range(position - position % SECTOR_BYTES, end, SECTOR_BYTES):
         start = max(sector, position)
         part = file.pread(sector + SECTOR_BYTES - start, start)
-        if len(part) >= MIN_HOLE_BYTES and not any(part):
+        lacks_offset = start == position and any(offset.to_bytes(8)[: len(part)])
+        if (len(part) >= MIN_HOLE_BYTES or lacks_offset) and not any(part):
             return True
     return False
+
+
+def stops_early(file: File, position: int) -> bool:
+    """Return whether the batch at `position` is intact up to some byte, and only zeros follow.
+
+    The size of a file can reach the disk before the end of its data, also within a sector. A valid
+    batch ends with zeros too, so the checksum must show that the damage is where they are.
+    """
+    rest = file.pread(file.size_bytes - position, position)
+    header = read_header(rest)
+    end = max(header.size_bytes, HEADER_BYTES)
+    ending, valid = rest[end - 4 : end], completion(rest[CRC_END : end - 4], header.crc)
+    is_last = end <= len(rest) and not any(rest[end:])
+    return is_last and ending != valid and valid.startswith(ending.rstrip(b"\0"))
 
 
 def open_batch(

@@ -9,9 +9,9 @@ epoch, and each value is a msgpack map. Every write is flushed before other node
 whatever `--flush` says.
 
 A voter must not forget a batch that it has acknowledged: its vote could then elect a leader without
-that batch. So damage before a valid batch is cut off only if it is a *torn write*, of which a power
-failure has left some sectors unwritten. Such a write was never flushed, and neither was any later
-one, so no node has learned of them. Any other damage may be in an acknowledged batch.
+that batch. So damage is cut off only if it is a *torn write*, of which a power failure has left the
+end or some sectors unwritten. Such a write was never flushed, and neither was any later one, so no
+node has learned of them. Any other damage may be in an acknowledged batch.
 
 Every read checks the checksums, the offsets and the epochs of its batches, so no damaged batch is
 applied or sent to another node.
@@ -40,8 +40,8 @@ from ...protocol.topic_names import METADATA_TOPIC
 from ..log.files import CorruptLog, Files
 from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
-from ..log.recovery import Confirmed
-from ..log.scan import is_torn
+from ..log.recovery import Confirmed, Damage
+from ..log.scan import is_torn, stops_early
 from ..runtime.process import WallClock
 from .messages import Batch, UnknownRecord
 from .records import ClusterCreated, MetadataRecord, decode_only, encode
@@ -294,6 +294,7 @@ def is_too_large(records: Iterable[MetadataRecord]) -> bool:
     return size_bytes > MAX_PROPOSAL_BYTES
 
 
-def _refuse_unless_torn(files: Files, damage: CorruptLog) -> None:
-    if not is_torn(files.open(damage.path), damage.position):
-        raise damage
+def _refuse_unless_torn(files: Files, damage: Damage) -> None:
+    file, position = files.open(damage.error.path), damage.error.position
+    if not (is_torn(file, position, damage.offset) or stops_early(file, position)):
+        raise damage.error

@@ -27,7 +27,7 @@ from . import following
 from .partition import Partition
 
 CUT_ENDING = ".cut"
-_STALE_NAME = re.compile(r"\d{20}\.stale(\d+)(\.cut)+", re.ASCII)
+_STALE_NAME = re.compile(r"\d{20}\.stale(\d+)((\.\d+)?\.cut)+", re.ASCII)
 
 
 def truncate_to(files: Files, partition: Partition, offset: int) -> list[str]:

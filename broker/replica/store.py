@@ -48,7 +48,7 @@ from ..log.files import (
 )
 from ..log.log import FlushMode, Log
 from ..log.offset_checkpoints import OffsetCheckpoints, directory_name
-from ..log.recovery import Confirmed
+from ..log.recovery import Confirmed, Damage
 from ..log.scan import PROGRESS_BATCHES, Expectations, Gaps
 from ..log.segment import Segment
 from ..log.topic_partition import TopicPartition
@@ -373,7 +373,7 @@ class PartitionStore:
                 partition.epochs.saved_epoch = epochs.latest
         await files.flush([self.directory(each.log_name) for each in partitions])
 
-    def _before_keeping(self, damage: CorruptLog) -> None:
+    def _before_keeping(self, damage: Damage) -> None:
         """Note on disk that log recovery sets records aside: consumers may have read them."""
         del damage
         last_run.remove(self._files, self._data_dir)

@@ -68,9 +68,10 @@ from .segment_dump import (
 MAX_SMALL_FILE_BYTES: Final = 64 << 20
 """The largest file that is read whole; Kafka makes no index larger than 10 MiB."""
 _SEGMENT_FILE: Final = re.compile(
-    r"(\d{20})(?:\.stale\d+)?\.(log|cut|index|timeindex|txnindex|snapshot)(\.cut)*", re.ASCII
+    r"(\d{20})(?:\.stale\d+)?\.(log|cut|index|timeindex|txnindex|snapshot)((?:\.\d+)?\.cut)*",
+    re.ASCII,
 )
-"""A second .cut file of a segment has the suffix twice; see also `replica/aside.py`."""
+"""Further .cut files of a segment have a number, or from 0.3.0 the suffix again."""
 
 
 class Name(NamedTuple):

@@ -363,7 +363,7 @@ def test_a_file_with_other_contents_is_damaged_at_position_0(
     "name",
     [
         *(f"{0:020d}.{kind}" for kind in ("log", "cut", "stale7.cut", "index", "timeindex")),
-        *(f"{0:020d}.{kind}" for kind in ("txnindex", "snapshot")),
+        *(f"{0:020d}.{kind}" for kind in ("txnindex", "snapshot", "cut.cut", "cut.2.cut")),
         checkpoints.RECOVERY_POINT,
         checkpoints.LEADER_EPOCHS,
         checkpoints.PARTITION_METADATA,

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.protocol.crc32c import crc32c
+from minikafka.protocol.crc32c import completion, crc32c
 
 
 @pytest.mark.parametrize(
@@ -44,3 +44,8 @@ def test_the_package_is_imported_if_the_extension_module_is_not_found():
         "sys.exit(crc32c(b'123456789') != 0xE3069283)\n"
     )
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+@given(st.binary(), st.binary(min_size=4, max_size=4))
+def test_the_checksum_gives_the_last_four_bytes(data, ending):
+    assert completion(data, crc32c(data + ending)) == ending

@@ -11,6 +11,7 @@ producers      a retry of a stored batch is a duplicate; the next sequence numbe
 new records    are appended, flushed and readable
 """
 
+import struct
 from collections.abc import Sequence
 from random import Random
 
@@ -59,6 +60,7 @@ def check(
         found = _start(image, features)
         changed = [path for path, content in image.tree().items() if before.get(path) != content]
         changed += set(before) - set(image.tree())
+        changed = [path for path in changed if not _has_fewer_times(path, before, image.tree())]
         if features.flush == "os":  # After a clean shutdown, the first start flushes nothing.
             checkpoints = "-offset-checkpoint", MANIFEST
             changed = [path for path in changed if not path.endswith(checkpoints)]
@@ -79,6 +81,14 @@ def check(
         assert is_there, "records that could be read are missing after a power failure"
     _retry(found, promise.batches, had_fault)
     _check_new_appends(found, SimulatedFiles(image, is_instant=True))
+
+
+def _has_fewer_times(path: str, before: dict, after: dict) -> bool:
+    """Whether a time index has lost only inner entries, which clean shutdowns had added."""
+    if not path.endswith(".timeindex") or not (before.get(path) and after.get(path)):
+        return False
+    old, new = (list(struct.iter_unpack(">qi", tree[path])) for tree in (before, after))
+    return set(new) < set(old) and new[-1] == old[-1]
 
 
 def _start(image: SimulatedDisk, features: Features) -> Partition:

@@ -41,6 +41,11 @@ def test_no_crash_takes_a_topic_or_a_record_that_was_acknowledged():
         pytest.fail("\n".join(found[:MAX_SHOWN]), pytrace=False)
 
 
+@pytest.mark.parametrize("state", [(128739, 128, 2), (128960, 11, 4)], ids=["later", "first batch"])
+def test_a_node_starts_if_a_write_of_metadata_has_stopped_within_a_sector(state):
+    replay_node(*state)
+
+
 def test_without_flushes_a_power_cut_takes_records_that_were_acknowledged():
     """This shows that the simulated disk loses data, and that the check detects and repeats it."""
     found = NodeSample(1, "os", 0.3).run().failures

@@ -103,7 +103,7 @@ def test_valid_batches_after_damage_are_kept_in_cut_files(tmp_path, caplog):
     damaged = bytearray(VALID)
     damaged[first + 70] ^= 1
     kept: dict[str, bytes] = {}
-    for name in (f"{0:020d}.cut", f"{0:020d}.cut.cut"):
+    for name in (f"{0:020d}.cut", *(f"{0:020d}.cut.{number}.cut" for number in range(2, 70))):
         write(tmp_path, (0, bytes(damaged)))
         log = recover(tmp_path, 2)
         kept[name] = bytes(damaged[first:])
@@ -178,8 +178,8 @@ def test_before_keeping_is_called_before_records_are_moved(tmp_path):
     write(tmp_path, (0, VALID[:-1]))
     calls: list[list[str]] = []
 
-    def before_keeping(damage: CorruptLog) -> None:
-        assert damage.path == str(tmp_path / LOG)
+    def before_keeping(damage) -> None:
+        assert damage.error.path == str(tmp_path / LOG)
         calls.append([path.name for path in tmp_path.iterdir()])
 
     Log.open(PromptFiles(), str(tmp_path), OPTIONS, before_keeping=before_keeping)

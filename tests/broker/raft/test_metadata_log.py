@@ -60,6 +60,35 @@ def test_a_write_that_reached_only_the_next_segment_is_cut_off(tmp_path, size_by
     assert end_offset(tmp_path) == FLUSHED
 
 
+@pytest.mark.parametrize("batches", [1, 2])
+def test_a_write_that_stops_at_any_byte_is_cut_off_although_the_file_has_grown(tmp_path, batches):
+    start = FLUSHED * BATCH_BYTES
+    for written in range(BATCH_BYTES - 1):  # The last byte of a batch is 0 anyway.
+        write(tmp_path, WHOLE[: start + written].ljust(start + batches * BATCH_BYTES, b"\0"))
+        assert end_offset(tmp_path) == FLUSHED, written
+
+
+def test_a_write_that_lacks_only_the_start_of_its_offset_is_cut_off(tmp_path):
+    def batch(base_offset: int, records: int, padding: int) -> bytes:
+        values = [b"v" * (100 + padding), *[b""] * (records - 1)]
+        content = [Record(0, 0, None, value) for value in values]
+        return bytes(build_batch(content, base_offset=base_offset, leader_epoch=1))
+
+    first = batch(0, 300, (-7 - len(batch(0, 300, 0))) % SECTOR_BYTES)
+    assert len(first) % SECTOR_BYTES == SECTOR_BYTES - 7
+    write(tmp_path, first + bytes(7) + batch(300, 1, 0)[7:])
+    assert end_offset(tmp_path) == 300
+
+
+def test_a_flipped_bit_in_the_last_batch_is_refused(tmp_path):
+    for position in (*range(8, 12), *range(16, BATCH_BYTES)):  # No checksum covers the epoch.
+        damaged = bytearray(WHOLE[: 2 * BATCH_BYTES])
+        damaged[BATCH_BYTES + position] ^= 0x80
+        write(tmp_path, damaged)
+        with pytest.raises(CorruptLog):
+            end_offset(tmp_path)
+
+
 def test_zeros_in_confirmed_records_are_refused(tmp_path):
     content, offset = torn(3)
     path = write(tmp_path, content)
