@@ -11,11 +11,11 @@ producers      a retry of a stored batch is a duplicate; the next sequence numbe
 new records    are appended, flushed and readable
 """
 
-import struct
 from collections.abc import Sequence
 from random import Random
 
 from minikafka.broker.log.files import File
+from minikafka.broker.log.index import TimeIndex
 from minikafka.broker.log.log import Log
 from minikafka.broker.log.manifest import MANIFEST
 from minikafka.broker.replica import appending
@@ -58,9 +58,10 @@ def check(
     if chance < 0.3:
         before = image.tree()
         found = _start(image, features)
-        changed = [path for path, content in image.tree().items() if before.get(path) != content]
-        changed += set(before) - set(image.tree())
-        changed = [path for path in changed if not _has_fewer_times(path, before, image.tree())]
+        after = image.tree()
+        changed = [path for path, content in after.items() if before.get(path) != content]
+        changed += set(before) - set(after)
+        changed = [path for path in changed if not _has_fewer_times(path, before, after)]
         if features.flush == "os":  # After a clean shutdown, the first start flushes nothing.
             checkpoints = "-offset-checkpoint", MANIFEST
             changed = [path for path in changed if not path.endswith(checkpoints)]
@@ -87,7 +88,7 @@ def _has_fewer_times(path: str, before: dict, after: dict) -> bool:
     """Whether a time index has lost only inner entries, which clean shutdowns had added."""
     if not path.endswith(".timeindex") or not (before.get(path) and after.get(path)):
         return False
-    old, new = (list(struct.iter_unpack(">qi", tree[path])) for tree in (before, after))
+    old, new = (list(TimeIndex(0, tree[path])) for tree in (before, after))
     return set(new) < set(old) and new[-1] == old[-1]
 
 
