@@ -6,10 +6,10 @@ client                                       what all but the worker share: conn
 feed                                         the private interface from a worker to its consumer
 errors, record, serializers                  their exceptions and data
 node_events                                  merges the recent events of all nodes by time
-queues                                       reads and purges queues, for commands and the web UI
 
 blocking/                                    the same classes with blocking methods
 work/                                        the parts of the worker, and its dead letters
+queues/                                      the names, jobs and state of queues
 delay/                                       delayed jobs
 produce/, consume/, share/, administration/  the parts of the other classes
 group/                                       membership in a consumer group, and its coordinator

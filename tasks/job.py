@@ -1,42 +1,25 @@
-"""A job, and its envelope: the value of its record, a JSON object in UTF-8.
+"""A job: one call of a task. `client/queues/envelope.py` has the format of its record."""
 
-    version       1
-    id            a string that is unique; it stays the same through retries and repeats
-    task          the name of a task
-    args, kwargs  optional: an array and an object
-    enqueued_at   optional: a time with its zone (RFC 3339)
-    run_after     optional: the same. The sender applies it; a worker runs each job that it gets
-    metadata      optional: an object for the application, such as the context of a trace
-
-Readers ignore other members, so a new one needs no new version.
-"""
-
+import functools
 import json
 import math
 import os
+import random
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, NoReturn, cast
+from typing import Any, Final, cast
 
 from ..client.delay.steps import MAX_DELAY_DAYS
+from ..client.queues.envelope import VERSION, parse_envelope
 from ..client.work.handler import Reject
 from .cluster import now_s
 
-VERSION: Final = 1
 MAX_ENVELOPE_BYTES: Final = 1_000_000
 """Leaves room for the headers of a retry below Kafka's default `max.message.bytes`."""
 MAX_DEPTH: Final = 64
 MAX_INTEGER_BITS: Final = 14_000
 """Python converts no integer with more than 4,300 digits."""
-
-_TYPES: Final = {
-    "id": (str, "a string"),
-    "task": (str, "a string"),
-    "args": (list, "an array"),
-    "kwargs": (dict, "an object"),
-    "metadata": (dict, "an object"),
-}
 
 
 class InvalidJob(Reject, ValueError):
@@ -76,7 +59,7 @@ class Job:
         """
         now = datetime.fromtimestamp(now_s(), UTC)
         due = None if run_after is None else _due_time(run_after, now)
-        job_id = os.urandom(16).hex()
+        job_id = _ids_of(os.getpid()).randbytes(16).hex()
         job = cls(job_id, task, list(args), dict(kwargs), now, due, dict(metadata or {}), b"")
         for name, value in job._arguments(names):
             if (problem := _why_not_json(value, MAX_DEPTH)) is not None:
@@ -95,18 +78,8 @@ class Job:
         """Return the job in the value of a record; raises InvalidJob."""
         envelope = bytes(envelope or b"")  # Databases return a memoryview.
         try:
-            members = _members_of(envelope)
-            return cls(
-                members["id"],
-                members["task"],
-                members.get("args") or [],
-                members.get("kwargs") or {},
-                _time_of(members, "enqueued_at"),
-                _time_of(members, "run_after"),
-                members.get("metadata") or {},
-                envelope,
-            )
-        except (ValueError, RecursionError) as error:
+            return cls(*parse_envelope(envelope), envelope)
+        except ValueError as error:
             raise InvalidJob(f"the record is no job: {error}") from None
 
     def _arguments(self, names: Sequence[str]) -> Iterator[tuple[str, object]]:
@@ -129,6 +102,15 @@ class Job:
         }
         text = _encode({name: value for name, value in members.items() if value})
         return text.encode(errors="backslashreplace")  # JSON's escape for a lone surrogate
+
+
+@functools.lru_cache(maxsize=1)
+def _ids_of(process_id: int) -> random.Random:
+    """Return a generator with a seed of its own, also after a fork that runs no hooks (uWSGI).
+
+    `os.urandom` for each id would hand the GIL to another thread each time.
+    """
+    return random.Random()
 
 
 def _due_time(run_after: object, now: datetime) -> datetime:
@@ -169,36 +151,4 @@ def _why_not_json(value: object, depth: int) -> str | None:
     return None
 
 
-def _members_of(envelope: bytes) -> dict[str, Any]:
-    found: object = _decode(envelope.decode().removeprefix("\ufeff"))
-    if not isinstance(found, dict):
-        raise ValueError("its value is no JSON object")
-    members = cast("dict[str, Any]", found)
-    if (version := members.get("version")) is True or version != VERSION:
-        raise ValueError(f'"version" must be {VERSION}, not {version!r:.40}')
-    for name, (kind, words) in _TYPES.items():
-        value = members.get(name)
-        if kind is str and not value:
-            raise ValueError(f'"{name}" is missing')
-        if value is not None and not isinstance(value, kind):
-            raise ValueError(f'"{name}" must be {words}')
-    return members
-
-
-def _time_of(members: dict[str, Any], name: str) -> datetime | None:
-    if (text := members.get(name)) is None:
-        return None
-    try:
-        if (time := datetime.fromisoformat(text)).tzinfo is not None:
-            return time
-    except (TypeError, ValueError):
-        pass
-    raise ValueError(f'"{name}" must be a time with a zone, such as "2030-01-31T12:00:00Z"')
-
-
-def _refuse_constant(name: str) -> NoReturn:
-    raise ValueError(f"{name} is not JSON")
-
-
 _encode: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
-_decode: Final = json.JSONDecoder(parse_constant=_refuse_constant).decode

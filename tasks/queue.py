@@ -20,9 +20,9 @@ from typing import (
     overload,
 )
 
-from ..client.administration.queue_names import QueueNames
 from ..client.options.config import parse_servers, suggest_keywords
 from ..client.options.security_options import SecurityOptions
+from ..client.queues.names import QueueNames
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits

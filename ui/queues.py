@@ -1,10 +1,10 @@
-"""Queues as values for JSON, and their purge. `client/queues.py` reads their state."""
+"""Queues as values for JSON, and their purge. `client/queues/admin.py` reads their state."""
 
 import time
 from typing import Any, Final, cast, get_args
 
-from ..client.administration.queues import QueueState
-from ..client.queues import Kind, QueueAdmin
+from ..client.queues.admin import Kind, QueueAdmin
+from ..client.queues.state import QueueState
 from .changing import REQUEST_TIMEOUT_MS
 from .reading import CLIENT_ID, ClusterReader, Fields
 

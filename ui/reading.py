@@ -27,9 +27,9 @@ from ..client.administration.positions import (
     is_share_group,
     read_positions,
 )
-from ..client.administration.queues import is_delay_name
 from ..client.cluster import Broker, Cluster, Partition, PartitionOffsets, Topic
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
+from ..client.queues.names import is_delay_name
 from ..protocol.api.describe_configs import ConfigSource
 from ..protocol.control import ShareWindow
 from ..protocol.control_frame import CONTROL_LISTENER

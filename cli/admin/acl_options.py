@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 
 import click
 
-from ...client.administration.queue_names import TASK_PREFIX, QueueNames
 from ...client.delay.steps import PREFIX, delay_topic_of
+from ...client.queues.names import TASK_PREFIX, QueueNames
 from ...client.work.dead_letters.resending import LOG_SUFFIX
 from ...client.work.shares.group import default_dead_letter_topic
 from ...protocol.acls import (

@@ -25,10 +25,10 @@ from ...client.administration.positions import (
     is_share_group,
     read_positions,
 )
-from ...client.administration.queues import is_delay_name
 from ...client.administration.resets import PartitionReset, apply_reset, plan_reset
 from ...client.administration.start_position import AtOffset, StartPosition
 from ...client.network.metadata import TopicInfo
+from ...client.queues.names import is_delay_name
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap

@@ -19,10 +19,10 @@ from ...client.admin import (
     ElectionType,
     NewTopic,
 )
-from ...client.administration.queues import is_delay_name
 from ...client.cluster import Cluster, Segment
 from ...client.network.metadata import NO_LEADER, TopicInfo
 from ...client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp
+from ...client.queues.names import is_delay_name
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap

@@ -9,8 +9,7 @@ from typing import Final
 import click
 
 from ...client.admin import AdminClient
-from ...client.administration.queue_names import is_task_name, queue_name
-from ...client.administration.queues import is_delay_name
+from ...client.queues.names import is_delay_name, is_task_name, queue_name
 from .. import command
 
 TIMEOUT_MS: Final = 2000

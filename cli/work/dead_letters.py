@@ -13,9 +13,9 @@ from typing import Any, Final, TypeVar, cast
 import click
 
 from ...client.admin import AdminClient
-from ...client.administration.queue_names import TASK_PREFIX
-from ...client.administration.queues import call_in
 from ...client.administration.start_position import AtTime
+from ...client.queues.envelope import call_in
+from ...client.queues.names import TASK_PREFIX
 from ...client.work.dead_letters.letter import DeadLetter
 from ...client.work.dead_letters.topic import DeadLetterTopic
 from ...protocol.dead_letters import TOPIC_PREFIX

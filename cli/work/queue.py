@@ -1,6 +1,6 @@
 """`minikafka queue`: list, show and purge task queues and the groups of plain workers.
 
-`client/queues.py` reads their state. Names and arguments are text of strangers: control characters
+`client/queues/` reads their state. Names and arguments are text of strangers: control characters
 are escaped.
 """
 
@@ -12,8 +12,8 @@ from typing import Any, Final, TypeVar
 
 import click
 
-from ...client.administration.queues import JobSummary, QueueState
-from ...client.queues import Kind, PurgePlan, QueueAdmin
+from ...client.queues.admin import Kind, PurgePlan, QueueAdmin
+from ...client.queues.state import JobSummary, QueueState
 from .. import command
 from ..command import Bootstrap, Command
 from ..failure import Failure

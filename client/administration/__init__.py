@@ -15,8 +15,6 @@ The same for groups of all types; commands and the web UI only format the result
 
 positions       reads and writes committed offsets and start offsets
 lag             how far a group is behind
-queues          the jobs and workers of a queue, and what needs attention
-queue_names     the topics and the group of a task queue
 resets          moves a group to a start position
 start_position  where to start reading: the beginning, the end, an offset or a time
 """

@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..client.test_queues import (  # noqa: F401
+from ..client.queues.test_admin import (  # noqa: F401
     admin,
     shop,
     test_a_purge_names_the_other_groups_of_the_topic,

@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 
 from minikafka import Reject
-from minikafka.client.administration.queue_names import QueueNames, is_task_name
+from minikafka.client.queues.names import QueueNames, is_task_name
 from minikafka.tasks import InvalidJob, Job, Queue
 
 mail = Queue("mail")

@@ -8,15 +8,15 @@ from playwright.sync_api import expect
 
 from minikafka import Acl, sync
 from minikafka.cli.admin.acl_options import AclOptions
-from minikafka.client.administration.queue_names import TASK_PREFIX
 from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.options.security import connector_of
 from minikafka.client.options.security_options import security_options_of
+from minikafka.client.queues.names import TASK_PREFIX
 from minikafka.testing import Broker
 from minikafka.ui.queues import QueueReader
 from minikafka.ui.reading import ClusterReader
 
-from ..client.test_queues import DAY_S, envelope
+from ..client.queues.test_admin import DAY_S, envelope
 from ..waiting import DEADLINE_MS
 from .browser import PROGRAM, browse
 

@@ -38,7 +38,6 @@ from ....protocol.errors import ErrorCode, KafkaError
 from ....protocol.topic_partition import TopicPartition
 from ....transport.connector import Connector
 from ...admin import AdminClient, ConfigResource
-from ...administration.queues import call_in
 from ...administration.side_topics import KEEP_ALL, SideTopic, ensure_topic
 from ...consumer import Consumer, IsolationLevel
 from ...errors import KafkaTimeout
@@ -48,6 +47,7 @@ from ...produce.accumulator import record_bytes
 from ...produce.delivery import Delivery
 from ...produce.partitioner import murmur2
 from ...producer import CompressionName, Producer
+from ...queues.envelope import call_in
 from ...record import ConsumerRecord, ProducerRecord
 from ..copies import COMPRESSION, REFUSED, TOO_LARGE, Copier, CopyProducer
 from .letter import (

@@ -8,7 +8,7 @@ import pytest
 from minikafka.cli.work import dead_letters
 from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
 from minikafka.sync import Producer
-from minikafka.tasks import Queue
+from minikafka.tasks import Job, Queue
 from minikafka.testing import Queues
 
 from ...client.work.dead_letters.test_topic import NOW_MS, Shop, new_shop
@@ -99,9 +99,10 @@ def test_bad_input_gets_one_line_and_resends_nothing(on_broker, shop):
 
 def test_the_letters_of_a_queue_show_their_tasks(on_broker, shared_broker):
     queue = Queue(uuid.uuid4().hex, max_attempts=1, partitions=1)
-    first, second = (queue.task(lambda text: 1 / 0, name=name) for name in ("first", "\x1b[2J"))
+    _, second = (queue.task(lambda text: 1 / 0, name=name) for name in ("first", "\x1b[2J"))
     with Queues(shared_broker) as queues:
-        job, _ = first.enqueue("a"), second.enqueue(text="\x9b")
+        job = Job.parse(b'{"version":1,"id":"1","task":"first","args":["a"],"kwargs":null}')
+        queue.enqueue_many([job, second.job(text="\x9b")])
         queues.run(queue)
         out = on_broker("dead-letters", "list", queue.name).out
         assert out.replace("\n", "").isprintable()

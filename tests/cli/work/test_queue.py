@@ -6,10 +6,10 @@ import json
 import pytest
 
 from minikafka import NewTopic, sync
-from minikafka.client.administration.queue_names import TASK_PREFIX
 from minikafka.client.delay.steps import delay_topic_of
+from minikafka.client.queues.names import TASK_PREFIX
 
-from ...client.test_queues import DAY_S, NUMBERS, envelope
+from ...client.queues.test_admin import DAY_S, NUMBERS, envelope
 
 ESCAPE = "\x1b[2J\n"
 

@@ -2,7 +2,7 @@
 
     topics -> groups with their positions -> offsets -> first records, dead letters -> state
 
-`administration/queues.py` has the rules. Positions are read before the ends, as for the lag. What
+`state.py` has the rules. Positions are read before the ends, as for the lag. What
 was read from records is kept until the next call, so an idle queue costs no fetch.
 
 A purge deletes records (KIP-107), and does not move the group. So it needs no stop of the workers,
@@ -14,26 +14,26 @@ import contextlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, Literal, NamedTuple, cast
 
-from ..protocol.errors import ErrorCode, KafkaError
-from ..protocol.topic_partition import TopicPartition
-from ..transport.connector import Connector
-from .admin import AdminClient, ConfigResource, GroupListing
-from .administration import queues
-from .administration.groups import CLASSIC, SHARE
-from .administration.permissions import DENIED, denied_operations, if_allowed
-from .administration.positions import Positions, find_group, is_share_group, read_positions
-from .administration.queue_names import TASK_PREFIX, is_task_name
-from .administration.queues import DeadCount, JobSummary, Part, QueueGroup, QueueState
-from .consumer import Consumer
-from .delay.steps import PARKED, delay_topic_of
-from .network.metadata import TopicInfo
-from .network.requests import EARLIEST, LATEST, NO_OFFSET
-from .record import OffsetAndMetadata
-from .work.dead_letters.resend_log import ResendLog
-from .work.dead_letters.resending import LOG_SUFFIX
-from .work.dead_letters.topic import DeadLetterTopic
-from .work.partitions import finished
-from .work.shares.group import TOPIC as DEAD_LETTER_CONFIG
+from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
+from ...transport.connector import Connector
+from ..admin import AdminClient, ConfigResource, GroupListing
+from ..administration.groups import CLASSIC, SHARE
+from ..administration.permissions import DENIED, denied_operations, if_allowed
+from ..administration.positions import Positions, find_group, is_share_group, read_positions
+from ..consumer import Consumer
+from ..delay.steps import PARKED, delay_topic_of
+from ..network.metadata import TopicInfo
+from ..network.requests import EARLIEST, LATEST, NO_OFFSET
+from ..record import OffsetAndMetadata
+from ..work.dead_letters.resend_log import ResendLog
+from ..work.dead_letters.resending import LOG_SUFFIX
+from ..work.dead_letters.topic import DeadLetterTopic
+from ..work.partitions import finished
+from ..work.shares.group import TOPIC as DEAD_LETTER_CONFIG
+from . import state as rules
+from .names import TASK_PREFIX, is_delay_name, is_task_name
+from .state import DeadCount, JobSummary, Part, QueueGroup, QueueState
 
 Kind = Literal["waiting", "delayed", "dead"]
 Topics = Mapping[str, TopicInfo]
@@ -192,7 +192,7 @@ class QueueAdmin(AdminClient):
             message = f"nothing was purged: this user may not delete from {', '.join(denied)}"
             raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, message)
         ends = dict.fromkeys(_partitions(topics, topics), _HIGH_WATERMARK)
-        if steps := {name: end for name, end in ends.items() if queues.is_delay_name(name.topic)}:
+        if steps := {name: end for name, end in ends.items() if is_delay_name(name.topic)}:
             await self.delete_records(steps)
             await asyncio.sleep(MOVE_S)
         await self.delete_records(ends)
@@ -209,7 +209,7 @@ class QueueAdmin(AdminClient):
         wanted = [
             each
             for name, each in listed.items()
-            if only in (None, name) and not queues.is_delay_name(name)
+            if only in (None, name) and not is_delay_name(name)
             if with_all_protocols or each.protocol_type in _PROTOCOLS
         ]
         groups: list[QueueGroup] = []
@@ -241,13 +241,13 @@ class QueueAdmin(AdminClient):
                 moved: Positions = {}
                 for name in delays:
                     moved = {**moved, **(await if_allowed(read_positions(self, name, False)) or {})}
-                dead = queues.dead_letter_topics(group, await self._configured(group), topics)
+                dead = rules.dead_letter_topics(group, await self._configured(group), topics)
                 found.append(_Queue(group, own, delays, moved, dead))
         return found
 
     async def _configured(self, group: QueueGroup) -> str | None:
         """Return the dead letter topic in the configs of a share group."""
-        if group.type != SHARE or group.is_task_queue:
+        if group.type != SHARE:
             return None
         resource = ConfigResource.group(group.group_id)
         found = await if_allowed(self.describe_configs([resource]))
@@ -276,7 +276,7 @@ class QueueAdmin(AdminClient):
             }
             count = await self._count_dead(queue, topics, kept, now_ms)
             states.append(
-                queues.state_of(
+                rules.state_of(
                     queue.group, queue.topics, waiting, delayed, queue.dead_topics, count, now_ms
                 )
             )
@@ -337,7 +337,7 @@ class QueueAdmin(AdminClient):
             return DeadCount(0, 0) if queue.group.is_task_queue else DeadCount()
         if any(name not in kept for name in _partitions(topics, queue.dead_topics)):
             return DeadCount()
-        since_ms = now_ms - queues.NEW_LETTER_MS
+        since_ms = now_ms - rules.NEW_LETTER_MS
         failures: dict[tuple[str, int, int, int], int] = {}
         total = new = 0
         for name in queue.dead_topics:
@@ -406,7 +406,7 @@ def _reads_of(queue: _Queue, topics: Topics, kept: Kept) -> dict[TopicPartition,
     for name in _partitions(topics, [*queue.topics, *queue.delay_topics]):
         is_step = name.topic in queue.delay_topics
         position = (queue.moved if is_step else queue.group.positions).get(name)
-        offsets = queues.unfinished(kept.get(name, range(0)), position)[:MAX_READ_OFFSETS]
+        offsets = rules.unfinished(kept.get(name, range(0)), position)[:MAX_READ_OFFSETS]
         if offsets and not (is_step and name.partition >= PARKED):
             limit = MAX_READ_OFFSETS if is_step else 1
             reads[name] = _Read(topics[name.topic].id, name, offsets, limit)
@@ -419,13 +419,13 @@ def _waiting(
     if kept is None or (group.type is None and group.members is None):
         return Part(None)
     position = group.positions.get(name)
-    offsets, done = queues.unfinished(kept, position), None
+    offsets, done = rules.unfinished(kept, position), None
     if position is not None and position.offset is not None:
         commit = OffsetAndMetadata(position.offset, position.metadata)
         done = finished.decode(commit, group.group_id, name.partition)
     if not first and len(offsets) > MAX_READ_OFFSETS:
         first = None  # A later offset may have a record.
-    return queues.waiting_part(offsets, position, 0 if done is None else done.size, first)
+    return rules.waiting_part(offsets, position, 0 if done is None else done.size, first)
 
 
 def _delayed(
@@ -433,7 +433,7 @@ def _delayed(
 ) -> Part:
     if kept is None:
         return Part(None)
-    return Part(len(queues.unfinished(kept, queue.moved.get(name))), jobs or ())
+    return Part(len(rules.unfinished(kept, queue.moved.get(name))), jobs or ())
 
 
 async def _read(
@@ -449,7 +449,7 @@ async def _read(
         for name, records in (await consumer.getmany(POLL_MS)).items():
             read = reads[name]
             wanted = [each for each in records if each.offset in read.offsets]
-            jobs[name] += map(queues.summarize, wanted[: read.limit - len(jobs[name])])
+            jobs[name] += map(rules.summarize, wanted[: read.limit - len(jobs[name])])
         positions = consumer.positions()
         for name in list(jobs):
             read, position = reads[name], positions.get(name, -1)

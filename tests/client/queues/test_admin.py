@@ -20,15 +20,15 @@ from minikafka import (
     TopicPartition,
     Worker,
 )
-from minikafka.client import queues
-from minikafka.client.administration.queue_names import TASK_PREFIX
-from minikafka.client.administration.queues import NEW_LETTER_MS, QueueState
-from minikafka.client.queues import QueueAdmin
+from minikafka.client.queues import admin as queues
+from minikafka.client.queues.admin import QueueAdmin
+from minikafka.client.queues.names import TASK_PREFIX
+from minikafka.client.queues.state import NEW_LETTER_MS, QueueState
 from minikafka.client.work.clock import REAL_CLOCK
 from minikafka.transport.connector import PLAINTEXT
 
-from ..agreement import create_topics
-from ..waiting import DEADLINE_MS
+from ...agreement import create_topics
+from ...waiting import DEADLINE_MS
 
 NUMBERS = itertools.count()
 DAY_S = 24 * 3600

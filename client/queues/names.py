@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from ...protocol.dead_letters import TOPIC_PREFIX
-from ..delay.steps import delay_topic_of
+from ..delay import steps
 
 TASK_PREFIX: Final = "minikafka-queue."
 MAX_NAME_LENGTH: Final = 150
@@ -39,7 +39,7 @@ class QueueNames:
     @property
     def delay_topic(self) -> str:
         """The topic of delayed jobs and retries."""
-        return delay_topic_of(self.topic)
+        return steps.delay_topic_of(self.topic)
 
     @property
     def dead_letter_topic(self) -> str:
@@ -55,3 +55,8 @@ def is_task_name(name: str) -> bool:
 def queue_name(group_id: str) -> str:
     """Return the name by which users know the queue of a group."""
     return group_id.removeprefix(TASK_PREFIX) if is_task_name(group_id) else group_id
+
+
+def is_delay_name(name: str) -> bool:
+    """Return whether a topic holds delayed jobs, or a group moves them: its lag is no backlog."""
+    return name.startswith(steps.PREFIX)

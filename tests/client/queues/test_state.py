@@ -4,11 +4,12 @@ import pytest
 
 from minikafka import ConsumerRecord, TopicPartition
 from minikafka.client.admin import GroupMember
-from minikafka.client.administration import queues
 from minikafka.client.administration.positions import Position
-from minikafka.client.administration.queue_names import TASK_PREFIX
-from minikafka.client.administration.queues import DeadCount, JobSummary, Part, QueueGroup
+from minikafka.client.queues import state as queues
+from minikafka.client.queues.names import TASK_PREFIX
+from minikafka.client.queues.state import DeadCount, JobSummary, Part, QueueGroup
 
+HEAD = b'{"version": 1, "id": "a", '
 MAIL = TASK_PREFIX + "mail"
 JOB = JobSummary("orders", 0, 1000, None, "")
 WORKER = GroupMember("id", None, "worker", "host", ("orders",), ())
@@ -34,8 +35,12 @@ def test_waiting_jobs_are_kept_and_not_finished(position, finished, expected):
 @pytest.mark.parametrize(
     ("value", "task", "arguments"),
     [
-        (b'{"task": "a", "args": [7, "\xc3\xa4"], "kwargs": {"b": null}}', "a", '7, "ä", b=null'),
-        (b'{"task": "\\ud800"}', "\\ud800", ""),
+        (
+            HEAD + b'"task": "a", "args": [7, "\xc3\xa4"], "kwargs": {"b": null}}',
+            "a",
+            '7, "ä", b=null',
+        ),
+        (HEAD + b'"task": "\\ud800"}', "\\ud800", ""),
         (b'{"task": 1}', None, '{"task": 1}'),
         (b"[]", None, "[]"),
         (b"\xff", None, "\\xff"),
@@ -83,3 +88,8 @@ def test_dead_letter_topics_are_configured_or_have_a_usual_name():
     assert queues.dead_letter_topics(group, None, existing) == ["dlq.g", "orders.dead"]
     assert queues.dead_letter_topics(group, "dlq.g", existing) == ["dlq.g"]
     assert queues.dead_letter_topics(group, "dlq.failed", existing) == ["dlq.failed", "failed"]
+
+
+def test_the_brokers_letters_count_for_a_task_queue_with_any_prefix():
+    topics = [f"dead.dlq.{MAIL}", f"dlq.{MAIL}"]
+    assert queues.dead_letter_topics(QueueGroup(MAIL, "share"), topics[0], topics) == topics

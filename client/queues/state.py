@@ -5,25 +5,25 @@
 
 A queue is a task queue, which its topic identifies even before a worker has run, or any group that
 reads topics: a broker cannot tell a worker from another consumer. A job is *waiting* until it is
-finished, so also while it runs. `client/queues.py` reads what this module needs.
+finished, so also while it runs. `admin.py` reads what this module needs.
 
 The counts are differences of offsets, so they include transaction markers. Unlike the lag, they
 leave out deleted records, and include the partitions in which the group has not started: a worker
 starts at the oldest record. A figure is None if a leader is missing, or a permission.
 """
 
-import json
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import Any, Final, NamedTuple
 
 from ...protocol.dead_letters import TOPIC_PREFIX
 from ...protocol.topic_partition import TopicPartition
+from ..administration.groups import GroupMember
+from ..administration.positions import Position, Positions
 from ..delay import steps
 from ..record import ConsumerRecord
-from .groups import GroupMember
-from .positions import Position, Positions
-from .queue_names import is_task_name, queue_name
+from .envelope import call_in
+from .names import is_delay_name, is_task_name, queue_name
 
 DEAD_SUFFIX: Final = ".dead"
 NEW_LETTER_MS: Final = 24 * 3600 * 1000
@@ -68,14 +68,6 @@ class JobSummary(NamedTuple):
     time_ms: int
     task: str | None
     arguments: str
-
-
-class Call(NamedTuple):
-    """The job in an envelope, as text."""
-
-    task: str
-    arguments: str
-    job_id: str
 
 
 class DeadCount(NamedTuple):
@@ -135,21 +127,18 @@ class Part(NamedTuple):
     jobs: Sequence[JobSummary] = ()
 
 
-def is_delay_name(name: str) -> bool:
-    """Return whether a topic holds delayed jobs, or a group moves them: its lag is no backlog."""
-    return name.startswith(steps.PREFIX)
-
-
 def dead_letter_topics(
     group: QueueGroup, configured: str | None, existing: Container[str]
 ) -> list[str]:
     """Return the existing topics that have the usual names for the dead letters of a queue.
 
     Only a share group stores the name, which is `configured`. Its workers may use that name without
-    the prefix that brokers require.
+    the prefix that brokers require. The workers of a task queue always use the usual name.
     """
     names = {TOPIC_PREFIX + group.group_id}
-    if configured:
+    if configured and group.is_task_queue:
+        names.add(configured)
+    elif configured:
         names = {configured, configured.removeprefix(TOPIC_PREFIX)}
         names -= {group.group_id, *group.topics}
     elif not group.is_task_queue:
@@ -239,24 +228,6 @@ def _by_time(parts: Iterable[Part]) -> tuple[JobSummary, ...]:
 def _total(parts: Iterable[Part]) -> int | None:
     sizes = [part.size for part in parts]
     return None if None in sizes else sum(filter(None, sizes))
-
-
-def call_in(topic: str, envelope: bytes | None) -> Call | None:
-    """Return the call in the value of a record; None if it is no job of a task queue."""
-    if not is_task_name(topic):
-        return None
-    try:
-        job: Any = json.loads(envelope or b"")
-        arguments = [_json(each) for each in job.get("args", ())]
-        arguments += [f"{name}={_json(each)}" for name, each in job.get("kwargs", {}).items()]
-        task = job["task"]
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
-        return None
-    return Call(task, ", ".join(arguments), str(job.get("id"))) if isinstance(task, str) else None
-
-
-def _json(value: object) -> str:
-    return json.dumps(value, ensure_ascii=False)
 
 
 def _cut(text: str) -> str:

@@ -1,0 +1,7 @@
+"""What applications, workers, commands and the web UI all know about queues.
+
+names       the topics and the group of a task queue
+envelope    the format of a job, and its parser
+state       the jobs and workers of a queue, and what needs attention
+admin       reads that state from a cluster, and purges queues
+"""
