@@ -48,6 +48,7 @@ from .work.handler import HandlerTimeout as HandlerTimeout
 from .work.partitions.source import PartitionSource
 from .work.pauses import Backoff
 from .work.real_time import monotonic_s
+from .work.retries import RetriesInMemory
 from .work.runners import Concurrency, Inline, require_fitting, slots_of
 from .work.shares.source import ShareSource
 from .work.statistics import WorkStatistics as WorkStatistics
@@ -135,12 +136,13 @@ class Worker:
             raise ValueError("max_attempts must be 1 or more: it includes the first attempt")
         require_fitting(concurrency, handler)
         random = random or Random()
+        backoff = Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random)
         settings = WorkSettings(
             handler=handler,
             concurrency=concurrency,
             max_in_flight=max_in_flight,
-            max_attempts=max_attempts,
-            backoff=Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random),
+            retries=lambda _feed, _supervisor: RetriesInMemory(max_attempts, backoff),
+            backoff=backoff,
             dead_letter_topic=dead_letter_topic,
             producer=producer,
             exactly_once=exactly_once,
@@ -152,11 +154,7 @@ class Worker:
             order_by_key=order_by_key,
             isolation_level=isolation_level,
         )
-        self._source: Source = (
-            ShareSource(consumer, settings)
-            if isinstance(consumer, ShareConsumer)
-            else PartitionSource(consumer, settings)
-        )
+        self._source = self._new_source(consumer, settings)
         self._dispatcher = self._source.dispatcher
         self.statistics = self._dispatcher.statistics
         self._stop_timeout_s = stop_timeout_s
@@ -166,6 +164,12 @@ class Worker:
         self._starting = SharedStart(self._start)
         self._start_task: asyncio.Task[object] | None = None
         self._closing: asyncio.Task[None] | None = None
+
+    def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
+        """Return the source of records; the worker of a queue passes other settings to it."""
+        if isinstance(consumer, ShareConsumer):
+            return ShareSource(consumer, settings)
+        return PartitionSource(consumer, settings)
 
     async def start(self) -> "Worker":
         """Start the consumer, and the tasks, threads or processes."""

@@ -13,6 +13,7 @@ This is a thin layer over `Producer` and `Worker`; docs/tasks.md is its guide.
 
 queue       Queue and Task, which applications use
 job         one call of a task, and its envelope
+job_record  a record with its parsed job
 cluster     where a queue finds its brokers
 sending     writes jobs
 working     the Worker of a queue

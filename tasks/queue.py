@@ -29,6 +29,7 @@ from ..client.work.delayed_retries import Limits
 from ..client.work.handler import is_generator
 from .cluster import Overrides, QueueCluster, find_cluster
 from .job import Job
+from .job_record import job_in
 from .sending import Sender, queue_topic, sender_of
 
 P = ParamSpec("P")
@@ -186,13 +187,13 @@ class Queue:
 
     def handle(self, record: ConsumerRecord) -> object:
         """Run the job in a record: the handler of this queue's workers."""
-        job = Job.parse(record.value)
+        job = job_in(record)
         _CURRENT.set(job)  # Each call of a handler has its own context.
         return self.call(job)
 
     async def ahandle(self, record: ConsumerRecord) -> object:
         """Do the same in an asyncio task, which the worker keeps if its context is unchanged."""
-        job = Job.parse(record.value)
+        job = job_in(record)
         token = _CURRENT.set(job)
         try:
             result = self.call(job)

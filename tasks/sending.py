@@ -13,10 +13,10 @@ from typing import Final
 
 from ..client.administration.side_topics import SideTopic, room_for
 from ..client.blocking.background_loop import background_loop
+from ..client.copies import Copier, CopyProducer, ensure_for
 from ..client.delay.topic import SEGMENT_BYTES
 from ..client.produce.delivery import Delivery
 from ..client.producer import CompressionName, Producer
-from ..client.work.copies import Copier, CopyProducer, ensure_for
 from .cluster import QueueCluster, now_s
 from .job import MAX_ENVELOPE_BYTES, Job
 

@@ -1,13 +1,16 @@
 """The worker of a queue: a `Worker` with delayed retries, which also does the queue's upkeep."""
 
 import asyncio
+from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
-from ..client.consumer import GroupProtocol
-from ..client.record import ConsumerRecord
+from ..client.consumer import Consumer, GroupProtocol
 from ..client.share_consumer import ShareConsumer
 from ..client.work.delayed_retries import DelayedRetries, Limits
+from ..client.work.dispatcher import Source, WorkSettings
 from ..client.work.handler import Handler, is_async, may_be_async
+from ..client.work.queue import Work
 from ..client.work.runners import Concurrency, Tasks, Threads
 from ..client.work.service import (
     HANDLERS,
@@ -16,9 +19,9 @@ from ..client.work.service import (
     default_max_in_flight,
     service_consumer,
 )
-from ..client.work.shares.source import ShareSource
 from ..client.worker import Worker
 from .job import InvalidJob, Job
+from .job_record import JobRecord
 from .queue import Queue
 from .upkeep import Upkeep
 
@@ -81,15 +84,13 @@ class QueueWorker(Worker):
             isolation_level="read_committed",
         )
         self.queue = queue
-        if isinstance(self._source, ShareSource):
-            self._source.may_expire = False
-        if (letters := self._dispatcher.letters) is not None:
-            letters.may_point = False
-        supervisor = self._dispatcher.supervisor
-        feed = self._source.feed
-        self._dispatcher.retries = DelayedRetries(self._job_of, feed, cluster.clock, supervisor)
-        self.upkeep = Upkeep(queue, supervisor)
+        self.upkeep = Upkeep(queue, self._dispatcher.supervisor)
         self._sweeping: asyncio.Task[None] | None = None
+
+    def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
+        retries = partial(DelayedRetries, self._read_job, settings.clock, settings.random)
+        settings = replace(settings, retries=retries, deletes_finished=True)
+        return super()._new_source(consumer, settings)
 
     async def _start(self) -> None:
         if self._sweeping is not None:
@@ -118,12 +119,15 @@ class QueueWorker(Worker):
         finally:
             await self.upkeep.close()
 
-    def _job_of(self, record: ConsumerRecord) -> tuple[str, Limits]:
+    def _read_job(self, work: Work) -> Limits:
+        """Parse a job anew for each call, because a task may change its arguments."""
         try:
-            job = Job.parse(record.value)
+            job = Job.parse(work.record.value)
         except InvalidJob:
-            return "", self.queue.limits
-        return f"job {job.id!r:.70} of {job.task!r:.200}", self.queue.limits_of(job.task)
+            return self.queue.limits
+        work.record = JobRecord.holding(work.record, job)
+        work.job = f"job {job.id!r:.70} of {job.task!r:.200}"
+        return self.queue.limits_of(job.task)
 
 
 def _handler_of(queue: Queue, concurrency: Concurrency) -> Handler:

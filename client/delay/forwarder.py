@@ -36,6 +36,7 @@ from ..administration.side_topics import look_up
 from ..administration.topics import delete_records_request
 from ..consume.session import RebalanceListener
 from ..consumer import Consumer
+from ..copies import Copier, CopyProducer, is_refusal
 from ..feed import Feed
 from ..network.network import CONNECT_MS, Network, NetworkSettings
 from ..network.outcome import partition_outcome, raise_first, topic_outcome
@@ -44,7 +45,6 @@ from ..options.config import parse_servers
 from ..producer import CompressionName
 from ..record import ConsumerRecord, OffsetAndMetadata
 from ..work.clock import Clock
-from ..work.copies import Copier, CopyProducer, is_refusal
 from ..work.supervisor import SideTask, Supervisor
 from . import steps as delay_steps
 from . import topic as delay_topic

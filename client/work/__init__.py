@@ -10,6 +10,7 @@ handler           the user's function, and the ways in which it fails
 calls             one call of it, in a context of its own, up to the end of what it returns
 failure_report    a failure as text, without its frames
 pauses            the backoff, and the probes of a paused worker
+retries           the retry policy, and retries that wait in memory
 delayed_retries   retries that wait in the cluster, as delayed jobs
 service           the defaults of a worker that runs as a service
 progress          how far a group of either kind has come
@@ -17,7 +18,6 @@ runners           run it in the event loop, in threads or in processes
 handler_process   one such process
 stalls            the warning about a partition that only waits for retries
 supervisor        keeps it running when delayed jobs or dead letters cannot be written
-copies            writes both, whatever the codec and the clock
 statistics        its counters and durations
 clock             the time of delays and backoff, which a test can advance
 waits             the time limits of a worker that stops

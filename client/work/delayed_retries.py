@@ -5,23 +5,29 @@
 So a retry survives restarts, and holds neither a slot nor a lock nor an offset; it gives up the
 order of its key. The copy has the number of its attempt in a header. If it cannot be written, the
 record backs off in memory instead.
+
+A worker also writes a copy to give back a job that it has not started (see shares/job_queue). That
+copy keeps its attempt, and a second header has the deliveries that the job has used so far.
 """
 
 import time
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from random import Random
+from typing import ClassVar, Final, NamedTuple
 
+from ..copies import Copier, CopyProducer
 from ..delay.steps import MAX_DELAY_DAYS
 from ..feed import Feed
 from ..producer import CompressionName
 from ..record import ConsumerRecord
 from .clock import Clock
-from .copies import Copier, CopyProducer
 from .dead_letters.letter import RESENT_HEADER
+from .pauses import Backoff
 from .queue import Work
 from .supervisor import SideTask, Supervisor
 
 ATTEMPT_HEADER: Final = "minikafka-attempt"
+DELIVERIES_HEADER: Final = "minikafka-deliveries"
 MAX_DELAY_S: Final = MAX_DELAY_DAYS * 24 * 3600
 
 
@@ -36,26 +42,36 @@ class Limits(NamedTuple):
 
 def attempt_of(record: ConsumerRecord) -> int:
     """Return the number of the attempt that a record stands for; a resent letter starts again."""
-    if not record.headers:
-        return 1
+    return max(_count_in(record, ATTEMPT_HEADER), 1) if record.headers else 1
+
+
+def earlier_deliveries_of(record: ConsumerRecord) -> int:
+    """Return the deliveries that a job had used when a worker gave it back as this record."""
+    return _count_in(record, DELIVERIES_HEADER) if record.headers else 0
+
+
+def _count_in(record: ConsumerRecord, header: str) -> int:
     headers = dict(record.headers)
-    text = headers.get(ATTEMPT_HEADER) or b""
-    is_valid = text.isdigit() and len(text) < 10 and RESENT_HEADER not in headers
-    return max(int(text), 1) if is_valid else 1
+    text = headers.get(header) or b""
+    return int(text) if text.isdigit() and len(text) < 10 and RESENT_HEADER not in headers else 0
 
 
 class DelayedRetries:
-    """Writes the retries of one worker."""
+    """The retry policy of a queue's worker: each job has the limits of its task."""
+
+    TRACES_FIRST_FAILURE: ClassVar[bool] = True
 
     def __init__(
         self,
-        job_of: Callable[[ConsumerRecord], tuple[str, Limits]],
-        feed: Feed,
+        read_job: Callable[[Work], Limits],
         clock: Clock,
+        random: Random,
+        feed: Feed,
         supervisor: Supervisor,
     ) -> None:
-        """`job_of` returns how to name a record in messages, and its limits."""
-        self.job_of = job_of
+        """`read_job` sets `Work.job`, and returns the limits of that job."""
+        self._read_job = read_job
+        self._random = random
         self._feed = feed
         self._clock = clock
         self._supervisor = supervisor
@@ -64,23 +80,35 @@ class DelayedRetries:
     def prepare(self, work: Work) -> None:
         """Give a record its name, its earlier failures and its time limit, before a call."""
         work.failures = work.failures or attempt_of(work.record) - 1
-        work.job, limits = self.job_of(work.record)
-        work.timeout_s = limits.timeout_s
+        work.timeout_s = self._read_job(work).timeout_s
 
-    async def send(self, work: Work, delay_s: float) -> bool:
+    def limits_of(self, work: Work) -> tuple[int, Backoff]:
+        """Return the attempts and the backoff of a job's task."""
+        max_attempts, first_s, max_s, _ = self._read_job(work)
+        return max_attempts, Backoff(first_s, max_s, self._random.random)
+
+    async def store(self, work: Work, delay_s: float) -> bool:
         """Write the next attempt of a record; return False if that has failed."""
-        topic = work.record.topic
-        task = SideTask(f"write retries to {topic!r}", f"--producer --delayed --topic {topic}")
-        return await self._supervisor.run(task, self._write(work, min(delay_s, MAX_DELAY_S)))
+        return await self._copy(work, delay_s, {ATTEMPT_HEADER: b"%d" % (work.failures + 2)})
+
+    async def give_back(self, work: Work, delay_s: float, used_deliveries: int) -> bool:
+        """Write the same attempt again, for any worker; return False if that has failed."""
+        counts = {ATTEMPT_HEADER: attempt_of(work.record), DELIVERIES_HEADER: used_deliveries}
+        return await self._copy(work, delay_s, {name: b"%d" % n for name, n in counts.items()})
 
     async def close(self) -> None:
         """Close the producer at once."""
         await self._copier.close()
 
-    async def _write(self, work: Work, delay_s: float) -> None:
+    async def _copy(self, work: Work, delay_s: float, new: dict[str, bytes]) -> bool:
         record = work.as_fetched()
-        kept = [each for each in record.headers if each[0] not in (ATTEMPT_HEADER, RESENT_HEADER)]
-        headers = [*kept, (ATTEMPT_HEADER, b"%d" % (work.failures + 2))]
+        topic = record.topic
+        task = SideTask(f"write retries to {topic!r}", f"--producer --delayed --topic {topic}")
+        return await self._supervisor.run(task, self._write(record, min(delay_s, MAX_DELAY_S), new))
+
+    async def _write(self, record: ConsumerRecord, delay_s: float, new: dict[str, bytes]) -> None:
+        old = {*new, DELIVERIES_HEADER, RESENT_HEADER}
+        headers = [*(each for each in record.headers if each[0] not in old), *new.items()]
         producer = await self._copier.producer()
         await (
             await producer.send_later(

@@ -23,7 +23,6 @@ from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
 from .dead_letters.writing import LetterWriter
-from .delayed_retries import DelayedRetries
 from .failure_report import LoggedNote, describe, drop_frames, report_of
 from .handler import (
     CannotStartHandler,
@@ -39,6 +38,7 @@ from .handler import (
 from .pauses import Backoff, Pauses
 from .queue import W, Work, WorkQueue
 from .real_time import monotonic_s
+from .retries import RetryPolicy
 from .runners import Concurrency, Runner, make_runner
 from .statistics import WorkStatistics
 from .supervisor import Supervisor
@@ -66,8 +66,9 @@ class WorkSettings:
     handler: Handler
     concurrency: Concurrency
     max_in_flight: int
-    max_attempts: int
+    retries: Callable[[Feed, Supervisor], RetryPolicy]
     backoff: Backoff
+    """Between the probes of an outage."""
     dead_letter_topic: str | None
     producer: Producer | None
     exactly_once: bool
@@ -78,6 +79,8 @@ class WorkSettings:
     clock: Clock
     order_by_key: bool | None
     isolation_level: IsolationLevel | None
+    deletes_finished: bool = False
+    """Whether workers delete the finished records from their topic, as those of a queue do."""
 
 
 class Source(Protocol):
@@ -138,9 +141,14 @@ class Dispatcher(Generic[W]):
         self.supervisor = Supervisor(self._count_side_failure)
         self.letters: LetterWriter | None = None
         if (topic := settings.dead_letter_topic) is not None:
-            self.letters = LetterWriter(topic, feed, settings.producer, self.supervisor)
-        self.retries: DelayedRetries | None = None
-        """If set, each record has limits of its own, and its retries are delayed jobs."""
+            self.letters = LetterWriter(
+                topic,
+                feed,
+                settings.producer,
+                self.supervisor,
+                may_point=not settings.deletes_finished,
+            )
+        self.retries = settings.retries(feed, self.supervisor)
         self._writes: set[asyncio.Task[Any]] = set()
         """The dead letters and retries that are being written."""
         self._settings = settings
@@ -184,8 +192,7 @@ class Dispatcher(Generic[W]):
             self._queue.put_back(tuple(self._queue.running))
             if self.letters is not None:
                 await self.letters.close()
-            if self.retries is not None:
-                await self.retries.close()
+            await self.retries.close()
 
     def begin_run(self, until: Until | None) -> None:
         """Allow handlers to start."""
@@ -231,8 +238,7 @@ class Dispatcher(Generic[W]):
             self._run(self.runner, probe)
 
     def _run(self, runner: Runner, work: W) -> None:
-        if self.retries is not None:
-            self.retries.prepare(work)
+        self.retries.prepare(work)
         runner.run(work)
 
     def _backoff_now_s(self) -> float:
@@ -336,7 +342,7 @@ class Dispatcher(Generic[W]):
         if isinstance(error, HandlerTimeout) and not work.is_overdue:
             self.statistics.overdue += 1
         attempts, decision = work.failures + 1, decision_of(error)
-        max_attempts, backoff = self._limits_of(work)
+        max_attempts, backoff = self.retries.limits_of(work)
         if isinstance(error, CannotStartHandler | KeyboardInterrupt):
             self._stop_at(work, error)
         elif attempts < max_attempts and not isinstance(decision, Reject):
@@ -344,8 +350,7 @@ class Dispatcher(Generic[W]):
             delay_s = decision.after_s if isinstance(decision, Retry) else None
             if delay_s is None:
                 delay_s = backoff.delay_s(work.failures)
-            # The last attempt logs its traceback, but with delayed retries it may be a day later.
-            is_traced = self.retries is not None and attempts == 1 and decision is None
+            is_traced = self.retries.TRACES_FIRST_FAILURE and attempts == 1 and decision is None
             log.warning(
                 "%s: attempt %d failed, trying again in %.1f s: %s",
                 *(str(work), attempts, delay_s, describe(error)),
@@ -355,29 +360,26 @@ class Dispatcher(Generic[W]):
         else:
             self.give_up(work, error)
 
-    def _limits_of(self, work: W) -> tuple[int, Backoff]:
-        """Return the attempts and the backoff of a record."""
-        settings = self._settings
-        if self.retries is None:
-            return settings.max_attempts, settings.backoff
-        _, (max_attempts, first_s, max_s, _) = self.retries.job_of(work.record)
-        return max_attempts, Backoff(first_s, max_s, settings.random.random)
-
     def _retry(self, work: W, delay_s: float) -> None:
-        if self.retries is None:
+        if (writing := self.retries.store(work, delay_s)) is None:
             self._back_off(work, delay_s)
         else:
-            self._queue.leave_slot(work)
-            self._write(self.retries.send(work, delay_s), partial(self._retry_sent, work, delay_s))
+            self.finish_after(work, writing, partial(self._back_off, work, delay_s))
 
     def _back_off(self, work: W, delay_s: float) -> None:
         self._queue.retry(work, self._backoff_now_s() + delay_s)
         self._dispatch_after(delay_s)
 
-    def _retry_sent(self, work: W, delay_s: float, task: "asyncio.Task[bool]") -> None:
-        """Finish a record whose next attempt the cluster has; otherwise keep it."""
+    def finish_after(
+        self, work: W, writing: Coroutine[Any, Any, bool], keep: Callable[[], None]
+    ) -> None:
+        """Finish a record when the cluster has its copy; call `keep` if the write fails."""
+        self._queue.leave_slot(work)
+        self._write(writing, partial(self._copy_sent, work, keep))
+
+    def _copy_sent(self, work: W, keep: Callable[[], None], task: "asyncio.Task[bool]") -> None:
         if task.cancelled() or not task.result():
-            self._back_off(work, delay_s)
+            keep()
         else:
             self._done(work)
         self._continue(work)

@@ -22,7 +22,7 @@ topic: a share worker and its brokers may have one each. After its claim, a run 
 again, and gives way to any new claim of a twin. So at most one of two concurrent runs writes.
 
 If a broker refuses a batch, the run writes what is left in halves, and at last a letter alone (see
-work/copies). If that is still too large, it goes without the header, and its claim has a digest.
+copies). If that is still too large, it goes without the header, and its claim has a digest.
 """
 
 import asyncio
@@ -40,6 +40,7 @@ from ....transport.connector import Connector
 from ...admin import AdminClient, ConfigResource
 from ...administration.side_topics import KEEP_ALL, SideTopic, ensure_topic
 from ...consumer import Consumer, IsolationLevel
+from ...copies import COMPRESSION, REFUSED, TOO_LARGE, Copier, CopyProducer
 from ...errors import KafkaTimeout
 from ...network.metadata import TopicInfo
 from ...network.requests import EARLIEST, LATEST, log_end_offset
@@ -49,7 +50,6 @@ from ...produce.partitioner import murmur2
 from ...producer import CompressionName, Producer
 from ...queues.envelope import call_in
 from ...record import ConsumerRecord, ProducerRecord
-from ..copies import COMPRESSION, REFUSED, TOO_LARGE, Copier, CopyProducer
 from .letter import (
     BROKER_PREFIX,
     WORKER_PREFIX,

@@ -16,11 +16,11 @@ from typing import Final
 
 from ....protocol.dead_letters import TOPIC_ENABLED
 from ...administration.side_topics import SideTopic
+from ...copies import Copier, CopyProducer, ensure_for, is_refusal
 from ...feed import Feed
 from ...producer import CompressionName, Producer
 from ...record import ProducerRecord
 from ...share.acquired import UnreadableRecord
-from ..copies import Copier, CopyProducer, ensure_for, is_refusal
 from ..failure_report import FailureReport
 from ..queue import Work
 from ..supervisor import SideTask, Supervisor
@@ -38,15 +38,23 @@ class LetterWriter:
     """Writes records that could not be processed to a topic."""
 
     def __init__(
-        self, topic: str, feed: Feed, producer: Producer | None, supervisor: Supervisor
+        self,
+        topic: str,
+        feed: Feed,
+        producer: Producer | None,
+        supervisor: Supervisor,
+        *,
+        may_point: bool,
     ) -> None:
-        """Write with `producer`; with None, create one for the consumer's cluster."""
+        """Write with `producer`; with None, create one for the consumer's cluster.
+
+        Without `may_point`, no letter only points to its record, which waits until a copy fits.
+        """
         self.task = _task(topic)
         self.supervisor = supervisor
         self.brokers_topic: str | None = None
         """In a share group: the topic for the brokers' letters, which may be the same."""
-        self.may_point = True
-        """False if finished records are deleted soon: a record then waits until its copy fits."""
+        self._may_point = may_point
         self._topic = topic
         self._feed = feed
         self._copier = Copier(self._new_producer, producer)
@@ -63,7 +71,7 @@ class LetterWriter:
         failure = Failure(report.error, work.failures + 1, self._worker_name(), report.traceback)
         is_read = not isinstance(record, UnreadableRecord)
         copies = copies_of(self._topic, record, failure) if is_read else []
-        if not self.may_point:
+        if not self._may_point:
             return copies
         return copies + pointers_to(self._topic, record, failure)
 

@@ -29,12 +29,12 @@ from ...admin import AdminClient
 from ...administration.configs import ConfigResource
 from ...consume.feed import PartitionFeed
 from ...consumer import Consumer
+from ...copies import COMPRESSION, MAX_RECORD_BYTES, is_refusal, without_timestamp
 from ...errors import KafkaTimeout, ProducerFenced
 from ...produce.delivery import Delivery
 from ...produce.sender import MAX_SHARED_REQUEST_BYTES
 from ...producer import Producer
 from ...record import ProducerRecord
-from ..copies import COMPRESSION, MAX_RECORD_BYTES, is_refusal, without_timestamp
 from ..dead_letters.letter import is_pointer
 from ..dead_letters.writing import LetterWriter
 from .commits import ABORT_S, WorkCommits

@@ -77,8 +77,6 @@ class ShareSource:
         self._backlog = backlog.Backlog()
         self._stalls = StallLog()
         self._window = DEFAULT_WINDOW
-        self.may_expire = True
-        """False if workers delete finished records: those of the others would look expired."""
         self._is_retiring = False
         self._linger_until_ms = 0
         self.feed.hand_over()
@@ -155,7 +153,7 @@ class ShareSource:
         if records := list(records):
             self._linger_until_ms = int(_loop_time_s() * 1000) + LINGER_MS
         self._backlog.take(records)
-        if not cast(LetterWriter, self.dispatcher.letters).may_point:
+        if self._settings.deletes_finished:
             records = [each for each in records if not self._reject_unreadable(each)]
         for work in self._queue.admit(map(self._work_of, records)):
             problem = cast(Exception, work.problem)
@@ -242,7 +240,8 @@ class ShareSource:
             log.debug("cannot look for deleted records: %s", error)
         self._warn_about_stalls(progress)
         deleted = self._backlog.check(progress)
-        for name, count in deleted.items() if self.may_expire else ():
+        # If workers delete the finished records, those of the others would look expired.
+        for name, count in () if self._settings.deletes_finished else deleted.items():
             self.dispatcher.statistics.expired += count
             log.warning(
                 "%s-%d: up to %d records were deleted before they were delivered; unless they were "

@@ -23,7 +23,7 @@ from minikafka import (
     Worker,
     sync,
 )
-from minikafka.client.work.copies import Copier, CopyProducer
+from minikafka.client.copies import Copier, CopyProducer
 from minikafka.client.work.dead_letters import resending
 from minikafka.client.work.dead_letters.letter import Failure, copies_of
 from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS

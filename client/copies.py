@@ -14,13 +14,13 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final, get_args
 
-from ...protocol.compression import CompressionType
-from ...protocol.errors import ErrorCode, KafkaError
-from ...protocol.records import Record, build_batch
-from ..administration.side_topics import MAX_INT32, SideTopic
-from ..produce.sender import MAX_SHARED_REQUEST_BYTES
-from ..producer import NO_TIMESTAMP, CompressionName, Producer
-from ..record import ProducerRecord, RecordMetadata
+from ..protocol.compression import CompressionType
+from ..protocol.errors import ErrorCode, KafkaError
+from ..protocol.records import Record, build_batch
+from .administration.side_topics import MAX_INT32, SideTopic
+from .produce.sender import MAX_SHARED_REQUEST_BYTES
+from .producer import NO_TIMESTAMP, CompressionName, Producer
+from .record import ProducerRecord, RecordMetadata
 
 COMPRESSION: Final = "gzip"
 MAX_RECORD_BYTES: Final = MAX_INT32
