@@ -1,0 +1,145 @@
+"""The faults of a run. Each is a coroutine that returns when its fault is over.
+
+A kill at a random moment hardly ever falls between two steps that are a millisecond apart. So two
+faults widen such gaps: `lose_writes` and `replace_topic_in_sweep`.
+"""
+
+import asyncio
+from collections.abc import Callable
+from random import Random
+
+from minikafka.protocol.api import ApiKey
+
+from .history import GUILTY, JobHistory
+from .programs import Program, SenderProgram, WorkerProgram, log
+from .world import LOCK_S, QueueWorld
+
+PROGRESS_REQUESTS = (ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, ApiKey.OFFSET_FETCH)
+
+# Faults of one worker
+
+
+async def kill(worker: WorkerProgram, random: Random) -> None:
+    """Send SIGKILL."""
+    worker.kill()
+
+
+async def vanish(worker: WorkerProgram, random: Random) -> None:
+    """Turn off the worker's machine."""
+    worker.kill(is_power_loss=True)
+
+
+async def stop(worker: WorkerProgram, random: Random) -> None:
+    """Send SIGTERM."""
+    worker.stop()
+
+
+async def pause(worker: WorkerProgram, random: Random) -> None:
+    """Suspend the process, sometimes for longer than its locks and sessions last."""
+    worker.process.pause()
+    await asyncio.sleep(random.choice((0.5, 3, LOCK_S + 3)))
+    log.info("%s continues", worker)
+    worker.process.resume()
+
+
+async def lose_writes(program: Program, random: Random) -> None:
+    """Let no record arrive, and then kill the program; it must not have relied on these records."""
+    program.loses_writes = True
+    await asyncio.sleep(random.uniform(2.5, 4))
+    program.kill()
+
+
+# Faults of the cluster
+
+
+async def kill_broker(world: QueueWorld, random: Random) -> None:
+    """Kill a node, or turn off its machine."""
+    machine = random.choice(world.machines)
+    random.choice((machine.kill, machine.lose_power))()
+    await asyncio.sleep(random.choice((0.1, 2, 6)))
+
+
+async def stop_broker(world: QueueWorld, random: Random) -> None:
+    """Shut a node down, as in a rolling restart."""
+    await world.shut_down(random.choice(world.machines))
+
+
+async def pause_broker(world: QueueWorld, random: Random) -> None:
+    """Suspend a node, which then continues with an old view of the cluster."""
+    machine = random.choice(world.machines)
+    machine.pause()
+    await asyncio.sleep(random.choice((1, 6)))
+    machine.resume()
+
+
+async def reset_connections(world: QueueWorld, random: Random) -> None:
+    """Reset half of the clients' connections."""
+    for host in world.programs:
+        for machine in world.machines:
+            world.loop.network.reset(host, machine.host, 0.5)
+
+
+async def empty_cluster(world: QueueWorld, random: Random) -> None:
+    """Let all nodes come back without their data, as containers without volumes do."""
+    world.note_dead_letters()
+    for machine in world.machines:
+        machine.replace_disk()
+    for job in world.jobs:
+        job.may_be_deleted = True
+
+
+async def delete_topic(world: QueueWorld, random: Random) -> None:
+    """Delete one of the queue's topics, which its clients then create again."""
+    await _delete(world, random.choice(list(_contents(world))))
+
+
+async def replace_topic_in_sweep(world: QueueWorld, random: Random) -> None:
+    """Suspend a worker that asks which jobs are finished, and put new jobs at their offsets."""
+    for worker in (workers := [each for each in world.workers if each.is_working]):
+        worker.on_request = _pausing_in_sweep(worker)
+    await asyncio.sleep(world.setup.sweep_every_s + 0.5)
+    await _delete(world, world.names.topic)
+    count = len(world.jobs) + 20 * world.setup.partitions
+    sender = SenderProgram(world)
+    await sender.send(*(world.job(duration_s=0.02) for _ in range(min(count, 300))))
+    sender.kill()
+    for worker in workers:
+        worker.on_request = lambda api: None
+        worker.process.resume()
+
+
+def _pausing_in_sweep(worker: WorkerProgram) -> Callable[[ApiKey], object]:
+    return lambda api: api in PROGRESS_REQUESTS and worker.process.pause()
+
+
+def _contents(world: QueueWorld) -> dict[str, Callable[[JobHistory], bool]]:
+    """Return for each topic a function that says whether a job may be in it."""
+    return {
+        world.names.topic: lambda job: job.planned_s <= world.loop.now_s,
+        world.names.delay_topic: lambda job: job.uses_delay_topic,
+        world.names.dead_letter_topic: lambda job: job.kind in GUILTY and bool(job.starts_s),
+    }
+
+
+async def _delete(world: QueueWorld, topic: str) -> None:
+    if not (old := world.topic_ids(topic)):
+        return
+    log.info("deleting %s", topic)
+    world.note_dead_letters()
+    async with world.admin() as admin:
+        await admin.delete_topics([topic])
+    await world.until(lambda: old.isdisjoint(world.topic_ids(topic)))
+    for job in filter(_contents(world)[topic], world.jobs):
+        job.may_be_deleted = True
+
+
+WORKER_FAULTS = (kill, vanish, stop, pause, lose_writes)
+CLUSTER_FAULTS = (
+    kill_broker,
+    stop_broker,
+    pause_broker,
+    reset_connections,
+    empty_cluster,
+    delete_topic,
+    replace_topic_in_sweep,
+)

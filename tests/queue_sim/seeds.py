@@ -1,0 +1,141 @@
+"""Draws a cluster, a load and faults from a seed.
+
+Each seed enables only some kinds of jobs and faults, because one kind can hide the effect of
+another (swarm testing). Faults of senders, of workers and of the cluster occur independently, so
+they also overlap.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from random import Random
+from typing import TypeVar
+
+from .faults import CLUSTER_FAULTS, WORKER_FAULTS, lose_writes, stop
+from .history import JobHistory, Kind
+from .programs import SenderProgram, WorkerProgram, log
+from .waits import WaitCheck
+from .world import LOCK_S, QueueWorld, Setup
+
+T = TypeVar("T")
+
+LOAD_S = 12.0
+"""The simulated time in which jobs are sent and faults begin."""
+CHECKS_WAITS = False
+
+
+def draw_setup(seed: int) -> Setup:
+    """Return the cluster and the queue of a seed."""
+    random = Random(f"setup {seed}")
+    return Setup(
+        seed,
+        nodes=random.choice((1, 1, 3)),
+        share=random.random() < 0.8,
+        partitions=random.choice((1, 2, 2, 4)),
+        slots=random.choice((2, 4, 10)),
+        sweep_every_s=random.choice((2, 5)),
+        jitter_s=random.choice((0, 0.002, 0.01)),
+    )
+
+
+async def random_story(world: QueueWorld) -> None:
+    """Play the story of the world's seed."""
+    await _Story(world).run()
+
+
+class _Story:
+    def __init__(self, world: QueueWorld) -> None:
+        self._world = world
+        self._random = random = Random(f"story {world.setup.seed}")
+        self._worker_count = random.choice((1, 2, 2, 2, 3))
+        self._worker_faults = self._some(WORKER_FAULTS, 0.4)
+        self._cluster_faults = self._some(CLUSTER_FAULTS, random.choice((0, 0.3, 0.3)))
+        self._kinds = [Kind.GOOD] * 8 + self._some((Kind.FLAKY, Kind.HOPELESS, Kind.REJECTED), 0.6)
+        self._durations_s = [0, 0, 0.001, 0.05] * 8 + self._some((1, 1, 4, LOCK_S + 1), 0.5)
+        self._delays_s = [0] * 10 + self._some((0.3, 2, 7), 0.5)
+        # In a consumer group, such a job blocks its partition for good.
+        self._killer_count = random.choice((0, 0, 0, 1, 2)) if world.setup.share else 0
+        self._senders = [SenderProgram(world), SenderProgram(world)]
+        self._end_s = world.loop.now_s + LOAD_S
+
+    async def run(self) -> None:
+        world = self._world
+        background = [asyncio.create_task(self._keep_worker()) for _ in range(self._worker_count)]
+        if world.setup.share and CHECKS_WAITS:
+            background.append(asyncio.create_task(WaitCheck(world).run()))
+        await asyncio.gather(
+            self._repeat(self._send, 0.3),
+            self._repeat(self._harm_sender, 15),
+            self._repeat(self._harm_worker, 3),
+            self._repeat(self._harm_cluster, 5),
+            *(self._send_killer() for _ in range(self._killer_count)),
+        )
+        # Whatever has happened, each sender's next jobs have to run.
+        await asyncio.gather(*(each.send(world.job(), self._job()) for each in self._senders))
+        await world.finish_jobs()
+        for task in background:
+            task.cancel()
+
+    def _some(self, choices: Sequence[T], probability: float) -> list[T]:
+        return [each for each in choices if self._random.random() < probability]
+
+    async def _repeat(self, step: Callable[[], Awaitable[None]], mean_pause_s: float) -> None:
+        while True:
+            pause_s = self._random.uniform(0, 2 * mean_pause_s)
+            if self._world.loop.now_s + pause_s > self._end_s:
+                return
+            await asyncio.sleep(pause_s)
+            await step()
+
+    async def _keep_worker(self) -> None:
+        """Start a worker again whenever it has ended, as a service manager does."""
+        while True:
+            worker = WorkerProgram(self._world)
+            while not worker.process.is_dead:
+                await asyncio.sleep(0.2)
+            await asyncio.sleep(0 if self._killer_count else self._random.choice((0, 1, 7)))
+
+    def _job(self) -> JobHistory:
+        choices = self._kinds, self._durations_s, self._delays_s
+        return self._world.job(*map(self._random.choice, choices))
+
+    async def _send(self) -> None:
+        """Send a few jobs, at times amid so many quick ones that workers prefetch."""
+        random = self._random
+        jobs = [self._job() for _ in range(random.choice((1, 1, 1, 4)))]
+        if random.random() < 0.08:
+            jobs += [self._world.job() for _ in range(40)]
+            random.shuffle(jobs)
+        random.choice(self._senders).send(*jobs)
+
+    async def _send_killer(self) -> None:
+        random, world = self._random, self._world
+        await asyncio.sleep(random.uniform(0, LOAD_S / 2))
+        jobs = [world.job(Kind.KILLER, random.choice((0, 0.1))), self._job(), self._job()]
+        jobs += [world.job() for _ in range(random.choice((2, 30)))]
+        random.shuffle(jobs)
+        random.choice(self._senders).send(*jobs)
+
+    async def _harm_sender(self) -> None:
+        self._note(lose_writes, self._senders[0])
+        await lose_writes(self._senders[0], self._random)
+        self._senders[0] = SenderProgram(self._world)
+
+    async def _harm_worker(self) -> None:
+        workers = [each for each in self._world.workers if each.is_working]
+        if workers and self._worker_faults:
+            fault, worker = self._random.choice(self._worker_faults), self._random.choice(workers)
+            self._note(fault, worker)
+            self._world.may_repeat |= fault is not stop
+            await fault(worker, self._random)
+
+    async def _harm_cluster(self) -> None:
+        if self._cluster_faults:
+            fault = self._random.choice(self._cluster_faults)
+            self._note(fault, "the cluster")
+            with self._world.disturbed():
+                await fault(self._world, self._random)
+                await self._world.heal()
+
+    def _note(self, fault: Callable[..., object], victim: object) -> None:
+        log.info("FAULT %s of %s", fault.__name__, victim)
+        self._world.faults[fault.__name__] += 1
