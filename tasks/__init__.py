@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from ..client.work.delayed_retries import Limits
-    from ..client.work.handler import Pause, Reject, Retry, current_attempt
+    from ..client.work.handler import Pause, Postpone, Reject, Retry, current_attempt
     from .job import InvalidJob, Job
     from .queue import Queue, Task, UnknownTask, current_job
     from .working import QueueWorker
@@ -37,6 +37,7 @@ __all__ = [
     "Job",
     "Limits",
     "Pause",
+    "Postpone",
     "Queue",
     "QueueWorker",
     "Reject",
@@ -52,6 +53,7 @@ _MODULES = {
     "Job": ".job",
     "Limits": "..client.work.delayed_retries",
     "Pause": "..client.work.handler",
+    "Postpone": "..client.work.handler",
     "Queue": ".queue",
     "QueueWorker": ".working",
     "Reject": "..client.work.handler",

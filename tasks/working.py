@@ -126,6 +126,7 @@ class QueueWorker(Worker):
         except InvalidJob:
             return self.queue.limits
         work.record = JobRecord.holding(work.record, job)
+        work.task = job.task
         work.job = f"job {job.id!r:.70} of {job.task!r:.200}"
         return self.queue.limits_of(job.task)
 

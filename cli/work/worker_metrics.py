@@ -25,6 +25,13 @@ PAUSED: Final = _family("paused", "gauge", "1 while the worker is paused, otherw
 IN_FLIGHT: Final = _family("in_flight", "gauge", "records that are read but not finished")
 DONE: Final = _family("done_total", "counter", "records whose handler succeeded")
 RETRIED: Final = _family("retried_total", "counter", "failed calls that are repeated")
+POSTPONED: Final = _family("postponed_total", "counter", "calls that postponed their job")
+TASK_FAILURES: Final = Family(
+    "minikafka_worker_task_failures_total",
+    "counter",
+    "failed calls of a queue's tasks",
+    ("group", "task", "error", "attempt"),
+)
 FAILED: Final = _family("failed_total", "counter", "records whose last attempt failed")
 OVERDUE: Final = _family("overdue_total", "counter", "calls that exceeded the timeout")
 EXPIRED: Final = _family("expired_total", "counter", "records deleted before they were handled")
@@ -60,12 +67,16 @@ def _add_worker(metrics: Page, worker: Worker, group: str) -> None:
         IN_FLIGHT: statistics.in_flight,
         DONE: statistics.done,
         RETRIED: statistics.retried,
+        POSTPONED: statistics.postponed,
         FAILED: statistics.failed,
         OVERDUE: statistics.overdue,
         EXPIRED: statistics.expired,
         SIDE_FAILURES: statistics.side_failures,
     }
     metrics.add_row(row, format_labels(group=group))
+    for (task, error, attempt), count in statistics.task_failures.items():
+        labels = format_labels(group=group, task=task, error=error, attempt=attempt)
+        metrics.add(TASK_FAILURES, count, labels)
     _add_summary(metrics, WAIT, statistics.wait, group)
     _add_summary(metrics, WORK, statistics.work, group)
 

@@ -2,6 +2,7 @@
 
 names       the topics and the group of a task queue
 envelope    the format of a job, and its parser
+attempts    the headers of a job that has run before
 state       the jobs and workers of a queue, and what needs attention
 admin       reads that state from a cluster, and purges queues
 """

@@ -3,32 +3,44 @@
     failure ──> write a copy that is due after the backoff ──> the record is done
 
 So a retry survives restarts, and holds neither a slot nor a lock nor an offset; it gives up the
-order of its key. The copy has the number of its attempt in a header. If it cannot be written, the
-record backs off in memory instead.
+order of its key. The copy has its attempt and its error in headers (see queues/attempts). If it
+cannot be written, the record backs off in memory instead. A postponed job takes the same way.
 
 A worker also writes a copy to give back a job that it has not started (see shares/job_queue). That
 copy keeps its attempt, and a second header has the deliveries that the job has used so far.
 """
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine, Mapping
 from random import Random
-from typing import ClassVar, Final, NamedTuple
+from typing import Any, ClassVar, Final, NamedTuple
 
-from ..copies import Copier, CopyProducer
+from ...protocol.errors import KafkaError
+from ..copies import TOO_LARGE, Copier, CopyProducer
 from ..delay.steps import MAX_DELAY_DAYS
 from ..feed import Feed
 from ..producer import CompressionName
+from ..queues.attempts import (
+    ATTEMPT_HEADER,
+    DELIVERIES_HEADER,
+    ERROR_HEADER,
+    RESENT_HEADER,
+    TRACEBACK_HEADER,
+    attempt_of,
+    postponed_headers,
+    retry_headers,
+)
 from ..record import ConsumerRecord
 from .clock import Clock
-from .dead_letters.letter import RESENT_HEADER
+from .failure_report import report_of
 from .pauses import Backoff
 from .queue import Work
 from .supervisor import SideTask, Supervisor
 
-ATTEMPT_HEADER: Final = "minikafka-attempt"
-DELIVERIES_HEADER: Final = "minikafka-deliveries"
 MAX_DELAY_S: Final = MAX_DELAY_DAYS * 24 * 3600
+
+_Changes = Mapping[str, bytes | None]
+"""The new values of headers; None removes one."""
 
 
 class Limits(NamedTuple):
@@ -38,22 +50,6 @@ class Limits(NamedTuple):
     retry_backoff_s: float
     retry_backoff_max_s: float
     timeout_s: float | None = None
-
-
-def attempt_of(record: ConsumerRecord) -> int:
-    """Return the number of the attempt that a record stands for; a resent letter starts again."""
-    return max(_count_in(record, ATTEMPT_HEADER), 1) if record.headers else 1
-
-
-def earlier_deliveries_of(record: ConsumerRecord) -> int:
-    """Return the deliveries that a job had used when a worker gave it back as this record."""
-    return _count_in(record, DELIVERIES_HEADER) if record.headers else 0
-
-
-def _count_in(record: ConsumerRecord, header: str) -> int:
-    headers = dict(record.headers)
-    text = headers.get(header) or b""
-    return int(text) if text.isdigit() and len(text) < 10 and RESENT_HEADER not in headers else 0
 
 
 class DelayedRetries:
@@ -87,9 +83,14 @@ class DelayedRetries:
         max_attempts, first_s, max_s, _ = self._read_job(work)
         return max_attempts, Backoff(first_s, max_s, self._random.random)
 
-    async def store(self, work: Work, delay_s: float) -> bool:
-        """Write the next attempt of a record; return False if that has failed."""
-        return await self._copy(work, delay_s, {ATTEMPT_HEADER: b"%d" % (work.failures + 2)})
+    def store(self, work: Work, delay_s: float, error: BaseException) -> Coroutine[Any, Any, bool]:
+        """Write the next attempt of a record; the result is False if that has failed."""
+        # The dispatcher drops the frames of the error before the write begins.
+        return self._copy(work, delay_s, retry_headers(work.failures + 2, *report_of(error)))
+
+    async def postpone(self, work: Work, delay_s: float) -> bool:
+        """Write the same attempt for a later time; return False if that has failed."""
+        return await self._copy(work, delay_s, postponed_headers(work.failures + 1))
 
     async def give_back(self, work: Work, delay_s: float, used_deliveries: int) -> bool:
         """Write the same attempt again, for any worker; return False if that has failed."""
@@ -100,21 +101,27 @@ class DelayedRetries:
         """Close the producer at once."""
         await self._copier.close()
 
-    async def _copy(self, work: Work, delay_s: float, new: dict[str, bytes]) -> bool:
+    async def _copy(self, work: Work, delay_s: float, new: _Changes) -> bool:
         record = work.as_fetched()
         topic = record.topic
         task = SideTask(f"write retries to {topic!r}", f"--producer --delayed --topic {topic}")
         return await self._supervisor.run(task, self._write(record, min(delay_s, MAX_DELAY_S), new))
 
-    async def _write(self, record: ConsumerRecord, delay_s: float, new: dict[str, bytes]) -> None:
+    async def _write(self, record: ConsumerRecord, delay_s: float, new: _Changes) -> None:
         old = {*new, DELIVERIES_HEADER, RESENT_HEADER}
-        headers = [*(each for each in record.headers if each[0] not in old), *new.items()]
+        headers = [each for each in record.headers if each[0] not in old]
+        headers += [(name, value) for name, value in new.items() if value is not None]
         producer = await self._copier.producer()
-        await (
-            await producer.send_later(
+        try:
+            delivery = await producer.send_later(
                 record.topic, record.value, record.key, headers, record.partition, delay_s=delay_s
             )
-        )
+            await delivery
+        except KafkaError as error:
+            details = [name for name in (TRACEBACK_HEADER, ERROR_HEADER) if new.get(name)]
+            if error.code not in TOO_LARGE or not details:
+                raise
+            await self._write(record, delay_s, {**new, details[0]: None})
 
     def _new_producer(self, codec: CompressionName) -> CopyProducer:
         return CopyProducer(

@@ -30,6 +30,7 @@ from .handler import (
     HandlerCancelled,
     HandlerTimeout,
     Pause,
+    Postpone,
     Reject,
     Retry,
     decision_of,
@@ -45,6 +46,7 @@ from .supervisor import Supervisor
 from .waits import Waits
 
 log = logging.getLogger("minikafka.client.worker")
+job_log = log.getChild("jobs")
 
 T = TypeVar("T")
 Until = Callable[[WorkStatistics], bool]
@@ -267,6 +269,8 @@ class Dispatcher(Generic[W]):
     def _note_result(self, work: W, ended_s: float, error: BaseException | None) -> None:
         """Mark the record as done, or handle the `error`."""
         statistics = self.statistics
+        if error is None and work.job:
+            job_log.debug("%s: done in %.3f s", work, ended_s - work.began_s)
         if self.pauses.is_paused:
             self._note_probe(work, error)
         if not self._queue.owns(work):
@@ -290,6 +294,8 @@ class Dispatcher(Generic[W]):
         if error is None:
             self._queue.done(work)
             statistics.done += 1
+        elif isinstance(decision := decision_of(error), Postpone):
+            self._postpone(work, decision.after_s)
         elif not isinstance(error, asyncio.CancelledError):
             self._failed(work, error)
         elif self.is_stopping or self.idle.is_set():
@@ -343,6 +349,8 @@ class Dispatcher(Generic[W]):
             self.statistics.overdue += 1
         attempts, decision = work.failures + 1, decision_of(error)
         max_attempts, backoff = self.retries.limits_of(work)
+        if work.task:
+            self.statistics.count_failure(work.task, describe(error), attempts)
         if isinstance(error, CannotStartHandler | KeyboardInterrupt):
             self._stop_at(work, error)
         elif attempts < max_attempts and not isinstance(decision, Reject):
@@ -356,15 +364,31 @@ class Dispatcher(Generic[W]):
                 *(str(work), attempts, delay_s, describe(error)),
                 exc_info=error if is_traced else None,
             )
-            self._retry(work, delay_s)
+            writing = self.retries.store(work, delay_s, error)
+            self._repeat(work, writing, partial(self._back_off, work, delay_s))
         else:
             self.give_up(work, error)
 
-    def _retry(self, work: W, delay_s: float) -> None:
-        if (writing := self.retries.store(work, delay_s)) is None:
-            self._back_off(work, delay_s)
+    def _postpone(self, work: W, delay_s: float | None) -> None:
+        if delay_s is None:
+            _, backoff = self.retries.limits_of(work)
+            delay_s = backoff.delay_s(work.failures)
+        self.statistics.postponed += 1
+        job_log.debug("%s: postponed for %.1f s", work, delay_s)
+
+        def keep() -> None:
+            self._queue.back_off(work, self._backoff_now_s() + delay_s)
+            self._dispatch_after(delay_s)
+
+        self._repeat(work, self.retries.postpone(work, delay_s), keep)
+
+    def _repeat(
+        self, work: W, writing: Coroutine[Any, Any, bool] | None, keep: Callable[[], None]
+    ) -> None:
+        if writing is None:
+            keep()
         else:
-            self.finish_after(work, writing, partial(self._back_off, work, delay_s))
+            self.finish_after(work, writing, keep)
 
     def _back_off(self, work: W, delay_s: float) -> None:
         self._queue.retry(work, self._backoff_now_s() + delay_s)

@@ -5,8 +5,8 @@
 A record is done when the handler has run to its end (calls). With `exactly_once`, the handler
 returns the records to write (`outputs_of`); otherwise its result is ignored. Any exception but
 KeyboardInterrupt is a failure of the record, and so are the `Handler...` exceptions, which are
-raised for the handler. With `Reject`, `Retry` and `Pause`, the handler decides what follows a
-failure.
+raised for the handler. With `Reject`, `Retry`, `Pause` and `Postpone`, the handler decides what
+follows the call.
 
 This module does not import multiprocessing, which takes long: only `Processes` needs it.
 """
@@ -77,7 +77,16 @@ class Pause(_Wait):
     """
 
 
-Decision = Reject | Retry | Pause
+class Postpone(_Wait):
+    """Raise this in a task to run its job later; the call is no attempt, and logs no warning.
+
+    `Postpone(after_s=30)` waits for 30 seconds, and `Postpone()` as long as a retry would. The job
+    waits in the cluster, and the worker continues with others. There is no limit to how often a job
+    can be postponed.
+    """
+
+
+Decision = Reject | Retry | Pause | Postpone
 
 
 class HandlerTimeout(Exception):
@@ -114,6 +123,8 @@ def decision_of(error: BaseException | None) -> Decision | None:
             return error.decision
         case Pause():
             return Pause(after_s=error.after_s)
+        case Postpone():
+            return Postpone(after_s=error.after_s)
         case Retry():
             return Retry(after_s=error.after_s)
         case Reject():

@@ -32,6 +32,7 @@ class Work:
         "pauses",
         "record",
         "result",
+        "task",
         "timeout_s",
     )
 
@@ -56,6 +57,8 @@ class Work:
         """The time limit of a call, instead of that of the worker."""
         self.job = ""
         """How messages name the job in the record, which may have had other offsets."""
+        self.task = ""
+        """The task of that job."""
 
     def as_fetched(self) -> ConsumerRecord:
         """Return the record as the consumer has returned it."""

@@ -26,8 +26,14 @@ class RetryPolicy(Protocol):
         """Return the attempts of a record, including the first, and its backoff."""
         ...
 
-    def store(self, work: Work, delay_s: float) -> Coroutine[Any, Any, bool] | None:
+    def store(
+        self, work: Work, delay_s: float, error: BaseException
+    ) -> Coroutine[Any, Any, bool] | None:
         """Return the write of the next attempt; without one, or if it fails, the record stays."""
+        ...
+
+    def postpone(self, work: Work, delay_s: float) -> Coroutine[Any, Any, bool] | None:
+        """Return the write of the same attempt for a later time, as `store` does."""
         ...
 
     async def close(self) -> None:
@@ -51,7 +57,10 @@ class RetriesInMemory:
         """Return the worker's limits."""
         return self.max_attempts, self.backoff
 
-    def store(self, work: Work, delay_s: float) -> None:
+    def store(self, work: Work, delay_s: float, error: BaseException) -> None:
+        """Write nothing."""
+
+    def postpone(self, work: Work, delay_s: float) -> None:
         """Write nothing."""
 
     async def close(self) -> None:

@@ -1,8 +1,15 @@
 """What a worker counts and measures."""
 
+from collections import Counter
 from dataclasses import dataclass, field
+from typing import Final
 
 from ...monitoring.durations import Durations
+
+MAX_FAILURE_KINDS: Final = 500
+MAX_NAME_CHARACTERS: Final = 200
+LATE_ATTEMPT: Final = 5
+"""The failures of this attempt and of all later ones are counted together."""
 
 
 @dataclass(slots=True)
@@ -33,3 +40,21 @@ class WorkStatistics:
     """
     side_failures: int = 0
     """Failed tries to move a delayed job or to write a dead letter; the worker tries again."""
+    postponed: int = 0
+    """Calls that raised `Postpone`."""
+    task_failures: Counter[tuple[str, str, str]] = field(
+        default_factory=Counter[tuple[str, str, str]]
+    )
+    """The failed calls of a queue by task, type of error, and attempt: "1" to "4", or "5+".
+
+    After 500 such combinations, new ones have "other" as their task and error.
+    """
+
+    def count_failure(self, task: str, error: str, attempt: int) -> None:
+        """Add a failure to `task_failures`; `error` begins with its type."""
+        number = str(attempt) if attempt < LATE_ATTEMPT else f"{LATE_ATTEMPT}+"
+        name = task[:MAX_NAME_CHARACTERS].encode(errors="replace").decode()
+        key = name, error.partition(":")[0].partition(";")[0], number
+        if key not in self.task_failures and len(self.task_failures) >= MAX_FAILURE_KINDS:
+            key = "other", "other", number
+        self.task_failures[key] += 1

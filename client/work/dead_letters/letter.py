@@ -29,10 +29,10 @@ from typing import Final, NamedTuple
 
 from ....protocol.dead_letters import HEADER_PREFIX as BROKER_PREFIX
 from ....protocol.records import RecordHeader
+from ...queues.attempts import RESENT_HEADER
 from ...record import ConsumerRecord, ProducerRecord
 
 WORKER_PREFIX: Final = "dead-letter."
-RESENT_HEADER: Final = f"{WORKER_PREFIX}resent"
 MAX_ERROR_BYTES: Final = 4096
 MAX_MESSAGE_CHARACTERS: Final = 300
 _REASONS: Final = ("topic", "partition", "offset", "timestamp", "error", "attempts")

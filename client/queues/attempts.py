@@ -1,0 +1,66 @@
+"""The headers in which the copy of a job has its history. PURE.
+
+    minikafka-attempt      the number of the next call; 1 without this header
+    minikafka-error        type and message of the last failure, in at most MAX_ERROR_BYTES
+    minikafka-traceback    its traceback, in at most 8 KiB
+    minikafka-postponed    the attempt in which the task has raised `Postpone`
+    minikafka-deliveries   the deliveries that the job had used when a worker gave it back
+
+A dead letter that is resent starts again, so these headers do not count for it.
+"""
+
+from typing import Final
+
+from ..record import ConsumerRecord
+
+ATTEMPT_HEADER: Final = "minikafka-attempt"
+ERROR_HEADER: Final = "minikafka-error"
+TRACEBACK_HEADER: Final = "minikafka-traceback"
+POSTPONED_HEADER: Final = "minikafka-postponed"
+DELIVERIES_HEADER: Final = "minikafka-deliveries"
+RESENT_HEADER: Final = "dead-letter.resent"
+MAX_ERROR_BYTES: Final = 1024
+
+
+def attempt_of(record: ConsumerRecord) -> int:
+    """Return the number of the attempt that a record stands for; a resent letter starts again."""
+    return max(_count_in(record, ATTEMPT_HEADER), 1) if record.headers else 1
+
+
+def earlier_deliveries_of(record: ConsumerRecord) -> int:
+    """Return the deliveries that a job had used when a worker gave it back as this record."""
+    return _count_in(record, DELIVERIES_HEADER) if record.headers else 0
+
+
+def is_retry(record: ConsumerRecord) -> bool:
+    """Return whether the last call of a job has failed, unlike that of a postponed one."""
+    attempt = attempt_of(record)
+    return attempt > 1 and attempt != _count_in(record, POSTPONED_HEADER)
+
+
+def failure_of(record: ConsumerRecord) -> tuple[str, str]:
+    """Return the last error of a job and its traceback; each is empty if none is stored."""
+    headers = dict(record.headers) if attempt_of(record) > 1 else {}
+    error, traceback = (headers.get(name) or b"" for name in (ERROR_HEADER, TRACEBACK_HEADER))
+    return error.decode(errors="ignore"), traceback.decode(errors="ignore")
+
+
+def retry_headers(attempt: int, error: str, traceback: str) -> dict[str, bytes | None]:
+    """Return the headers that change after a failure; None removes a header."""
+    return {
+        ATTEMPT_HEADER: b"%d" % attempt,
+        ERROR_HEADER: error.encode(errors="replace")[:MAX_ERROR_BYTES],
+        TRACEBACK_HEADER: traceback.encode(errors="replace"),
+        POSTPONED_HEADER: None,
+    }
+
+
+def postponed_headers(attempt: int) -> dict[str, bytes | None]:
+    """Return the headers that change when a job is postponed in this attempt."""
+    return dict.fromkeys((ATTEMPT_HEADER, POSTPONED_HEADER), b"%d" % attempt)
+
+
+def _count_in(record: ConsumerRecord, header: str) -> int:
+    headers = dict(record.headers)
+    text = headers.get(header) or b""
+    return int(text) if text.isdigit() and len(text) < 10 and RESENT_HEADER not in headers else 0

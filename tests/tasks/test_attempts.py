@@ -1,0 +1,70 @@
+"""What a job remembers of its earlier calls, postponing, and the log of finished jobs."""
+
+import base64
+import logging
+import random
+
+import pytest
+
+from minikafka.client.queues import attempts
+from minikafka.client.work.delayed_retries import DelayedRetries
+from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics
+from minikafka.tasks import Postpone, current_attempt
+from minikafka.tasks.job import MAX_ENVELOPE_BYTES
+
+
+@pytest.mark.parametrize("can_write", [True, False])
+def test_a_postponed_job_uses_no_attempt_and_logs_no_warning(
+    queue, queues, caplog, monkeypatch, can_write
+):
+    seen = []
+
+    @queue.task(max_attempts=1)
+    def wait(secret: str) -> None:
+        seen.append(current_attempt())
+        if len(seen) < 4:
+            raise Postpone(after_s=0)
+
+    async def fail(*_) -> bool:
+        return False
+
+    if not can_write:
+        monkeypatch.setattr(DelayedRetries, "postpone", fail)
+    caplog.set_level(logging.DEBUG, "minikafka.client.worker.jobs")
+    job = wait.enqueue("hunter2")
+    assert (queues.run(queue), seen) == ((1, 0, 0), [1] * 4)
+    about_job = [each for each in caplog.records if job.id in each.getMessage()]
+    assert [each.levelno for each in about_job] == [logging.DEBUG] * 4
+    assert "hunter2" not in caplog.text
+
+
+def noise(size: int) -> str:
+    return base64.b85encode(random.randbytes(size)).decode()[:size]
+
+
+@pytest.mark.parametrize(
+    ("limit_bytes", "job_bytes", "has_traceback"),
+    [(1_048_588, MAX_ENVELOPE_BYTES - 200, True), (2400, 1000, False)],
+)
+def test_the_largest_job_is_retried_with_its_error(
+    queue, queues, shared_broker, limit_bytes, job_bytes, has_traceback
+):
+    @queue.task(retry_backoff_s=3600)
+    def fail(text: str) -> None:
+        raise ValueError("\ud800" + noise(100_000)) from OSError(noise(1000))
+
+    shared_broker.create_topic(queue.names.topic, configs={"max.message.bytes": str(limit_bytes)})
+    fail.enqueue(noise(job_bytes))
+    assert queues.run(queue).retried == 1
+    [retry] = shared_broker.records(queue.names.delay_topic)
+    error, traceback = attempts.failure_of(retry)
+    assert (error[:10], len(error)) == ("ValueError", attempts.MAX_ERROR_BYTES)
+    assert ("in fail" in traceback) == has_traceback
+
+
+def test_jobs_with_ever_new_tasks_do_not_grow_the_statistics():
+    statistics = WorkStatistics()
+    for number in range(MAX_FAILURE_KINDS + 10):
+        statistics.count_failure(str(number), "Retry; caused by OSError: secret", 9)
+    assert statistics.task_failures["0", "Retry", "5+"] == 1
+    assert statistics.task_failures["other", "other", "5+"] == 10
