@@ -18,6 +18,7 @@ from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.records import Record, build_batch
 from .administration.side_topics import MAX_INT32, SideTopic
+from .network.watch import LATE_MS
 from .produce.sender import MAX_SHARED_REQUEST_BYTES
 from .producer import NO_TIMESTAMP, CompressionName, Producer
 from .record import ProducerRecord, RecordMetadata
@@ -33,12 +34,18 @@ REFUSED: Final = TOO_LARGE | {ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMEST
 class CopyProducer(Producer):
     """A producer that lets no broker create a topic."""
 
-    def __init__(self, compression_type: CompressionName, **options: Any) -> None:
-        """The options are those of a Producer."""
+    def __init__(
+        self, compression_type: CompressionName, *, idle_patience_ms: int = LATE_MS, **options: Any
+    ) -> None:
+        """The options are those of a Producer; for `idle_patience_ms`, see NetworkSettings."""
         super().__init__(
             compression_type=compression_type, max_request_bytes=MAX_RECORD_BYTES, **options
         )
-        self._network_settings = replace(self._network_settings, allow_auto_create_topics=False)
+        self._network_settings = replace(
+            self._network_settings,
+            allow_auto_create_topics=False,
+            idle_patience_ms=idle_patience_ms,
+        )
 
     @property
     def is_started(self) -> bool:

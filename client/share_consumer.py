@@ -370,7 +370,7 @@ class ShareConsumer(Client[ShareParts]):
                 return []
             self._raise_refusal(running)
             now_ms = network.now_ms()
-            if may_fetch or now_ms < deadline_ms:
+            if (may_fetch or now_ms < deadline_ms) and self._feed.may_fetch():
                 wanted = count or min(fetcher.pace.count(now_ms), self._max_poll_records)
                 overdue_ms = fetcher.fetch(driver.member.owned, wanted, deadline_ms) or overdue_ms
             may_fetch = False

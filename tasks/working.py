@@ -19,6 +19,7 @@ from ..client.work.service import (
     default_max_in_flight,
     service_consumer,
 )
+from ..client.work.shares.job_source import JobSource
 from ..client.worker import Worker
 from .job import InvalidJob, Job
 from .job_record import JobRecord
@@ -26,6 +27,8 @@ from .queue import Queue
 from .upkeep import Upkeep
 
 LAST_SWEEP_S: Final = 3.0
+METADATA_AGE_MS: Final = 5000
+"""Short, because the group may assign a new partition only to other workers."""
 
 
 def default_concurrency(queue: Queue) -> Concurrency:
@@ -65,7 +68,7 @@ class QueueWorker(Worker):
             "allow_auto_create_topics": False,
         }
         consumer = (
-            ShareConsumer(names.topic, **options)
+            ShareConsumer(names.topic, metadata_max_age_ms=METADATA_AGE_MS, **options)
             if queue.share
             else service_consumer(
                 [names.topic], options, group_protocol, stop_timeout_s, session_timeout_s
@@ -90,6 +93,8 @@ class QueueWorker(Worker):
     def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
         retries = partial(DelayedRetries, self._read_job, settings.clock, settings.random)
         settings = replace(settings, retries=retries, deletes_finished=True)
+        if isinstance(consumer, ShareConsumer):
+            return JobSource(consumer, settings, lambda: self.upkeep.prepare())
         return super()._new_source(consumer, settings)
 
     async def _start(self) -> None:

@@ -105,6 +105,8 @@ class Connection(asyncio.BufferedProtocol):
         """The finalized level of each feature of the cluster, when this connection opened."""
         self.features_epoch = -1
         """Increases with each change of the features; -1 if there are none (KIP-584)."""
+        self.heard_s = loop.time()
+        """When the last bytes arrived, in the time of the event loop."""
         self.on_lost: Callable[[], None] | None = None
         self.lost_with: Exception | None = None
         """The error of the socket or of TLS that has ended the connection."""
@@ -303,6 +305,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def buffer_updated(self, nbytes: int) -> None:
         """Called by asyncio: `nbytes` bytes have arrived."""
+        self.heard_s = self._loop.time()
         try:
             for frame in self._receiver.received(nbytes):
                 if not self.is_closed:

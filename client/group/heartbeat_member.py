@@ -58,6 +58,8 @@ class HeartbeatMember(Member):
         """Start outside the group; `uuid` is 16 random bytes, for the member id (KIP-1082)."""
         super().__init__(settings)
         self.member_id = urlsafe_b64encode(uuid).decode().rstrip("=")
+        self.loss_count = 0
+        """How often this member has been out of its group since it first joined."""
         self._target: frozenset[PartitionId] = frozenset()
         self._names: dict[bytes, str] = {}
         self._owned: Assignment = {}
@@ -236,6 +238,7 @@ class HeartbeatMember(Member):
 
     def _forget_epoch(self) -> list[Effect]:
         """Drop the epoch and the target; the next poll reports the partitions as lost."""
+        self.loss_count += self.is_member
         self.generation = NO_GENERATION
         self._in_flight = self._reported = self._next = None
         self._target, self._is_new = frozenset(), False

@@ -10,7 +10,8 @@ Invariants:
 
 - Old responses do not replace newer data: a partition keeps the leader with the highest leader
   epoch seen, as long as the topic keeps its id (KIP-320). A topic that was deleted and created
-  again has a new id, and its epochs start again.
+  again has a new id, and its epochs start again. So do those of a restored backup; see
+  `distrust_epochs`.
 - A refresh is due at once when the client starts to use another topic. It is also due after
   `request_refresh`, after a response with errors or partitions without a leader, and when the
   metadata is older than `max_age_ms`. Those refreshes wait for `backoff_ms`, which doubles up to
@@ -119,6 +120,7 @@ class Metadata:
         self._backoff_ms = backoff_ms
         self._allow_auto_create = allow_auto_create
         self._has_lost_broker = False
+        self._distrusted: set[str] = set()
         self._never_created: set[str] = set()
         self._may_create = False
         """Whether the last request has let the broker create topics."""
@@ -156,6 +158,10 @@ class Metadata:
     def never_create(self, topic: str) -> None:
         """Let no request create this topic, because it needs other configs than the defaults."""
         self._never_created.add(topic)
+
+    def distrust_epochs(self) -> None:
+        """Let the next response about each topic replace it, as it would in a new client."""
+        self._distrusted = set(self.topics)
 
     def request_refresh(self) -> None:
         """Make a refresh due soon, because the metadata turned out to be wrong."""
@@ -295,7 +301,9 @@ class Metadata:
             if topic.error_code in _GONE:
                 self.topics.pop(topic.name, None)
             return METADATA[topic.error_code].asks_again
-        info = _newer(self.topics.get(topic.name), topic_of(topic))
+        known = None if topic.name in self._distrusted else self.topics.get(topic.name)
+        info = _newer(known, topic_of(topic))
+        self._distrusted.discard(topic.name)
         self.errors.pop(topic.name, None)
         self.topics[topic.name] = info
         return any(partition.leader not in self.brokers for partition in info.partitions)

@@ -21,6 +21,10 @@ waits for members.
 If a broker and this client do not accept each other (AuthenticationFailed), the calls that need
 this broker fail at once. The client still tries to connect, because the cause may be corrected.
 
+A client that has lost all its connections may find another cluster at the same address: an empty
+one, or one from a backup. Offsets, epochs and producer ids then start again. Those who remember any
+of these compare `outage_count`.
+
 Left out: fetching from the nearest replica (KIP-392).
 """
 
@@ -66,6 +70,8 @@ AVOID_MS: Final = 5000
 """For so long after a broker was late, requests to any node prefer the others."""
 REFUSAL_MS: Final = 500
 """How long after the pause of a channel its AuthenticationFailed still counts; then it is old."""
+IDLE_S: Final = 1.0
+"""After so long without a response, a firewall or load balancer may have forgotten a connection."""
 UNKNOWN_TOPIC_GRACE_MS: Final = 3000
 """How long to wait for an unknown topic or partition: brokers learn of new ones with a delay."""
 
@@ -82,6 +88,8 @@ class NetworkSettings:
     metadata_max_age_ms: int = 300_000
     allow_auto_create_topics: bool = True
     connector: Connector = PLAINTEXT
+    idle_patience_ms: int | None = None
+    """If a connection was idle, give it up when a watched request has no response after so long."""
 
 
 class Lane(Enum):
@@ -109,6 +117,10 @@ class Network:
         self.on_change: list[Callable[[], None]] = []
         """Called whenever `changed` fires, for background tasks that do not wait for it."""
         self.retry_log = RetryLog(self.now_ms)
+        self.is_connected = False
+        """Whether any connection is open."""
+        self.outage_count = 0
+        """How often the last open connection was lost."""
         self._refresh_error: KafkaError | None = None
         self._patience_ms = REFRESH_MS
         """How long to wait for metadata: twice the time of the last response, more after failures.
@@ -205,6 +217,9 @@ class Network:
 
         `wait_ms` is how long the broker may hold the request.
         """
+        patience_ms, heard_s = self.settings.idle_patience_ms, connection.heard_s
+        if patience_ms is not None and self.loop.time() > heard_s + IDLE_S:
+            self.loop.call_later(patience_ms / 1000, self._drop_if_forgotten, connection, heard_s)
         return Watch(self.loop, partial(self._request_is_late, connection, partitions), wait_ms)
 
     def connection_error(self, node_id: int, lane: Lane = Lane.DEFAULT) -> KafkaError | None:
@@ -402,6 +417,14 @@ class Network:
             connection.abort("the broker does not respond, and the cluster has replaced it")
         self._broker_is_late(connection.address)
 
+    def _drop_if_forgotten(self, connection: Connection, heard_s: float) -> None:
+        """If an idle connection has not responded, close it and the other idle ones."""
+        if connection.heard_s != heard_s or connection.is_closed:
+            return
+        for each in [channel.connection for channel in self._channels.values()]:
+            if each is not None and self.loop.time() > each.heard_s + IDLE_S:
+                each.abort("an idle connection does not respond")
+
     def _broker_is_late(self, address: str) -> None:
         now_ms = self.now_ms()
         recent = {each: ms for each, ms in self._late_at_ms.items() if now_ms < ms + AVOID_MS}
@@ -475,6 +498,11 @@ class Network:
 
     def _channel_changed(self, has_failed: bool) -> None:
         """Notify waiting tasks; after a failure, refresh metadata, since leaders may have moved."""
+        was_connected = self.is_connected
+        self.is_connected = any(each.connection is not None for each in self._channels.values())
+        if was_connected and not self.is_connected:
+            self.outage_count += 1
+            self.metadata.distrust_epochs()
         if has_failed:
             self.request_refresh()
         self._notify()

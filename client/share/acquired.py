@@ -11,6 +11,7 @@ expires. A gap is never delivered again. So an offset counts as one only if inta
 it has no record. The other offsets without a record are released.
 """
 
+import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -40,6 +41,8 @@ class Acquired:
     others: list[tuple[int, int, int]] = field(default_factory=list[tuple[int, int, int]])
     """The offsets without a record: first, last, and GAP or RELEASE."""
     errors: list[KafkaError] = field(default_factory=list[KafkaError])
+    size_bytes: int = 0
+    """The size of the records' values."""
 
 
 def acquired_of(
@@ -50,12 +53,14 @@ def acquired_of(
     *,
     check_crcs: bool,
     keeps_unreadable: bool = False,
+    room_bytes: float = math.inf,
 ) -> Acquired:
     """Decode the acquired records; `max_bytes` limits the size of a decompressed batch.
 
     With `keeps_unreadable`, each offset that an error would release becomes an UnreadableRecord.
+    Once the values have more than `room_bytes`, records in their first delivery are released.
     """
-    reader = _Reader(topic, topic_id, partition, max_bytes, check_crcs)
+    reader = _Reader(topic, topic_id, partition, max_bytes, check_crcs, room_bytes)
     try:
         for view in iterate_batches(partition.records):
             reader.read(view)
@@ -64,6 +69,7 @@ def acquired_of(
     reader.skip_to(2**63, RELEASE)
     if keeps_unreadable and reader.acquired.errors:
         reader.keep_released()
+    reader.acquired.others += reader.surplus
     return reader.acquired
 
 
@@ -77,8 +83,11 @@ class _Reader:
         partition: ShareFetchResponsePartition,
         max_bytes: int,
         check_crcs: bool,
+        room_bytes: float,
     ) -> None:
         self.acquired = Acquired()
+        self.surplus: list[tuple[int, int, int]] = []
+        self._room_bytes = room_bytes
         self._name = topic, partition.partition_index
         self._topic_id = topic_id
         self._ranges = sorted(partition.acquired_records, key=lambda each: each.first_offset)
@@ -131,17 +140,32 @@ class _Reader:
 
     def _decode(self, view: memoryview, header: BatchHeader) -> None:
         timestamp_type = LOG_APPEND_TIME if header.is_log_append_time else CREATE_TIME
-        epoch = header.partition_leader_epoch
+        acquired, epoch = self.acquired, header.partition_leader_epoch
         for columns in iterate_columns(view, header, self._max_bytes):
             offsets = columns.offsets
             for first, last, delivery_count in list(self._ranges_before(offsets[-1] + 1)):
                 start, end = bisect_left(offsets, first), bisect_right(offsets, last)
-                for offset, timestamp, *data in islice(zip(*columns, strict=True), start, end):
-                    self.skip_to(offset, GAP)
+                for offset, timestamp, key, value, headers in zip(
+                    *(each[start:end] for each in columns), strict=True
+                ):
+                    if offset > self._position:
+                        self.skip_to(offset, GAP)
                     self._position = offset + 1
-                    fields = (*self._name, offset, timestamp, timestamp_type, *data, epoch)
-                    record = ShareRecord.of(fields, delivery_count, self._topic_id)
-                    self.acquired.records.append(record)
+                    if acquired.size_bytes > self._room_bytes and delivery_count == 1:
+                        self.surplus.append((offset, offset, RELEASE))
+                        continue
+                    fields = (
+                        *self._name,
+                        offset,
+                        timestamp,
+                        timestamp_type,
+                        key,
+                        value,
+                        headers,
+                        epoch,
+                    )
+                    acquired.records.append(ShareRecord.of(fields, delivery_count, self._topic_id))
+                    acquired.size_bytes += len(value or b"")
             if self._position > self._ranges[-1].last_offset:
                 return
 

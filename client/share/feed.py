@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...protocol.api.share_acknowledge import RELEASE
+from ...protocol.api.share_acknowledge import ACCEPT, RELEASE
 from ...protocol.api.share_fetch import RECORD_LIMIT
 from ...protocol.errors import ErrorCode, KafkaError
 from ..consume.subscription import Deserializer
@@ -17,6 +17,7 @@ from ..network.network import Network
 from ..record import ShareRecord
 from .fetcher import FetcherSettings, ShareFetcher
 from .member import ShareMember
+from .session import OnResult
 from .takers import Takers
 
 
@@ -43,6 +44,9 @@ class ShareFeed(Feed):
         super().__init__(consumer, running)
         self._deserializers = deserializers
         self._require_running = require_running
+        self._changes: dict[str, object] = {}
+        self.prepared: object = None
+        """The `lifetime` for which a worker has configured the group; None without a worker."""
 
     def hand_over(self) -> None:
         """Return exactly the records that are asked for, as bytes, and accept none implicitly.
@@ -50,12 +54,38 @@ class ShareFeed(Feed):
         Raises ValueError after `start`.
         """
         self._hand_over()
+        self._changes |= {"acquire_mode": RECORD_LIMIT, "is_raw": True}
+
+    def read_everywhere(self, max_bytes: int) -> None:
+        """Also fetch the partitions of other members, with about `max_bytes` in each fetch."""
+        self._changes |= {
+            "reads_everywhere": True,
+            "fetch_max_bytes": max_bytes,
+            "max_decoded_bytes": 4 * max_bytes,
+        }
 
     def adapt(self, settings: FetcherSettings) -> FetcherSettings:
         """Return the settings with which the consumer starts."""
-        if not self.is_handed_over:
-            return settings
-        return replace(settings, acquire_mode=RECORD_LIMIT, is_raw=True)
+        return replace(settings, **self._changes)
+
+    def lifetime(self) -> object:
+        """Return a value that changes whenever group or topics may have been made anew."""
+        network, driver, _, _ = self._require_running()
+        topic_ids = set(map(network.metadata.topic_id, self.consumer.subscription()))
+        return network.outage_count, driver.member.loss_count, topic_ids
+
+    def may_fetch(self) -> bool:
+        """Return False while the worker's configs of the group may be missing."""
+        return self.prepared is None or self.prepared == self.lifetime()
+
+    def needs_preparing(self) -> bool:
+        """Return whether to configure the group again; not while the cluster is out of reach."""
+        running = self._running()
+        return running is not None and running.network.is_connected and not self.may_fetch()
+
+    def accept(self, record: ShareRecord, on_result: OnResult) -> None:
+        """Accept a record without the cost of a future; `on_result` may be called at once."""
+        self._require_running().fetcher.acknowledge(record, ACCEPT, on_result)
 
     @property
     def network(self) -> Network:

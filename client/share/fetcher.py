@@ -10,12 +10,16 @@ never part of a fetch, whose response may wait for records.
 A session lasts as long as its connection. After an error of a whole request, such as
 SHARE_SESSION_NOT_FOUND or INVALID_SHARE_SESSION_EPOCH, the connection is closed. So the broker
 releases the session's records at once, and the next fetch opens a new session.
+
+The worker of a queue also fetches the partitions of other members. Brokers allow that, but KIP-932
+does not promise it. So after a refusal, the fetcher keeps to its assignment for FALLBACK_MS.
 """
 
 import asyncio
 import logging
+import math
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final
@@ -40,6 +44,7 @@ log = logging.getLogger(__name__)
 
 PATIENCE_MS: Final = 1000
 """If a response is this late, its broker may be frozen: the other leaders get their turn."""
+FALLBACK_MS: Final = 10_000
 _FIRST_VERSION_WITH_RENEWAL: Final = 2
 
 
@@ -55,6 +60,10 @@ class FetcherSettings:
     check_crcs: bool
     is_raw: bool = False
     """For a Worker: whether records stay bytes, and unreadable ones are not released."""
+    reads_everywhere: bool = False
+    """Whether to fetch all partitions of the assigned topics."""
+    max_decoded_bytes: float = math.inf
+    """When a response decompresses to more than this, its other first deliveries are released."""
 
 
 @dataclass(slots=True)
@@ -64,6 +73,8 @@ class _Leader:
     node_id: int
     connection: Connection
     session: ShareSession
+    has_unassigned: bool = False
+    """Whether the last fetch was also for partitions that the group has not assigned."""
     overdue_ms: int | None = None
     """When the response to the fetch in flight is late; None without such a fetch."""
     acknowledging: set["asyncio.Future[Any]"] = field(default_factory=set["asyncio.Future[Any]"])
@@ -95,9 +106,10 @@ class ShareFetcher:
         """The end of the pause after an error, by partition or node id."""
         self._is_send_due = False
         self._quiet_until_ms = 0
+        self._assigned_only_until_ms = 0
         network.on_change.append(self.updated.fire)
 
-    def fetch(self, names: Iterable[TopicPartition], count: int, deadline_ms: int) -> int:
+    def fetch(self, assigned: Collection[TopicPartition], count: int, deadline_ms: int) -> int:
         """Fetch up to `count` records of these partitions, if a leader is ready for it.
 
         Returns until when to wait for the response; 0 if nothing was sent.
@@ -105,7 +117,7 @@ class ShareFetcher:
         now_ms = self._network.now_ms()
         if self.fetching_until_ms() > now_ms:
             return 0
-        by_leader = self._by_leader(names, now_ms)
+        by_leader = self._by_leader(self._readable(assigned, now_ms), now_ms)
         ready = [node_id for node_id in by_leader if self._is_ready(node_id)]
         if not ready or self.errors:
             return 0
@@ -122,6 +134,9 @@ class ShareFetcher:
             max_records=count,
             batch_size=count,
             share_acquire_mode=settings.acquire_mode,
+        )
+        leader.has_unassigned = settings.reads_everywhere and any(
+            each[1:] not in assigned for each in leader.session.partitions
         )
         leader.overdue_ms = now_ms + wait_ms + PATIENCE_MS
         answer = self._submit(leader, request, ShareFetchResponse)
@@ -172,6 +187,19 @@ class ShareFetcher:
             answer.add_done_callback(_response_of)  # A lost connection closes the session too.
         if answers:
             await asyncio.wait(answers, timeout=PATIENCE_MS / 1000)
+
+    def _readable(
+        self, assigned: Collection[TopicPartition], now_ms: int
+    ) -> Collection[TopicPartition]:
+        if not self._settings.reads_everywhere or now_ms < self._assigned_only_until_ms:
+            return assigned
+        known = self._network.metadata.topics
+        topics = {name.topic for name in assigned} & known.keys()
+        return sorted(
+            {TopicPartition(t, e.index) for t in topics for e in known[t].partitions}.union(
+                assigned
+            )
+        )
 
     def _by_leader(
         self, names: Iterable[TopicPartition], now_ms: int
@@ -237,15 +265,16 @@ class ShareFetcher:
             return
         if isinstance(response, KafkaError):
             leader.connection.abort(f"the share session has ended: {response}")
-            self._retry(leader.node_id, response)
+            self._refused(leader, leader.node_id, response)
             return
         self.lock_timeout_ms = response.acquisition_lock_timeout_ms or self.lock_timeout_ms
         # Not from now on: this process may have stood still while the response was waiting.
         expires_ms = min(latest_ms, now_ms) + response.acquisition_lock_timeout_ms
         settings, count = self._settings, 0
+        room_bytes = settings.max_decoded_bytes
         for name, result in leader.session.results(response):
             if result.error_code:
-                self._retry(name, self._error_in(leader, name, result, response))
+                self._refused(leader, name, self._error_in(leader, name, result, response))
                 continue
             acquired = acquired_of(
                 name.topic,
@@ -254,13 +283,23 @@ class ShareFetcher:
                 settings.max_decompressed_bytes,
                 check_crcs=settings.check_crcs,
                 keeps_unreadable=settings.is_raw,
+                room_bytes=room_bytes,
             )
+            room_bytes -= acquired.size_bytes
             leader.session.lock(name, acquired, expires_ms)
             self.buffer += acquired.records
             self.errors += acquired.errors
             count += len(acquired.records)
         self.pace.fetched(count, now_ms)
         self._send_soon()
+
+    def _refused(self, leader: _Leader, where: SharePartition | int, error: KafkaError) -> None:
+        """Handle an error of a fetch. If the assignment is not its cause, it comes again."""
+        if leader.has_unassigned and not SHARE_FETCH[error.code].asks_again:
+            self._assigned_only_until_ms = self._network.now_ms() + FALLBACK_MS
+            self._network.retry_log.note("ShareFetch", "the partitions of other members", error)
+        else:
+            self._retry(where, error)
 
     def _retry(self, where: SharePartition | int, error: KafkaError) -> None:
         """Pause a partition or a broker; the program gets an error that is not retriable."""

@@ -73,6 +73,11 @@ class Pauses(Generic[W]):
         self.is_requested = False
         self._end_outage()
 
+    @property
+    def first_try_at_s(self) -> float:
+        """In an outage, the earliest time for a probe with a record that has never raised Pause."""
+        return max(self._held_until_s, self._untried.at_s)
+
     def take_probe(self, now_s: float) -> W | None:
         """While paused, return the record to probe with, if it is time for one."""
         if self.is_requested or now_s < self._held_until_s:

@@ -33,19 +33,26 @@ MAX_PROBE_RECORDS: Final = 10
 class ShareWork(Work):
     """A record that is locked for this worker."""
 
-    __slots__ = ("delivery", "locked_s", "place", "problem")
+    __slots__ = ("delivery", "earlier_deliveries", "locked_s", "place", "problem")
 
-    def __init__(self, record: ShareRecord, now_s: float) -> None:
+    def __init__(self, record: ShareRecord, now_s: float, earlier_deliveries: int = 0) -> None:
         """`now_s` is the time at which the record was admitted."""
         super().__init__(record, now_s)
         self.place = record.topic_id, *record[:4], record.leader_epoch
         """The same in each delivery of a record, but not for a record that has replaced it."""
         self.delivery = record
         """The record from the latest delivery, as bytes; it has to be acknowledged with this."""
+        self.earlier_deliveries = earlier_deliveries
+        """Those of the records of which this one is a copy; see job_queue."""
         self.problem: Exception | None = None
         """Why the record is given up without a call."""
         self.locked_s = now_s
         """When the lock has started, or was last renewed."""
+
+    @property
+    def deliveries(self) -> int:
+        """The number of deliveries so far, including this one."""
+        return self.earlier_deliveries + self.delivery.delivery_count
 
     def as_fetched(self) -> ShareRecord:
         """Return the latest delivery, which is not deserialized."""
@@ -70,6 +77,11 @@ class ShareQueue(WorkQueue[ShareWork]):
         self._unaccepted: dict[object, None] = {}
         """The places of the last `max_in_flight` records that are finished but not accepted."""
 
+    @property
+    def first_suspect_delivery(self) -> int:
+        """The delivery count from which on a record runs alone."""
+        return max(self.last_delivery - SUSPECT_DELIVERIES, 2)
+
     def wanted(self, *, is_outage: bool = False) -> int:
         """Return how many records to take now."""
         room = self.room - self._unconfirmed
@@ -93,7 +105,7 @@ class ShareQueue(WorkQueue[ShareWork]):
                 self._unconfirmed += 1
                 self._accept(work)
                 continue
-            left = 0 if work.problem else self.last_delivery - work.delivery.delivery_count
+            left = 0 if work.problem else self.last_delivery - work.deliveries
             if (earlier := self._places.get(work.place)) is not None:
                 if left > 0:  # Its call, or its attempts and backoff, go on under the new lock.
                     earlier.delivery, earlier.locked_s = work.delivery, work.locked_s
@@ -106,12 +118,12 @@ class ShareQueue(WorkQueue[ShareWork]):
             if left <= 0:
                 work.is_running = True
                 spent.append(work)
-            elif left <= SUSPECT_DELIVERIES and work.delivery.delivery_count > 1:
+            elif work.deliveries >= self.first_suspect_delivery:
                 suspects.append(work)
             else:
                 self._ready.append(work)
         self._suspects.update(spent, suspects)
-        is_backwards = max((each.delivery.delivery_count for each in suspects), default=0) % 2 == 0
+        is_backwards = max((each.deliveries for each in suspects), default=0) % 2 == 0
         self._ready.extendleft(suspects if is_backwards else reversed(suspects))
         return spent
 

@@ -10,6 +10,9 @@ stops, and none that is spent (shares/queue). So the broker's limit of deliverie
 the worker dies while it writes such a dead letter; for this case, see shares/group.
 
 If a lock is lost, as after a new leader, the record comes again, perhaps to another worker.
+
+A cluster that comes back empty, or from a backup, may lack the configs of the group, and would then
+skip records. So whenever that is possible (see share/feed), the worker sets them before it fetches.
 """
 
 import asyncio
@@ -17,7 +20,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 from itertools import chain
-from typing import Final, cast
+from typing import ClassVar, Final, cast
 
 from ....protocol.errors import KafkaError
 from ....protocol.topic_partition import TopicPartition
@@ -33,6 +36,7 @@ from ..handler import TooManyDeliveries
 from ..real_time import monotonic_s
 from ..runners import slots_of
 from ..stalls import StallLog
+from ..supervisor import SideTask
 from . import backlog
 from .group import DEFAULT_WINDOW, WINDOW, default_dead_letter_topic, prepare_group
 from .queue import ShareQueue, ShareWork
@@ -46,6 +50,8 @@ for one slot as for all, and without this wait, short calls end up in two halves
 
 class ShareSource:
     """The records that a share group locks for a `ShareConsumer`."""
+
+    QUEUE: ClassVar[type[ShareQueue]] = ShareQueue
 
     def __init__(self, consumer: ShareConsumer, settings: WorkSettings) -> None:
         """Take over a consumer that is not started; raises ValueError."""
@@ -67,7 +73,7 @@ class ShareSource:
         self.feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._consumer = consumer
         self._settings = settings
-        self._queue = ShareQueue(
+        self._queue = self.QUEUE(
             slots_of(settings.concurrency), settings.max_in_flight, self._accept
         )
         self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
@@ -79,22 +85,18 @@ class ShareSource:
         self._window = DEFAULT_WINDOW
         self._is_retiring = False
         self._linger_until_ms = 0
+        self._has_confirmations = False
         self.feed.hand_over()
 
     async def start(self) -> None:
         """Configure the group, and start the consumer, which fetches nothing before a turn."""
         await self._consumer.start()
-        letters = cast(LetterWriter, self.dispatcher.letters)
-        self._queue.last_delivery, self._window, letters.brokers_topic = await prepare_group(
-            self.feed,
-            self._consumer.group_id,
-            self._dead_letter_topic,
-            self._settings.isolation_level,
-        )
+        await self._prepare()
         self._backlog, network = backlog.Backlog(), self.feed.network
         coordinator = Coordinator(network, self._consumer.group_id)
         await self._check_backlog(coordinator)
         network.start_task(partial(self._watch_backlog, coordinator))
+        network.start_task(self._keep_prepared)
         self._keep_locks(monotonic_s())
 
     async def close(self) -> None:
@@ -145,6 +147,27 @@ class ShareSource:
             if not has_ended:
                 log.warning("records may be handled again: the cluster did not confirm them")
 
+    async def _prepare(self) -> None:
+        letters, lifetime = cast(LetterWriter, self.dispatcher.letters), self.feed.lifetime()
+        self._queue.last_delivery, self._window, letters.brokers_topic = await prepare_group(
+            self.feed,
+            self._consumer.group_id,
+            self._dead_letter_topic,
+            self._settings.isolation_level,
+        )
+        self.feed.prepared = lifetime
+
+    async def _prepare_again(self) -> None:
+        await self._prepare()
+
+    async def _keep_prepared(self) -> None:
+        group_id, supervisor = self._consumer.group_id, self.dispatcher.supervisor
+        task = SideTask(f"configure the share group {group_id!r}", f"--worker --group {group_id}")
+        while True:
+            await asyncio.sleep(max(supervisor.backoff_s(task), TURN_MS / 1000))
+            if self.feed.needs_preparing():
+                await supervisor.run(task, self._prepare_again())
+
     def _wanted(self) -> int:
         pauses = self.dispatcher.pauses
         return 0 if pauses.is_requested else self._queue.wanted(is_outage=pauses.is_paused)
@@ -159,6 +182,9 @@ class ShareSource:
             problem = cast(Exception, work.problem)
             self.dispatcher.give_up(work, problem)
             drop_frames(problem)
+        self._dispatch()
+
+    def _dispatch(self) -> None:
         self.dispatcher.dispatch()
 
     def _reject_unreadable(self, record: ShareRecord) -> bool:
@@ -169,9 +195,13 @@ class ShareSource:
         self.dispatcher.statistics.failed += 1
         return True
 
+    def _new_work(self, record: ShareRecord) -> ShareWork:
+        return ShareWork(record, monotonic_s())
+
     def _work_of(self, record: ShareRecord) -> ShareWork:
-        work, earlier = ShareWork(record, monotonic_s()), record.delivery_count - 1
-        if record.delivery_count >= self._queue.last_delivery:
+        work = self._new_work(record)
+        if work.deliveries >= self._queue.last_delivery:
+            earlier = work.deliveries - 1
             text = f"no worker has finished it in {earlier} deliveries: they crashed or stopped"
             work.failures, work.problem = earlier - 1, TooManyDeliveries(text)
         elif isinstance(record, UnreadableRecord):
@@ -184,14 +214,19 @@ class ShareSource:
         return work
 
     def _accept(self, work: ShareWork) -> None:
-        result = self._consumer.acknowledge(work.delivery, "accept")
-        result.add_done_callback(partial(self._confirmed, work))
+        self.feed.accept(work.delivery, partial(self._confirmed, work))
 
-    def _confirmed(self, work: ShareWork, result: "asyncio.Future[None]") -> None:
+    def _confirmed(self, work: ShareWork, error: KafkaError | None) -> None:
         """Continue in any case: the consumer logs a failure, and the record comes again."""
-        if result.exception() is not None:
+        if error is not None:
             self._queue.not_accepted(work)
         self._queue.confirmed()
+        if not self._has_confirmations:
+            self._has_confirmations = True
+            asyncio.get_running_loop().call_soon(self._after_confirmations)
+
+    def _after_confirmations(self) -> None:
+        self._has_confirmations = False
         self.dispatcher.dispatch()
         self.dispatcher.news.fire()
 

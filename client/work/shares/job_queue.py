@@ -1,0 +1,112 @@
+"""Decides how many jobs the worker of a queue takes ahead, and which it gives back. PURE.
+
+A fetch for each free slot costs more than a short job does. So whenever a slot is free, the worker
+also takes as many jobs as it has begun and finished in the last AHEAD_S. If the next jobs turn out
+to be long, those behind them must not wait beside an idle worker:
+
+    a job that has not started after HOLD_S    is given back
+    in its first delivery                      by a release, which uses that delivery
+    in a later one                             as a copy, which uses none but loses its place
+
+A job that kills its worker costs all jobs in that worker a delivery. So in the second half of its
+deliveries, a job is a suspect, and runs only when its worker holds no other. The worker keeps one
+suspect, gives back all other jobs that have not started, and waits for the running ones. If one of
+these has been delivered before, it may be the killer, so the worker keeps no suspect beside it.
+
+If a copy cannot be written, the job stays, and the rules of `ShareQueue` apply to it.
+"""
+
+from collections import deque
+from collections.abc import Callable
+from typing import Final
+
+from .queue import ShareQueue, ShareWork
+
+AHEAD_S: Final = 0.05
+MAX_AHEAD: Final = 200
+MAX_AHEAD_BYTES: Final = 4 << 20
+MAX_UNCONFIRMED: Final = 500
+"""Beyond one for each slot, a crash repeats at most so many finished jobs."""
+HOLD_S: Final = 0.25
+
+
+class JobQueue(ShareQueue):
+    """The jobs in work of a queue's worker."""
+
+    def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:
+        """The arguments are those of `ShareQueue`."""
+        super().__init__(slots, max_in_flight, accept)
+        self._recent: deque[tuple[float, int]] = deque(maxlen=MAX_AHEAD)
+        """The start and the size in bytes of the last jobs that their first delivery finished."""
+        self._kept: set[ShareWork] = set()
+        """The jobs whose copies could not be written."""
+
+    @property
+    def first_suspect_delivery(self) -> int:
+        """The delivery count from which on a job runs alone."""
+        return min(super().first_suspect_delivery, self.last_delivery // 2 + 1)
+
+    @property
+    def has_suspects(self) -> bool:
+        """Whether a job runs alone, or waits to do so."""
+        return bool(self._suspects)
+
+    def wanted_with_ahead(self, now_s: float) -> int:
+        """Return how many jobs to take now; none unless a slot is free."""
+        if not (free := self.wanted()):
+            return 0
+        sizes = [size for began_s, size in self._recent if began_s > now_s - AHEAD_S]
+        ahead = min(len(sizes), MAX_AHEAD_BYTES // max([1, *sizes])) if self._can_spare_one else 0
+        room = min(self.room, free + MAX_UNCONFIRMED) - self._unconfirmed
+        return max(min(free + ahead, room), 0)
+
+    def done(self, work: ShareWork) -> None:
+        """Remove a job, and accept it unless its lock is lost."""
+        if work.deliveries == 1:
+            self._recent.append((work.began_s, len(work.delivery.value or b"")))
+        super().done(work)
+
+    def take_surplus(self, now_s: float, *, is_active: bool) -> list[ShareWork]:
+        """Return the jobs to give back; each then counts as running, but has no slot.
+
+        A worker that stops or pauses is not active: it keeps no suspect either.
+        """
+        waiting = [work for work in self._ready if not work.began_s and work not in self._kept]
+        if not self._suspects:
+            surplus = [work for work in waiting if work.admitted_s <= now_s - HOLD_S]
+        elif is_active and all(work.deliveries == 1 for work in self.running):
+            chosen = next((work for work in self._ready if work in self._suspects), None)
+            surplus = [work for work in waiting if work is not chosen]
+        else:
+            surplus = waiting
+        for work in surplus:
+            work.is_running = True
+            self._ready.remove(work)
+        return surplus
+
+    def try_to_release(self, work: ShareWork) -> bool:
+        """Remove a surplus job that can afford to lose this delivery; return False for others."""
+        if work.deliveries > 1 or not self._can_spare_one:
+            return False
+        self.locked.discard(work)
+        super().done(work)
+        return True
+
+    def keep(self, work: ShareWork) -> None:
+        """Queue a surplus job again, because its copy could not be written."""
+        self._kept.add(work)
+        self.put_back([work])
+
+    def survived(self, work: ShareWork) -> None:
+        """Note that a call or a dead letter has ended; a copy that has failed proves nothing."""
+        if work.began_s or work.problem:
+            self._suspects.discard(work)
+
+    @property
+    def _can_spare_one(self) -> bool:
+        """Whether the group's limit of deliveries lets a job lose its first one without harm."""
+        return self.first_suspect_delivery > 2
+
+    def _forget(self, work: ShareWork) -> None:
+        self._kept.discard(work)
+        super()._forget(work)

@@ -1,0 +1,117 @@
+"""The source of a queue's worker: no job waits beside an idle worker, and short ones are cheap.
+
+It differs from that of a plain `Worker` in three ways:
+
+- It fetches from all partitions. The group assigns some only to workers that are busy, stopping or
+  dead, while the locks alone keep two workers from getting the same job.
+- It takes short jobs ahead, and gives back those that it cannot start (see job_queue).
+- It accepts short jobs together, because each acknowledgement costs the broker a flush.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Final, cast
+
+from ...record import ShareRecord
+from ...share_consumer import ShareConsumer
+from ..delayed_retries import DelayedRetries, earlier_deliveries_of
+from ..dispatcher import WorkSettings
+from ..real_time import monotonic_s
+from .job_queue import HOLD_S, MAX_AHEAD, MAX_AHEAD_BYTES, JobQueue
+from .queue import ShareWork
+from .source import ShareSource
+
+SHORT_S: Final = 0.005
+"""A job that has taken longer is accepted at once."""
+ACCEPT_EVERY_S: Final = 0.02
+SUSPECT_DELAY_S: Final = 0.25
+"""The delay of a suspect's copy, which may return to the same worker many times."""
+
+
+class JobSource(ShareSource):
+    """The jobs that a share group locks for the worker of a queue."""
+
+    QUEUE = JobQueue
+
+    def __init__(
+        self,
+        consumer: ShareConsumer,
+        settings: WorkSettings,
+        prepare_queue: Callable[[], Awaitable[None]],
+    ) -> None:
+        """`prepare_queue` sets up topic and group again, if the cluster may have lost them."""
+        super().__init__(consumer, settings)
+        self.feed.read_everywhere(MAX_AHEAD_BYTES)
+        self._jobs = cast(JobQueue, self._queue)
+        self._retries = cast(DelayedRetries, self.dispatcher.retries)
+        self._prepare_queue = prepare_queue
+        self._short: list[ShareWork] = []
+        """The finished jobs whose acceptance waits for `_accept_timer`."""
+        self._accept_timer: asyncio.TimerHandle | None = None
+        self._accept_at_s = 0.0
+
+    async def end_run(self) -> None:
+        """Accept the finished jobs, and end the run."""
+        self._accept_short()
+        await super().end_run()
+
+    async def _prepare_again(self) -> None:
+        await self._prepare_queue()
+        await super()._prepare_again()
+
+    def _wanted(self) -> int:
+        if not self.dispatcher.pauses.is_paused:
+            return self._jobs.wanted_with_ahead(monotonic_s())
+        # A job for a later probe would only be given back.
+        soon_s = monotonic_s() + self._settings.clock.ahead_s + HOLD_S
+        return super()._wanted() if self.dispatcher.pauses.first_try_at_s <= soon_s else 0
+
+    def _new_work(self, record: ShareRecord) -> ShareWork:
+        return ShareWork(record, monotonic_s(), earlier_deliveries_of(record))
+
+    def _dispatch(self) -> None:
+        if self._jobs.has_suspects:
+            self._give_back()
+        super()._dispatch()
+
+    def _keep_locks(self, last_s: float) -> None:
+        super()._keep_locks(last_s)
+        self._give_back()
+
+    def _release_waiting(self) -> bool:
+        self._give_back()
+        return super()._release_waiting()
+
+    def _give_back(self) -> None:
+        dispatcher, jobs = self.dispatcher, self._jobs
+        is_active = not (dispatcher.is_stopping or dispatcher.pauses.is_requested)
+        for work in jobs.take_surplus(monotonic_s(), is_active=is_active):
+            if jobs.try_to_release(work):
+                self._consumer.acknowledge(work.delivery, "release")
+                continue
+            delay_s = SUSPECT_DELAY_S if work.deliveries >= jobs.first_suspect_delivery else 0
+            writing = self._retries.give_back(work, delay_s, work.deliveries - 1)
+            dispatcher.finish_after(work, writing, partial(jobs.keep, work))
+        dispatcher.count_in_flight()
+
+    def _accept(self, work: ShareWork) -> None:
+        now_s, dispatcher = monotonic_s(), self.dispatcher
+        is_short = now_s - work.began_s <= SHORT_S and work.deliveries == 1
+        if not is_short or dispatcher.is_stopping or dispatcher.idle.is_set():
+            super()._accept(work)
+            return
+        self._short.append(work)
+        if len(self._short) >= MAX_AHEAD:
+            self._accept_short()
+        elif self._accept_timer is None:
+            loop = asyncio.get_running_loop()
+            self._accept_timer = loop.call_later(self._accept_at_s - now_s, self._accept_short)
+
+    def _accept_short(self) -> None:
+        if self._accept_timer is not None:
+            self._accept_timer.cancel()
+        works, self._short, self._accept_timer = self._short, [], None
+        self._accept_at_s = monotonic_s() + ACCEPT_EVERY_S
+        for work in works:
+            super()._accept(work)
