@@ -4,11 +4,12 @@ from ...protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from ..group.kind import Identity
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from .shared.prompt_members import watch_if_prompt
 
 
 def handle(exchange: Exchange, request: HeartbeatRequest, context: Context) -> HeartbeatResponse:
     """Extend the member's session; the error code says whether it must join again."""
-    del exchange
+    watch_if_prompt(exchange, context, request.group_id, request.member_id)
     identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
     return HeartbeatResponse(
         error_code=context.groups.classic_of(request.group_id).classic_heartbeat(

@@ -15,6 +15,7 @@ from ...protocol.errors import ErrorCode
 from ..group.classic.group import Join, Joined
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from .shared.prompt_members import watch_if_prompt
 
 FIRST_VERSION_WITH_ID_FIRST = 4
 FIRST_VERSION_WITH_NULL_PROTOCOL = 7
@@ -51,6 +52,7 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
         needs_id_first=exchange.version >= FIRST_VERSION_WITH_ID_FIRST,
         can_skip_assignment=exchange.version >= FIRST_VERSION_THAT_SKIPS,
     )
+    watch_if_prompt(exchange, context, request.group_id, request.member_id)
     exchange.when_lost(lambda: context.groups.classic.connection_lost(request.group_id, answer))
     context.groups.classic_of(request.group_id).join(request.group_id, join)
 

@@ -53,6 +53,8 @@ from .steps import Job
 log = logging.getLogger(__name__)
 
 CLIENT_ID: Final = "minikafka-forwarder"
+MEMBER_CLIENT_ID: Final = f"{CLIENT_ID}-prompt"
+"""The others take over the steps of a killed worker at once; see protocol/prompt_members."""
 LOOK_EVERY_S: Final = 0.5
 LOOK_PER_TOPIC_S: Final = 0.005
 """A worker with very many topics looks less often."""
@@ -185,7 +187,7 @@ class Forwarder(RebalanceListener):
         self._consumer = Consumer(
             bootstrap_servers=feed.known_servers(),
             connector=feed.consumer.connector,
-            client_id=CLIENT_ID,
+            client_id=MEMBER_CLIENT_ID,
             group_id=self._name,
             enable_auto_commit=False,
             auto_offset_reset="earliest",

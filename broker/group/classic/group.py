@@ -48,6 +48,7 @@ from ....protocol.consumer_protocol import (
 )
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import ProtocolError
+from ....protocol.prompt_members import GRACE_MS
 from ..kind import (
     MAX_REASONS,
     NO_GENERATION,
@@ -183,6 +184,8 @@ class Member:
     syncing: Any = None
     is_new: bool = field(default=True)
     """Whether the member still waits for its first response, and so sends no heartbeats yet."""
+    is_disconnected: bool = False
+    """Whether a prompt member has lost a connection since its last heartbeat."""
 
     def __str__(self) -> str:
         """Return the member's name for the log."""
@@ -192,6 +195,11 @@ class Member:
     def can_expire(self) -> bool:
         """Whether the session can expire: not while an existing member waits for a response."""
         return self.is_new or (self.joining is None and self.syncing is None)
+
+    @property
+    def patience_ms(self) -> int:
+        """How long the group waits for the member's next heartbeat."""
+        return GRACE_MS if self.is_disconnected else self.session_timeout_ms
 
     def subscription(self, protocol_name: str | None) -> bytes:
         """Return the subscription for this assignment strategy, empty if there is none."""
@@ -269,7 +277,9 @@ class ClassicGroup:
         error = self._check_identity(identity)
         if error:
             return error
-        self._renew_session(self.roster.members[identity.member_id], now_ms)
+        member = self.roster.members[identity.member_id]
+        member.is_disconnected = False
+        self._renew_session(member, now_ms)
         is_preparing = self.state is State.PREPARING
         return ErrorCode.REBALANCE_IN_PROGRESS if is_preparing else ErrorCode.NONE
 
@@ -296,6 +306,12 @@ class ClassicGroup:
         for member in self.roster.members.values():
             if member.joining is handle and member.is_new:
                 self._renew_session(member, now_ms)
+
+    def disconnected(self, member_id: str, now_ms: int) -> None:
+        """Shorten the session of a prompt member until its next heartbeat."""
+        if (member := self.roster.members.get(member_id)) is not None:
+            member.is_disconnected = True
+            member.expires_ms = min(member.expires_ms, now_ms + GRACE_MS)
 
     def check_commit(self, identity: Identity, commits: Sequence[Change], now_ms: int) -> ErrorCode:
         """Return NONE if the sender may commit: a member, or any client if the group is empty."""
@@ -467,7 +483,7 @@ class ClassicGroup:
         ]
         dead = [member.member_id for member in expired]
         for member in expired:
-            silent_s = member.session_timeout_ms / 1000
+            silent_s = member.patience_ms / 1000
             self._add_reason(member, f"has not sent a heartbeat for {silent_s:g} s")
         if self._sync_deadline_ms is not None and self._sync_deadline_ms <= now_ms:
             self._sync_deadline_ms = None
@@ -744,7 +760,7 @@ class ClassicGroup:
         return ErrorCode.NONE
 
     def _renew_session(self, member: Member, now_ms: int) -> None:
-        member.expires_ms = now_ms + member.session_timeout_ms
+        member.expires_ms = now_ms + member.patience_ms
 
     def _remove(self, member_ids: Iterable[str]) -> list[Effect]:
         """Remove members, and answer their waiting requests with UNKNOWN_MEMBER_ID."""

@@ -119,6 +119,13 @@ class ClassicGroups:
             found.group.connection_lost(handle, self._timers.now_ms())
             self._schedule_tick(found)
 
+    def disconnected(self, group_id: str, member_id: str) -> None:
+        """Report that a connection of a prompt member has closed."""
+        found = self._find_joined(group_id)
+        if not isinstance(found, ErrorCode):
+            found.group.disconnected(member_id, self._timers.now_ms())
+            self._schedule_tick(found)
+
     def loaded(self, shard: GroupShard) -> None:
         """Start the timers of the groups in a shard that was just loaded."""
         for state in shard.groups.values():
