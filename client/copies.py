@@ -41,6 +41,7 @@ class CopyProducer(Producer):
         super().__init__(
             compression_type=compression_type, max_request_bytes=MAX_RECORD_BYTES, **options
         )
+        self._settings = replace(self._settings, renews_id=True)
         self._network_settings = replace(
             self._network_settings,
             allow_auto_create_topics=False,

@@ -89,11 +89,6 @@ class Feed:
         running = self._running()
         return None if running is None else running.network.settings.client_id
 
-    def outage_count(self) -> int:
-        """Return how often the consumer has lost all its connections since its start."""
-        running = self._running()
-        return 0 if running is None else running.network.outage_count
-
     def interrupt(self) -> None:
         """Let a waiting `getmany` return at once."""
         self.is_interrupted = True

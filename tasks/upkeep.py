@@ -15,7 +15,10 @@ from typing import Final
 
 from ..client.admin import AdminClient
 from ..client.administration.configs import ConfigChange, ConfigResource, ConfigSource
-from ..client.administration.side_topics import KEEP_ALL, ensure_topic
+from ..client.administration.durability import keep_all, make_durable
+from ..client.administration.side_topics import ensure_topic
+from ..client.administration.topics import delete_records_once
+from ..client.network.metadata import NO_LEADER
 from ..client.work.progress import Progress, group_kind, progress_of
 from ..client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
 from ..client.work.supervisor import SideTask, Supervisor
@@ -45,8 +48,11 @@ class Upkeep(AdminClient):
         """Make topic and group ready for a worker; raises KafkaError."""
         if self._queue.share:
             self._require_share_groups()
-        await ensure_topic(self._require_running(), self._queue.topic, self._timeout_ms)
-        await self._require(ConfigResource.topic(self._topic), KEEP_ALL)
+        network, names = self._require_running(), self._queue.names
+        await ensure_topic(network, self._queue.topic, self._timeout_ms)
+        await keep_all(network, self._topic, self._timeout_ms)
+        topics = self._topic, names.delay_topic, names.dead_letter_topic
+        await make_durable(network, topics, self._timeout_ms)
         await self._replace_other_kind()
         if self._queue.share:
             await self._configure_share_group()
@@ -72,12 +78,21 @@ class Upkeep(AdminClient):
         await self._delete_finished(self._queue.share)
 
     async def _delete_finished(self, is_share: bool) -> dict[TopicPartition, Progress]:
+        network = self._require_running()
+        outage_count = network.outage_count
         [before] = await self.describe_topics([self._topic])
         progress = await self.progress(is_share)
         [after] = await self.describe_topics([self._topic])
         offsets = {name: each.start for name, each in progress.items() if each.start > each.first}
         if offsets and before.id == after.id:  # In a new topic, these would be other jobs.
-            await self.delete_records(offsets)
+            for leader in sorted({each.leader for each in after.partitions} - {NO_LEADER}):
+                led = {
+                    n: o
+                    for n, o in offsets.items()
+                    if after.partitions[n.partition].leader == leader
+                }
+                if led:
+                    await delete_records_once(network, leader, led, outage_count, self._timeout_ms)
         return progress
 
     def _require_share_groups(self) -> None:
@@ -125,15 +140,5 @@ class Upkeep(AdminClient):
                     await self.incremental_alter_configs({group: [ConfigChange(name, value)]})
             except KafkaError as error:
                 log.warning("%s keeps %s=%s: %s", group, name, entry.value, error)
-        await self._require(group, {COPY: "true"})
-
-    async def _require(self, resource: ConfigResource, values: dict[str, str]) -> None:
-        """Set the configs that differ; only then does this need the permission to do so."""
-        found = (await self.describe_configs([resource]))[resource]
-        wrong = [
-            each for each in values.items() if each[0] in found and found[each[0]].value != each[1]
-        ]
-        if wrong:
-            await self.incremental_alter_configs(
-                {resource: [ConfigChange(*each) for each in wrong]}
-            )
+        if COPY in found and found[COPY].value != "true":
+            await self.incremental_alter_configs({group: [ConfigChange(COPY, "true")]})

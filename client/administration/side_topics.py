@@ -3,6 +3,7 @@
 Delayed jobs and dead letters wait in side topics, and the resend log is one too. A side topic may
 have the only copy of a job. So it never expires, and is as durable as the most durable of its
 sources. No broker may create it on first use: it would get the default retention and replicas.
+A topic without sources, such as that of a queue, is as durable as the cluster allows.
 
 Hosted clusters refuse some configs, such as small segments. A topic does without those that are
 only tuning.
@@ -14,7 +15,12 @@ from functools import partial
 from itertools import combinations
 from typing import Final
 
-from ...protocol.api.create_topics import BROKER_DEFAULT
+from ...protocol.api.create_topics import (
+    BROKER_DEFAULT,
+    CreateTopicsRequest,
+    CreateTopicsRequestTopic,
+    CreateTopicsResponse,
+)
 from ...protocol.api.describe_configs import DescribeConfigsResponse
 from ...protocol.api.metadata import (
     MetadataRequest,
@@ -24,7 +30,7 @@ from ...protocol.api.metadata import (
 )
 from ...protocol.errors import ErrorCode, KafkaError
 from ..lifecycle.tasks import BackgroundTask
-from ..network.network import Network
+from ..network.network import CONTROLLER, Network
 from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import query, retry
 from . import configs
@@ -45,7 +51,7 @@ _INHERITED: Final = {
     MAX_BYTES: max,
 }
 """The configs that a side topic takes from its sources, and which value of several."""
-_CONFIG_REFUSED: Final = frozenset(
+CONFIG_REFUSED: Final = frozenset(
     {ErrorCode.POLICY_VIOLATION, ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST}
 )
 
@@ -154,19 +160,54 @@ def room_for(max_job_bytes: int) -> int:
     return min(2 * max(max_job_bytes, DEFAULT_MAX_MESSAGE_BYTES), MAX_INT32)
 
 
+def durable_configs(replica_count: int, defaults: Mapping[str, str | None]) -> dict[str, str]:
+    """Return the configs that a topic needs beyond `defaults`, so that no failure loses a record.
+
+    Apache Kafka's defaults acknowledge a record that only one broker has, in its page cache.
+    """
+    wanted: dict[str, str] = {}
+    if replica_count >= USUAL_REPLICAS and int(defaults.get("min.insync.replicas") or 1) < 2:
+        wanted["min.insync.replicas"] = "2"
+    if defaults.get("flush.messages") != "1":
+        wanted["flush.messages"] = "1"
+    return wanted
+
+
+async def _most_durable(network: Network, name: str, timeout_ms: int) -> tuple[int, dict[str, str]]:
+    """Return the replicas and the `durable_configs` of a new topic, from dry runs (KIP-525).
+
+    Metadata lacks the brokers that are down, although they can get replicas.
+    """
+    running_count = min(USUAL_REPLICAS, len(network.metadata.brokers))
+    for count in range(USUAL_REPLICAS, max(running_count - 1, 1), -1):
+        new = CreateTopicsRequestTopic(
+            name=name, num_partitions=1, replication_factor=count, assignments=[], configs=[]
+        )
+        request = CreateTopicsRequest(topics=[new], timeout_ms=timeout_ms, validate_only=True)
+        [result] = (
+            await network.request(request, CreateTopicsResponse, timeout_ms, CONTROLLER)
+        ).topics
+        if not result.error_code:
+            return count, durable_configs(count, {e.name: e.value for e in result.configs or ()})
+        if (error := KafkaError.of(result.error_code, result.error_message)).retriable:
+            raise error
+    return running_count, durable_configs(running_count, {})
+
+
 async def _create(network: Network, topic: SideTopic, timeout_ms: int) -> None:
     """Create a topic with as much of its tuning as the cluster accepts."""
     found = await look_up(network, topic.sources, timeout_ms) if topic.sources else {}
     sources = {name: each for name, each in found.items() if name and each.partitions}
-    replica_count = max(
-        (len(each.partitions[0].replica_nodes) for each in sources.values()),
-        default=min(USUAL_REPLICAS, len(network.metadata.brokers)),
-    )
+    if sources:
+        replica_count = max(len(each.partitions[0].replica_nodes) for each in sources.values())
+        durable = {}
+    else:
+        replica_count, durable = await _most_durable(network, topic.name, timeout_ms)
     inherited = _strictest(await configs_of(network, sources, timeout_ms))
     own = (each for each in inherited.values() if each.source == ConfigSource.DYNAMIC_TOPIC_CONFIG)
     needed = {each.name: each.value for each in own} | KEEP_ALL | dict(topic.configs)
     max_job_bytes = _number(inherited[MAX_BYTES]) if MAX_BYTES in inherited else 0
-    tuning = {MAX_BYTES: str(room_for(max_job_bytes)), **topic.tuning}
+    tuning = {**durable, MAX_BYTES: str(room_for(max_job_bytes)), **topic.tuning}
 
     async def create(values: Mapping[str, str | None]) -> None:
         new = NewTopic(topic.name, topic.partition_count, replica_count, values)
@@ -178,7 +219,7 @@ async def _create(network: Network, topic: SideTopic, timeout_ms: int) -> None:
             try:
                 return await create(needed | dict(chosen))
             except KafkaError as error:
-                if error.code not in _CONFIG_REFUSED:
+                if error.code not in CONFIG_REFUSED:
                     raise
                 if not chosen:
                     values = " ".join(f"{name}={value}" for name, value in needed.items())

@@ -61,9 +61,10 @@ from ...protocol.api.list_partition_reassignments import (
 from ...protocol.errors import ErrorCode
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
+from ...transport.errors import NetworkException
 from ..network import requests
 from ..network.metadata import by_topic
-from ..network.network import CONTROLLER, Network
+from ..network.network import CONNECT_MS, CONTROLLER, Network
 from ..network.outcome import Outcome, partition_outcome, raise_error, raise_first, topic_outcome
 from ..network.reactions import ADMIN
 from ..network.requests import PartitionResults, partition_results, query_leaders
@@ -385,6 +386,31 @@ async def delete_records(
         return partition_results(results, ADMIN)
 
     return await query_leaders(network, "DeleteRecords", offsets, timeout_ms, query_leader)
+
+
+async def delete_records_once(
+    network: Network,
+    leader: int,
+    offsets: Mapping[TopicPartition, int],
+    outage_count: int,
+    timeout_ms: int,
+) -> None:
+    """Delete finished records with one request, which is never repeated; raises KafkaError.
+
+    The request names topics without their ids, and a later one could hit other records at the same
+    offsets. So could one after an outage: `outage_count` is that from before the offsets were read.
+    """
+    connection = await network.connection(leader, CONNECT_MS)
+    if network.outage_count != outage_count:
+        raise NetworkException("the connections were lost after the offsets had been read")
+    request = delete_records_request(offsets, timeout_ms)
+    with network.watch(connection, offsets):
+        response = await connection.request(request, DeleteRecordsResponse, timeout_ms)
+    raise_first(
+        partition_outcome(topic.name, each.partition_index, each.error_code, None)
+        for topic in response.topics
+        for each in topic.partitions
+    )
 
 
 def delete_records_request(

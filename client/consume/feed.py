@@ -101,6 +101,15 @@ class PartitionFeed(Feed):
         positions = self._require_running().fetcher.positions
         positions.restart(map(self._subscription.state, partitions))
 
+    def on_outage(self, call: Callable[[], None]) -> None:
+        """Until the consumer closes, call a function whenever it loses its last connection."""
+        self._require_running().network.on_outage.append(call)
+
+    def read_again(self) -> None:
+        """Let all partitions continue at the offsets that the group has committed."""
+        states = list(self._subscription.partitions.values())
+        self._require_running().fetcher.positions.look_up_again(states)
+
     def topic_id_at(self, partition: TopicPartition) -> bytes:
         """Return the id of the topic to which the position belongs; zeros if it is unknown."""
         return self._subscription.state(partition).topic_id

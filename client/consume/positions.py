@@ -124,6 +124,10 @@ class Positions:
                 "reading continues in the new topic",
                 topic,
             )
+        self.look_up_again(states)
+
+    def look_up_again(self, states: list[PartitionState]) -> None:
+        """Forget the positions and the fetched records, as if the partitions were just assigned."""
         for state in states:
             state.clear()
         self._subscription.interrupt()

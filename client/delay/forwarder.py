@@ -28,18 +28,17 @@ from collections.abc import AsyncGenerator, Collection, Coroutine, Iterable
 from random import Random
 from typing import Final, NamedTuple
 
-from ...protocol.api.delete_records import DeleteRecordsResponse
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..administration.permissions import denied_operations
 from ..administration.side_topics import look_up
-from ..administration.topics import delete_records_request
+from ..administration.topics import delete_records_once
 from ..consume.session import RebalanceListener
 from ..consumer import Consumer
 from ..copies import Copier, CopyProducer, is_refusal
 from ..feed import Feed
-from ..network.network import CONNECT_MS, Network, NetworkSettings
-from ..network.outcome import partition_outcome, raise_first, topic_outcome
+from ..network.network import Network, NetworkSettings
+from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import EARLIEST, list_offsets
 from ..options.config import parse_servers
 from ..producer import CompressionName
@@ -206,6 +205,7 @@ class Forwarder(RebalanceListener):
         """The leader epoch of each step at the last check."""
         self._leaders: dict[int, int] = {}
         self._topic_id = b""
+        self._outage_count = 0
         self._is_stopping = False
 
     async def run(self) -> None:
@@ -412,15 +412,7 @@ class Forwarder(RebalanceListener):
         return True
 
     async def _delete(self, network: Network, leader: int, ends: dict[TopicPartition, int]) -> None:
-        connection = await network.connection(leader, CONNECT_MS)
-        request = delete_records_request(ends, TIMEOUT_MS)
-        with network.watch(connection, ends):
-            response = await connection.request(request, DeleteRecordsResponse, TIMEOUT_MS)
-        raise_first(
-            partition_outcome(topic.name, each.partition_index, each.error_code, None)
-            for topic in response.topics
-            for each in topic.partitions
-        )
+        await delete_records_once(network, leader, ends, self._outage_count, TIMEOUT_MS)
         self._deleted |= ends
         below = {step.partition: end for step, end in ends.items()}
         self._remembered -= {e for e in self._remembered if e.offset < below.get(e.step, 0)}
@@ -441,6 +433,8 @@ class Forwarder(RebalanceListener):
             for each in found.partitions
         }
         changed = {step for step, _ in self._epochs.items() - epochs.items()}
+        if network.outage_count != self._outage_count:  # A restored backup can repeat an epoch.
+            self._outage_count, changed = network.outage_count, set(self._epochs)
         self._epochs = epochs
         self._leaders = {each.partition_index: each.leader_id for each in found.partitions}
         for step in changed:

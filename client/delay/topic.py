@@ -9,12 +9,10 @@ import asyncio
 from collections import defaultdict
 from typing import Final, NamedTuple
 
-from ...protocol.api.incremental_alter_configs import IncrementalAlterConfigsResponse
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.records import HEADER_BYTES, Record, build_batch
-from ..administration import configs
-from ..administration.configs import ConfigChange, ConfigResource
+from ..administration.durability import keep_all
 from ..administration.side_topics import (
     KEEP_ALL,
     MAX_BYTES,
@@ -120,14 +118,9 @@ async def repair(network: Network, name: str, timeout_ms: int) -> bytes:
     async def attempt(left_ms: int) -> bytes:
         found = (await look_up(network, [name], left_ms))[name]
         raise_first([topic_outcome(name, found.error_code, None)])
-        [present] = await configs_of(network, [name], left_ms)
-        changes = [
-            ConfigChange(key, value)
-            for key, value in KEEP_ALL.items()
-            if key in present and present[key].value != value
-        ]
         try:
-            await _change(network, name, changes, len(found.partitions), left_ms)
+            await keep_all(network, name, left_ms)
+            await _add_partitions(network, name, len(found.partitions), left_ms)
         except KafkaError as error:
             if error.code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED:
                 raise
@@ -142,13 +135,9 @@ async def repair(network: Network, name: str, timeout_ms: int) -> bytes:
     return await retry(network, attempt, timeout_ms)
 
 
-async def _change(
-    network: Network, name: str, changes: list[ConfigChange], partition_count: int, timeout_ms: int
+async def _add_partitions(
+    network: Network, name: str, partition_count: int, timeout_ms: int
 ) -> None:
-    if changes:
-        request = configs.incremental_alter_request({ConfigResource.topic(name): changes}, False)
-        response = await network.request(request, IncrementalAlterConfigsResponse, timeout_ms)
-        raise_first(configs.alter_outcomes(response))
     if partition_count < PARTITION_COUNT:
         outcomes = await create_partitions(network, {name: PARTITION_COUNT}, timeout_ms, False)
         # Another client may have added them just now.

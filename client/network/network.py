@@ -121,6 +121,7 @@ class Network:
         """Whether any connection is open."""
         self.outage_count = 0
         """How often the last open connection was lost."""
+        self.on_outage: list[Callable[[], None]] = [self.metadata.distrust_epochs]
         self._refresh_error: KafkaError | None = None
         self._patience_ms = REFRESH_MS
         """How long to wait for metadata: twice the time of the last response, more after failures.
@@ -502,7 +503,8 @@ class Network:
         self.is_connected = any(each.connection is not None for each in self._channels.values())
         if was_connected and not self.is_connected:
             self.outage_count += 1
-            self.metadata.distrust_epochs()
+            for callback in self.on_outage:
+                callback()
         if has_failed:
             self.request_refresh()
         self._notify()

@@ -99,6 +99,8 @@ class AccumulatorSettings:
     compression: int
     is_idempotent: bool
     is_transactional: bool = False
+    renews_id: bool = False
+    """Whether to get a new producer id after an outage; see `Sender._check_producer_id`."""
     is_gapless: bool = False
 
 
@@ -503,6 +505,13 @@ class Accumulator:
         if not self._needs_new_id or self.settings.is_transactional:
             return False
         return not any(batch.has_number for batch in self.batches())
+
+    def give_up_id(self) -> None:
+        """Need a new producer id; waiting batches must be unknown to the cluster, or unnumbered."""
+        self._needs_new_id = True
+        for batch in self.batches():
+            if batch.has_number and batch.state is not IN_FLIGHT:
+                batch.drop_number()
 
     def set_producer(self, producer_id: int, producer_epoch: int) -> None:
         """Use this producer id, with sequences that start at 0."""

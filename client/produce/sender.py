@@ -88,6 +88,7 @@ class Sender:
         self._wakeup = Wakeup(network.loop)
         self._in_flight: dict[int, int] = {}
         self._next_id_try_ms = 0
+        self._id_origin = network.metadata.cluster_id, network.outage_count
         self._id_error: KafkaError | None = None
         self._first_failure: KafkaError | None = None
         self._max_request_bytes = min(
@@ -135,6 +136,7 @@ class Sender:
         while True:
             now_ms = self._network.now_ms()
             self._expire(now_ms)
+            self._check_producer_id()
             if accumulator.needs_producer_id and self._next_id_try_ms <= now_ms:
                 if accumulator.settings.is_gapless and self._first_failure is not None:
                     raise KafkaError(
@@ -149,6 +151,23 @@ class Sender:
             if accumulator.needs_producer_id:
                 next_ms = min(next_ms or self._next_id_try_ms, self._next_id_try_ms)
             await self._wakeup.wait(next_ms)
+
+    def _check_producer_id(self) -> None:
+        """Give up an id that another producer may get too: batches would count as duplicates.
+
+        An empty cluster has another cluster id. A restored backup cannot be told from an outage, so
+        there the batches that have a number keep it.
+        """
+        network, accumulator = self._network, self._accumulator
+        (cluster_id, outage_count), settings = self._id_origin, accumulator.settings
+        if not settings.is_idempotent or settings.is_transactional:
+            return
+        if network.metadata.cluster_id != cluster_id or (
+            settings.renews_id
+            and network.outage_count != outage_count
+            and not any(batch.has_number for batch in accumulator.batches())
+        ):
+            accumulator.give_up_id()
 
     def _network_changed(self) -> None:
         """Retry at once if the partition has a new leader (KAFKA-15415)."""
@@ -196,6 +215,7 @@ class Sender:
             self._next_id_try_ms = network.now_ms() + backoff_ms
             return
         self._id_error = None
+        self._id_origin = network.metadata.cluster_id, network.outage_count
         self._accumulator.set_producer(response.producer_id, response.producer_epoch)
 
     def _first_deadline_ms(self) -> int:

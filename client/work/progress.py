@@ -44,17 +44,22 @@ async def progress_of(
     [found] = await admin.describe_topics([topic])
     names = [TopicPartition(topic, partition) for partition in range(len(found.partitions))]
     firsts = await admin.list_offsets(dict.fromkeys(names, EARLIEST))
-    # Before the lag: a record that arrives in between must not look like a finished one.
-    ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
     starts: dict[TopicPartition, tuple[int, int]] = {}
     if is_share:
+        # Before the lag: a record that arrives in between must not look like a finished one.
+        ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
         for name, (start, lag) in (await admin.list_share_group_offsets(group_id, names)).items():
-            if start is not None:
+            if start is not None and lag == 0:  # Kafka's start offset trails the last acceptances.
+                starts[name] = ends[name].offset, 0
+            elif start is not None:
                 starts[name] = start, 0 if lag is None else ends[name].offset - start - lag
     else:
-        for name, commit in (await admin.list_group_offsets(group_id, names)).items():
-            finished = decode(commit, group_id, name.partition)
-            starts[name] = commit.offset, 0 if finished is None else finished.size
+        commits = await admin.list_group_offsets(group_id, names)
+        ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
+        for name, commit in commits.items():
+            if commit.offset <= ends[name].offset:  # Otherwise the log has lost its records.
+                finished = decode(commit, group_id, name.partition)
+                starts[name] = commit.offset, 0 if finished is None else finished.size
 
     def progress(name: TopicPartition) -> Progress:
         first, end = firsts[name].offset, ends[name].offset

@@ -73,8 +73,7 @@ class WorkCommits:
         """Cancel all commits, and begin no others."""
         self._is_closed = True
         while self._tasks:  # The first cancellation makes a transaction abort, which may take long.
-            for task in self._tasks:
-                task.cancel()
+            self.cancel()
             await asyncio.wait(self._tasks, timeout=ABORT_S)
 
     @property
@@ -84,6 +83,11 @@ class WorkCommits:
 
     def forget(self, names: Collection[TopicPartition]) -> None:
         """Drop what is left of commits for partitions that the ledger no longer has."""
+
+    def cancel(self) -> None:
+        """End the running commits, which would otherwise be sent again."""
+        for task in self._tasks:
+            task.cancel()
 
     def begin(self) -> None:
         """Commit in the background, unless a commit is running."""

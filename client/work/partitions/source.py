@@ -18,6 +18,9 @@ its partitions meanwhile (see handovers).
 When a topic is deleted and created again, the worker drops its waiting records and commits nothing
 more for them. Only then does the consumer continue in the new topic.
 
+After an outage, the cluster may be a restored backup, with other records at the same offsets. The
+worker of a queue would skip and delete them. So it treats its partitions as lost and returned.
+
 The worker stops as after a revocation of all partitions. While it waits for a long job, it hands
 over the others if its group can express that (see group/member). A commit that is missing loses
 nothing: the next worker handles the records again.
@@ -81,6 +84,7 @@ class PartitionSource:
             settings, self.feed, ledger, self._ended, keep
         )
         self._consumer = consumer
+        self._distrusts_outages = settings.deletes_finished
         self._stop_timeout_s = settings.stop_timeout_s
         self._commit_interval_s = settings.commit_interval_s
         together = consumer.group_protocol == "consumer"
@@ -120,6 +124,8 @@ class PartitionSource:
         """Start the consumer, and with `exactly_once` the producer."""
         await self._commits.start()
         await self._consumer.start()
+        if self._distrusts_outages:
+            self.feed.on_outage(self._read_again)
 
     async def close(self) -> None:
         """Close the commits and the consumer, even if one of them fails."""
@@ -194,6 +200,22 @@ class PartitionSource:
         if self._commits.is_idle:
             self._forget(names)
             self.feed.restart(names)
+
+    def _read_again(self) -> None:
+        """Continue at the stored offsets; the ledger recognises the records that are finished."""
+        if self.dispatcher.is_stopping or self.dispatcher.runner is None:
+            return  # It would read nothing again, and so could not commit what it has finished.
+        self.dispatcher.empty_runner()
+        self._commits.cancel()
+        self._let_go(tuple(self._ledger.partitions))
+        self.feed.read_again()
+
+    def _let_go(self, names: Collection[TopicPartition]) -> None:
+        """Forget partitions that may return."""
+        for name in self._ledger.partitions.keys() & names:
+            if (partition := self._ledger.partitions[name]).committed is None:
+                self.feed.keep_start(name, partition.start)
+        self._forget(names)
 
     async def _commit_returned(self) -> None:
         """Commit earlier work before the next handler starts, which may block the loop again."""
@@ -337,10 +359,7 @@ class PartitionSource:
             await self._drain(set(names) - self._handovers.ready)  # These have had their time.
             await self._commits.finish(names)
         self._warn_about_repeats(names)
-        for name in self._ledger.partitions.keys() & names:
-            if (partition := self._ledger.partitions[name]).committed is None:
-                self.feed.keep_start(name, partition.start)
-        self._forget(names)
+        self._let_go(names)
         self._is_rebalancing = True
 
     def _warn_about_repeats(self, names: Collection[TopicPartition]) -> None:

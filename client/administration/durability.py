@@ -1,0 +1,61 @@
+"""Repairs the configs of an existing topic that has the only copy of its jobs (see side_topics).
+
+Both functions change only what is wrong, so only then do they need the permission AlterConfigs.
+"""
+
+import logging
+from collections.abc import Iterable
+
+from ...protocol.api.incremental_alter_configs import IncrementalAlterConfigsResponse
+from ...protocol.errors import KafkaError
+from ..network.network import Network
+from ..network.outcome import raise_first
+from ..network.requests import retry
+from . import configs
+from .configs import ConfigChange, ConfigResource, ConfigSource
+from .side_topics import CONFIG_REFUSED, KEEP_ALL, configs_of, durable_configs, look_up
+
+log = logging.getLogger(__name__)
+
+
+async def keep_all(network: Network, topic: str, timeout_ms: int) -> None:
+    """Give a topic unlimited retention, or warn if the cluster allows none; raises KafkaError."""
+    [present] = await configs_of(network, [topic], timeout_ms)
+    for name, value in KEEP_ALL.items():
+        if name not in present or present[name].value == value:
+            continue
+        try:
+            await _set(network, topic, name, value, timeout_ms)
+        except KafkaError as error:
+            if error.code not in CONFIG_REFUSED or not name.startswith("retention."):
+                raise
+            text = "topic %r keeps %s=%s, so jobs that wait beyond this limit are lost: %s"
+            log.warning(text, topic, name, present[name].value, error)
+
+
+async def make_durable(network: Network, topics: Iterable[str], timeout_ms: int) -> None:
+    """Set `durable_configs` in the topics that exist, unless a topic has a value of its own."""
+    for topic, found in (await look_up(network, topics, timeout_ms)).items():
+        if topic is None or not found.partitions:
+            continue
+        [present] = await configs_of(network, [topic], timeout_ms)
+        replica_count = min(len(each.replica_nodes) for each in found.partitions)
+        values = {name: each.value for name, each in present.items()}
+        for name, value in durable_configs(replica_count, values).items():
+            if name not in present or present[name].source == ConfigSource.DYNAMIC_TOPIC_CONFIG:
+                continue
+            try:
+                await _set(network, topic, name, value, timeout_ms)
+            except KafkaError as error:
+                log.warning("topic %r would be safer with %s=%s: %s", topic, name, value, error)
+
+
+async def _set(network: Network, topic: str, name: str, value: str, timeout_ms: int) -> None:
+    changes = {ConfigResource.topic(topic): [ConfigChange(name, value)]}
+    request = configs.incremental_alter_request(changes, False)
+
+    async def attempt(left_ms: int) -> None:
+        response = await network.request(request, IncrementalAlterConfigsResponse, left_ms)
+        raise_first(configs.alter_outcomes(response))
+
+    await retry(network, attempt, timeout_ms)
