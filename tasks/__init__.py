@@ -16,6 +16,7 @@ job         one call of a task, and its envelope
 job_record  a record with its parsed job
 cluster     where a queue finds its brokers
 sending     writes jobs
+rounds      sends those of concurrent `aenqueue` calls together
 working     the Worker of a queue
 upkeep      what that does for topic and group: configs, and deleting finished jobs
 

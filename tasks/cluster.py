@@ -24,7 +24,7 @@ from ..client.work.clock import REAL_CLOCK, Clock
 from ..transport.connector import Connector
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, eq=False)
 class QueueCluster:
     """How to reach a cluster, and the clock of its delays."""
 

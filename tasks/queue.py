@@ -169,8 +169,7 @@ class Queue:
     async def aenqueue_many(self, jobs: Iterable[Job]) -> None:
         """Do the same as `enqueue_many`, in any event loop."""
         if listed := self._listed(jobs):
-            sender = self._sender()
-            await sender.background.arun(sender.send(listed))
+            await self._sender().send_from_any_loop(listed)
 
     def call(self, job: Job) -> object:
         """Run a job in a worker, and return the task's result or awaitable; raises UnknownTask.
@@ -211,7 +210,7 @@ class Queue:
         return self._own_cluster
 
     def _sender(self) -> Sender:
-        return sender_of(self.cluster, self.topic, self._enqueue_timeout_s)
+        return sender_of(self.cluster, self.topic, self._enqueue_timeout_s, self.share)
 
     def _listed(self, jobs: Iterable[object]) -> list[Job]:
         listed: list[Job] = []

@@ -1,13 +1,18 @@
 """Writes the jobs of a queue, with one producer for each process.
 
 The producer runs in the background loop, so threads and event loops of any number and lifetime
-share it. Jobs that are sent together go to one partition, where they need one write to the disk;
-the next ones go to the next partition, so that all partitions get their part.
+share it. Single jobs that are sent together go to one partition, where they need one write to the
+disk. In a share group, so do those that follow soon, because the acknowledgements of each partition
+cost a write too. Then the next partition has its turn. A call with many jobs uses all partitions.
 """
 
+import asyncio
+import contextlib
 import math
 import os
+import weakref
 from collections.abc import Sequence
+from functools import partial
 from random import randrange
 from typing import Final
 
@@ -15,14 +20,21 @@ from ..client.administration.side_topics import SideTopic, room_for
 from ..client.blocking.background_loop import background_loop
 from ..client.copies import Copier, CopyProducer, ensure_for
 from ..client.delay.topic import SEGMENT_BYTES
+from ..client.network.watch import LATE_MS
 from ..client.produce.delivery import Delivery
 from ..client.producer import CompressionName, Producer
+from ..protocol.errors import KafkaError
 from .cluster import QueueCluster, now_s
 from .job import MAX_ENVELOPE_BYTES, Job
+from .rounds import Rounds
 
 MAX_UNCONFIRMED: Final = 4000
 """How many jobs of one call are sent before it waits for them."""
+MAX_IN_A_ROW: Final = 500
+"""How many jobs of one round go to the same partition."""
 MAX_PARTITIONS: Final = 1 << 16
+TURN_S: Final = 0.05
+"""In a share group, how long single jobs go to the same partition."""
 
 
 def queue_topic(name: str, partition_count: int) -> SideTopic:
@@ -36,34 +48,57 @@ def queue_topic(name: str, partition_count: int) -> SideTopic:
 
 
 class Sender:
-    """Sends jobs to one topic; its coroutines run in `background`."""
+    """Sends jobs to one topic; its coroutines run in `background`, except `send_from_any_loop`."""
 
-    def __init__(self, cluster: QueueCluster, topic: SideTopic, timeout_s: float) -> None:
+    def __init__(
+        self, cluster: QueueCluster, topic: SideTopic, timeout_s: float, is_share: bool = False
+    ) -> None:
         """Connect at the first `send`; `timeout_s` limits each wait for the cluster."""
         self.background = background_loop()
-        self._cluster = cluster
+        self._options = cluster.options
         self._topic = topic
         self._timeout_ms = math.ceil(timeout_s * 1000)
         self._copier = Copier(self._new_producer)
         self._prepared: Producer | None = None
         self._turn = randrange(MAX_PARTITIONS)
+        self._turn_s = TURN_S if is_share else 0.0
+        self._turn_ends_s = 0.0
+        self._rounds: dict[asyncio.AbstractEventLoop, Rounds] = {}
 
     async def send(self, jobs: Sequence[Job]) -> None:
         """Return when the cluster has all jobs; raises KafkaError."""
-        producer = await self._copier.producer()
-        if producer is not self._prepared:
-            await ensure_for(producer, self._topic)
-            self._prepared = producer
         for start in range(0, len(jobs), MAX_UNCONFIRMED):
-            await self._send_together(producer, jobs[start : start + MAX_UNCONFIRMED])
+            part = jobs[start : start + MAX_UNCONFIRMED]
+            for error in await self._store(
+                part, math.ceil(len(part) / self._topic.partition_count)
+            ):
+                if error is not None:
+                    raise error.with_traceback(None)
+
+    async def send_from_any_loop(self, jobs: Sequence[Job]) -> None:
+        """Do the same for a task of another event loop."""
+        job = jobs[0]
+        # These can fail or wait before they are in the buffer, which must affect no other call.
+        if len(jobs) > 1 or job.run_after is not None or len(job.envelope) > MAX_ENVELOPE_BYTES:
+            return await self.background.arun(self.send(jobs))
+        loop = asyncio.get_running_loop()
+        if loop not in self._rounds:
+            self._rounds[loop] = Rounds(self._store_round, partial(self._rounds.pop, loop))
+        await self._rounds[loop].add(job)
 
     async def close(self) -> None:
         """Close the connections."""
         await self._copier.close()
 
-    async def _send_together(self, producer: Producer, jobs: Sequence[Job]) -> None:
-        topic = self._topic.name
-        per_partition = math.ceil(len(jobs) / self._topic.partition_count)
+    async def _store_round(self, jobs: Sequence[Job]) -> list[BaseException | None]:
+        return await self.background.arun(self._store(jobs, MAX_IN_A_ROW))
+
+    async def _store(self, jobs: Sequence[Job], per_partition: int) -> list[BaseException | None]:
+        """Write jobs, and return the error of each; raises KafkaError if they cannot be sent."""
+        producer, topic = await self._copier.producer(), self._topic.name
+        if producer is not self._prepared:
+            await ensure_for(producer, self._topic)
+            self._prepared = producer
         deliveries: list[Delivery] = []
         for job in jobs:
             if deliveries and len(deliveries) % per_partition == 0:
@@ -73,11 +108,13 @@ class Sender:
             else:
                 deliveries.append(await producer.send_later(topic, job.envelope, at=job.run_after))
         turn = self._turn
-        try:
-            for delivery in deliveries:
-                await delivery
-        finally:
-            self._turn = max(self._turn, turn + 1)
+        for delivery in deliveries:
+            if not delivery.done():
+                with contextlib.suppress(KafkaError):
+                    await delivery
+        if (now_s := asyncio.get_running_loop().time()) >= self._turn_ends_s:
+            self._turn, self._turn_ends_s = max(self._turn, turn + 1), now_s + self._turn_s
+        return [delivery.exception() for delivery in deliveries]
 
     def _partition(self, _: bytes | None, every: Sequence[int], available: Sequence[int]) -> int:
         choices = available or every
@@ -86,7 +123,8 @@ class Sender:
     def _new_producer(self, _: CompressionName) -> CopyProducer:
         return CopyProducer(
             "none",
-            **self._cluster.options,
+            **self._options,
+            idle_patience_ms=min(LATE_MS, self._timeout_ms // 3),
             linger_ms=0,
             partitioner=self._partition,
             max_block_ms=self._timeout_ms,
@@ -96,18 +134,32 @@ class Sender:
         )
 
 
-_senders: Final[dict[tuple[int, QueueCluster, str], Sender]] = {}
-"""By process, cluster and topic. A child keeps those of its parent, but does not use them."""
+_Senders = dict[tuple[int, str, float, bool], Sender]
+"""By process, topic and options. A child keeps those of its parent, but does not use them."""
+
+_senders: Final = weakref.WeakKeyDictionary[QueueCluster, _Senders]()
 
 
-def sender_of(cluster: QueueCluster, topic: SideTopic, timeout_s: float) -> Sender:
-    """Return this process's sender for a topic."""
-    key = os.getpid(), cluster, topic.name
-    return _senders.get(key) or _senders.setdefault(key, Sender(cluster, topic, timeout_s))
+def sender_of(cluster: QueueCluster, topic: SideTopic, timeout_s: float, is_share: bool) -> Sender:
+    """Return this process's sender for a topic; it closes when the last queue drops `cluster`."""
+    if (senders := _senders.get(cluster)) is None:
+        senders = _senders.setdefault(cluster, {})
+        weakref.finalize(cluster, _close_soon, senders).atexit = False
+    key = os.getpid(), topic.name, timeout_s, is_share
+    return senders.get(key) or senders.setdefault(key, Sender(cluster, topic, timeout_s, is_share))
 
 
 def close_senders(cluster: QueueCluster) -> None:
     """Close this process's connections to a cluster."""
-    for key in [each for each in _senders.copy() if each[:2] == (os.getpid(), cluster)]:
-        sender = _senders.pop(key)
+    for sender in _take_own(_senders.get(cluster, {})):
         sender.background.run(sender.close())
+
+
+def _close_soon(senders: _Senders) -> None:
+    """Wait for nothing: the garbage collector calls this in any thread."""
+    for sender in _take_own(senders):
+        asyncio.run_coroutine_threadsafe(sender.close(), sender.background.loop)
+
+
+def _take_own(senders: _Senders) -> list[Sender]:
+    return [senders.pop(key) for key in senders.copy() if key[0] == os.getpid()]

@@ -14,10 +14,12 @@ import logging
 from typing import Final
 
 from ..client.admin import AdminClient
+from ..client.administration import share_offsets
 from ..client.administration.configs import ConfigChange, ConfigResource, ConfigSource
 from ..client.administration.durability import keep_all, make_durable
 from ..client.administration.side_topics import ensure_topic
 from ..client.administration.topics import delete_records_once
+from ..client.group.coordinator import Coordinator
 from ..client.network.metadata import NO_LEADER
 from ..client.work.progress import Progress, group_kind, progress_of
 from ..client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
@@ -75,25 +77,37 @@ class Upkeep(AdminClient):
 
     async def _sweep(self) -> None:
         await ensure_topic(self._require_running(), self._queue.topic, self._timeout_ms)
-        await self._delete_finished(self._queue.share)
+        await self._delete_finished(self._queue.share, needs_leaders=self._queue.share)
 
-    async def _delete_finished(self, is_share: bool) -> dict[TopicPartition, Progress]:
+    async def _delete_finished(
+        self, is_share: bool, *, needs_leaders: bool = False
+    ) -> dict[TopicPartition, Progress]:
         network = self._require_running()
         outage_count = network.outage_count
         [before] = await self.describe_topics([self._topic])
+        epochs = await self._state_epochs() if needs_leaders else {}
         progress = await self.progress(is_share)
         [after] = await self.describe_topics([self._topic])
         offsets = {name: each.start for name, each in progress.items() if each.start > each.first}
         if offsets and before.id == after.id:  # In a new topic, these would be other jobs.
-            for leader in sorted({each.leader for each in after.partitions} - {NO_LEADER}):
-                led = {
-                    n: o
-                    for n, o in offsets.items()
-                    if after.partitions[n.partition].leader == leader
-                }
-                if led:
-                    await delete_records_once(network, leader, led, outage_count, self._timeout_ms)
+            by_leader: dict[int, dict[TopicPartition, int]] = {}
+            for name, offset in offsets.items():
+                now = after.partitions[name.partition]
+                if now.leader != NO_LEADER and epochs.get(name) in (None, now.leader_epoch):
+                    by_leader.setdefault(now.leader, {})[name] = offset
+            for leader, led in by_leader.items():
+                await delete_records_once(network, leader, led, outage_count, self._timeout_ms)
         return progress
+
+    async def _state_epochs(self) -> dict[TopicPartition, int]:
+        """Return the epoch of the last leader that has read the share group's state.
+
+        A later one may have lost records, in an unclean election, and have others at their offsets.
+        It corrects the state at its first fetch.
+        """
+        coordinator = Coordinator(self._require_running(), self._group)
+        found = await share_offsets.describe(coordinator, None, self._timeout_ms)
+        return {name: each.leader_epoch for name, each in found.items()}
 
     def _require_share_groups(self) -> None:
         if (self._require_running().feature_level("share.version") or 0) < DEAD_LETTER_VERSION:

@@ -2,6 +2,7 @@
 
 topics          create, extend and delete topics; elections, reassignments, deleted records
 side_topics     creates the topics for delayed jobs and dead letters
+durability      repairs their configs, and those of a queue's topic
 configs         options of topics, brokers and groups
 groups          groups of all types, and the committed offsets of consumers
 share_offsets   the start offsets of share groups

@@ -24,6 +24,7 @@ from ...protocol.api.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequestGroup,
     DescribeShareGroupOffsetsRequestTopic,
     DescribeShareGroupOffsetsResponse,
+    DescribeShareGroupOffsetsResponsePartition,
     DescribeShareGroupOffsetsResponseTopic,
 )
 from ...protocol.topic_partition import TopicPartition
@@ -50,6 +51,18 @@ async def list_offsets(
     coordinator: Coordinator, partitions: Sequence[TopicPartition] | None, timeout_ms: int
 ) -> dict[TopicPartition, ShareOffset]:
     """Return the offsets of these partitions, or of all for which the group has state."""
+    return {
+        name: ShareOffset(
+            *(None if number < 0 else number for number in (each.start_offset, each.lag))
+        )
+        for name, each in (await describe(coordinator, partitions, timeout_ms)).items()
+    }
+
+
+async def describe(
+    coordinator: Coordinator, partitions: Sequence[TopicPartition] | None, timeout_ms: int
+) -> dict[TopicPartition, DescribeShareGroupOffsetsResponsePartition]:
+    """Return the same as the broker has sent it, with the leader epoch of each state."""
     topics = [
         DescribeShareGroupOffsetsRequestTopic(topic_name=name, partitions=indexes)
         for name, indexes in _by_topic(partitions or ()).items()
@@ -72,9 +85,7 @@ async def list_offsets(
         timeout_ms,
     )
     return {
-        TopicPartition(topic.topic_name, each.partition_index): ShareOffset(
-            *(None if number < 0 else number for number in (each.start_offset, each.lag))
-        )
+        TopicPartition(topic.topic_name, each.partition_index): each
         for group in response.groups
         for topic in group.topics
         for each in topic.partitions

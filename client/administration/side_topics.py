@@ -170,6 +170,8 @@ def durable_configs(replica_count: int, defaults: Mapping[str, str | None]) -> d
         wanted["min.insync.replicas"] = "2"
     if defaults.get("flush.messages") != "1":
         wanted["flush.messages"] = "1"
+    if defaults.get("unclean.leader.election.enable") == "true":
+        wanted["unclean.leader.election.enable"] = "false"
     return wanted
 
 

@@ -3,6 +3,7 @@
 topics            finds topics, partition leaders and the addresses of brokers
 commits           reads the offsets to commit
 consumer_groups   the feature that consumer groups need
+prompt_members    tells a classic group when such a member disconnects
 configs           describes options
 alterations       changes options
 security          changes users and ACLs

@@ -1,0 +1,69 @@
+"""Sends the jobs of concurrent `aenqueue` calls together.
+
+    calls ──> waiting ──one round──> background loop ──> one result for each call
+
+The way to the background loop and back costs more than a job does. So the calls that arrive during
+a round form the next one, and share that way, a request and a flush. A lone call waits for nothing.
+"""
+
+import asyncio
+from collections.abc import Callable, Coroutine, Sequence
+from functools import partial
+from typing import Any, Final
+
+from .job import Job
+
+PATIENCE_S: Final = 0.02
+"""If a round takes longer, as in an outage, the next one starts beside it."""
+
+Store = Callable[[Sequence[Job]], Coroutine[Any, Any, Sequence[BaseException | None]]]
+"""Writes jobs, and returns the error of each; raises an error that concerns them all."""
+_Calls = list[tuple[Job, "asyncio.Future[None]"]]
+
+
+class Rounds:
+    """The calls in one event loop, for as long as there are any."""
+
+    def __init__(self, store: Store, on_idle: Callable[[], object]) -> None:
+        """Create this in the callers' loop; `on_idle` is called when all calls have ended."""
+        self._loop = asyncio.get_running_loop()
+        self._store = store
+        self._on_idle = on_idle
+        self._waiting: _Calls = []
+        self._running: set[object] = set()
+        self._next: asyncio.Handle | None = None
+
+    def add(self, job: Job) -> "asyncio.Future[None]":
+        """Return the result of a job. If it is cancelled, the job may still be sent."""
+        result: asyncio.Future[None] = self._loop.create_future()
+        self._waiting.append((job, result))
+        if self._next is None:
+            self._next = self._loop.call_later(PATIENCE_S if self._running else 0, self._begin)
+        return result
+
+    def _begin(self) -> None:
+        if self._next is not None:
+            self._next.cancel()
+        calls = [each for each in self._waiting if not each[1].done()]
+        self._waiting, self._next = [], None
+        if calls:
+            task = self._loop.create_task(self._store([job for job, _ in calls]))
+            self._running.add(task)
+            task.add_done_callback(partial(self._ended, calls))
+        elif not self._running:
+            self._on_idle()
+
+    def _ended(self, calls: _Calls, task: "asyncio.Future[Sequence[BaseException | None]]") -> None:
+        self._running.remove(task)
+        for index, (_, result) in enumerate(calls):
+            if task.cancelled():
+                result.cancel()
+                continue
+            error = task.exception() or task.result()[index]
+            if result.done():
+                continue
+            if error is None:
+                result.set_result(None)
+            else:
+                result.set_exception(error)
+        self._begin()
