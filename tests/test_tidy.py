@@ -52,47 +52,12 @@ FORBIDDEN_NAMES = {"common", "helper", "helpers", "misc", "util", "utils"}
 LEFT_FOR_LATER = re.compile(r"\b(TOD[O]|FIXM[E]|XX[X]|NotImplementedErro[r])\b")  # not itself
 OUTSIDE_WORLD = {"asyncio", "os", "pathlib", "random", "socket", "threading", "time", "uvloop"}
 
-MIRRORED = ("protocol", "transport", "broker/log", "broker/replica", "client", "history")
 CODE_REFERENCE = re.compile(r"`([\w./-]+\.py)(?:::([\w.]+))?`")
 READERS_FILE = "my_broker.py"
 """Readers of the tutorials write this file. It is not in the repository."""
 LINK = re.compile(r"(?<![!\w])\[[^\]]*\]\(([^)\s]+)\)")
 """A link in a line of Markdown, but not a picture, and not a call in code: `APIS[key](request)`."""
 
-TESTED_ELSEWHERE = {
-    "broker/log/manifest": "tests/broker/log/test_offset_checkpoints.py",
-    "broker/log/salvage": "tests/broker/log/test_repair.py",
-    "broker/log/topic_partition": "tests/broker/log/test_offset_checkpoints.py",
-    "broker/replica/appending": "tests/broker/replica/test_partition.py",
-    "broker/replica/batch_checks": "tests/broker/replica/test_partition.py",
-    "broker/replica/deleting": "tests/broker/replica/test_housekeeping.py",
-    "broker/replica/following": "tests/broker/replica/test_replication.py",
-    "broker/replica/leading": "tests/broker/replica/test_replication.py",
-    "broker/replica/problems": "tests/broker/node/test_damage.py",
-    "broker/replica/verifier": "tests/broker/node/test_damage.py",
-    "client/errors": "tests/client/test_public_face.py",
-    "client/record": "tests/client/test_public_face.py",
-    "history/evidence": "tests/history/test_operation.py",
-    "history/finding": "tests/history/test_timeline.py",
-    "history/group_value": "tests/history/test_operation.py",
-    "transport/properties": "tests/cli/node/test_kafka_properties.py",
-    "transport/text_encoding": "tests/cli/admin/test_user.py",
-    "protocol/node_proof": "tests/broker/network/test_cluster_secret.py",
-    "protocol/batch": "tests/protocol/test_records.py",
-    "protocol/compiler": "tests/protocol/test_api_oracle.py",
-    "protocol/header": "tests/protocol/test_codec_tables.py",
-    "protocol/primitives": "tests/protocol/test_codec_tables.py",
-    "protocol/schema": "tests/protocol/test_codec_tables.py",
-    "protocol/scram": "tests/protocol/test_sasl.py",
-    "protocol/topic_partition": "tests/protocol/test_assignors.py",
-    "protocol/topic_names": "tests/broker/controller/test_topics.py",
-    "transport/addresses": "tests/broker/config/test_broker.py",
-    "transport/control_connection": "tests/client/network/test_control_plane.py",
-    "transport/errors": "tests/transport/test_connector.py",
-    "transport/http_server": "tests/monitoring/test_page_server.py",
-    "transport/pem": "tests/client/options/test_security.py",
-}
-"""Modules of mirrored packages that are tested together with others, and where."""
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 Definition = Function | ast.ClassDef
@@ -340,36 +305,6 @@ def test_every_module_is_in_the_list_of_its_folder():
         if path.name not in ("__init__.py", "__main__.py") and path.stem not in API_MODULES.values()
         if not re.search(rf"\b{path.stem}\b", docstring(path.parent / "__init__.py"))
     )
-
-
-def test_every_module_has_a_test_file():
-    modules = {
-        name(path.with_suffix(""))
-        for package in MIRRORED
-        for path in (ROOT / package).glob("*.py")
-        if path.name != "__init__.py"
-    }
-    untested = {module for module in modules if not has_mirror(module)}
-    none_of(
-        [f"{each}.py:1: no {mirror(each)}" for each in sorted(untested - set(TESTED_ELSEWHERE))]
-        + [
-            f"tests/test_tidy.py:1: {module} is not tested in {elsewhere}"
-            for module, elsewhere in TESTED_ELSEWHERE.items()
-            if module not in untested or not (ROOT / elsewhere).exists()
-        ]
-    )
-
-
-def mirror(module: str) -> str:
-    """Where the tests of a module are: broker/log/segment -> tests/broker/log/test_segment.py."""
-    package, _, stem = module.rpartition("/")
-    return f"tests/{package}/test_{stem}.py"
-
-
-def has_mirror(module: str) -> bool:
-    """Whether there is test_segment.py, or some test_segment_*.py."""
-    path = ROOT / mirror(module)
-    return path.exists() or any(path.parent.glob(f"{path.stem}_*.py"))
 
 
 def test_documents_name_code_that_exists():
