@@ -13,9 +13,10 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final, cast
 
+from ...queues.attempts import earlier_deliveries_of
 from ...record import ShareRecord
 from ...share_consumer import ShareConsumer
-from ..delayed_retries import DelayedRetries, earlier_deliveries_of
+from ..delayed_retries import DelayedRetries
 from ..dispatcher import WorkSettings
 from ..real_time import monotonic_s
 from .job_queue import HOLD_S, MAX_AHEAD, MAX_AHEAD_BYTES, JobQueue
