@@ -17,7 +17,8 @@ from ..client.work.delayed_retries import Limits
 from ..client.work.handler import current_attempt
 from ..client.work.service import default_client_id
 from ..tasks.job import Job
-from ..tasks.queue import Queue, Task, UnknownTask
+from ..tasks.queue import Queue, UnknownTask
+from ..tasks.task import Task
 from .framework import BaseTaskBackend, base, signals
 from .outbox import Outbox
 

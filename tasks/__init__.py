@@ -11,7 +11,9 @@
 
 This is a thin layer over `Producer` and `Worker`; docs/tasks.md is its guide.
 
-queue       Queue and Task, which applications use
+queue       Queue, which applications declare
+task        Task, which makes jobs
+functions   inspects the function of a task
 job         one call of a task, and its envelope
 job_record  a record with its parsed job
 cluster     where a queue finds its brokers
@@ -30,7 +32,8 @@ if TYPE_CHECKING:
     from ..client.work.delayed_retries import Limits
     from ..client.work.handler import Pause, Postpone, Reject, Retry, current_attempt
     from .job import InvalidJob, Job
-    from .queue import Queue, Task, UnknownTask, current_job
+    from .queue import Queue, UnknownTask, current_job
+    from .task import Task
     from .working import QueueWorker
 
 __all__ = [
@@ -59,7 +62,7 @@ _MODULES = {
     "QueueWorker": ".working",
     "Reject": "..client.work.handler",
     "Retry": "..client.work.handler",
-    "Task": ".queue",
+    "Task": ".task",
     "UnknownTask": ".queue",
     "current_attempt": "..client.work.handler",
     "current_job": ".queue",

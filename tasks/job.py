@@ -40,6 +40,8 @@ class Job:
     envelope: bytes = field(repr=False, compare=False)
     queue: str | None = field(default=None, repr=False, compare=False)
     """The queue of the task that has made this job; None after `create` and `parse`."""
+    origin: str = field(default="", repr=False, compare=False)
+    """QUEUE:MODULE of the task that has made this job; empty if the sender has not said."""
 
     @classmethod
     def create(
@@ -51,6 +53,7 @@ class Job:
         run_after: datetime | timedelta | None = None,
         metadata: Mapping[str, object] | None = None,
         names: Sequence[str] = (),
+        origin: str = "",
     ) -> "Job":
         """Return a job with a new id; `names` are those of the parameters for `args`.
 
@@ -61,6 +64,7 @@ class Job:
         due = None if run_after is None else _due_time(run_after, now)
         job_id = _ids_of(os.getpid()).randbytes(16).hex()
         job = cls(job_id, task, list(args), dict(kwargs), now, due, dict(metadata or {}), b"")
+        job.origin = origin
         for name, value in job._arguments(names):
             if (problem := _why_not_json(value, MAX_DEPTH)) is not None:
                 raise TypeError(f"{task}(): argument {name}{problem}")
@@ -78,7 +82,8 @@ class Job:
         """Return the job in the value of a record; raises InvalidJob."""
         envelope = bytes(envelope or b"")  # Databases return a memoryview.
         try:
-            return cls(*parse_envelope(envelope), envelope)
+            found = parse_envelope(envelope)
+            return cls(*found[:-1], envelope, None, found.origin)
         except ValueError as error:
             raise InvalidJob(f"the record is no job: {error}") from None
 
@@ -99,6 +104,7 @@ class Job:
             "enqueued_at": self.enqueued_at and self.enqueued_at.isoformat(),
             "run_after": self.run_after and self.run_after.isoformat(),
             "metadata": self.metadata,
+            "origin": self.origin,
         }
         text = _encode({name: value for name, value in members.items() if value})
         return text.encode(errors="backslashreplace")  # JSON's escape for a lone surrogate

@@ -1,22 +1,16 @@
-"""A queue and its tasks: what an application declares and calls."""
+"""A queue: registers tasks, sends their jobs, and finds the task for a job."""
 
-import copy
 import functools
-import inspect
-import os
-from collections.abc import Callable, Iterable, Mapping
+import logging
+from collections.abc import Callable, Iterable
 from contextvars import ContextVar
-from datetime import datetime, timedelta
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
-    Generic,
-    NoReturn,
     ParamSpec,
+    SupportsIndex,
     TypeVar,
     Unpack,
-    cast,
     overload,
 )
 
@@ -26,11 +20,14 @@ from ..client.queues.names import QueueNames
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
-from ..client.work.handler import is_generator
 from .cluster import Overrides, QueueCluster, find_cluster
+from .functions import are_siblings, have_same_source
 from .job import Job
 from .job_record import job_in
 from .sending import Sender, queue_topic, sender_of
+from .task import Task
+
+log = logging.getLogger("minikafka.tasks")
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -41,12 +38,6 @@ MAX_SECONDS: Final = 14 * 24 * 3600
 """The limit of a backoff and of a time limit."""
 
 _CURRENT: Final = ContextVar[Job]("job")
-_POSITIONAL: Final = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
-_FOR_CELERY: Final = {
-    "delay": "call enqueue(...)",
-    "apply_async": "call enqueue(...), or using(run_after=...).enqueue(...)",
-    "retry": "raise any exception, or Retry(after_s=...)",
-}
 
 
 class UnknownTask(LookupError):
@@ -113,6 +104,13 @@ class Queue:
     def __repr__(self) -> str:
         return f"Queue({self.name!r})"
 
+    def __reduce_ex__(self, protocol: SupportsIndex) -> str | tuple[Any, ...]:
+        """Let another process import this queue, through one of its tasks."""
+        for task in self.tasks.values():
+            if task.import_path() is not None:
+                return getattr, (task, "queue")
+        return super().__reduce_ex__(protocol)
+
     @overload
     def task(self, function: Callable[P, R], /) -> "Task[P, R]": ...
 
@@ -145,12 +143,8 @@ class Queue:
 
         def register(function: Callable[P, R]) -> Task[P, R]:
             task = Task(self, function, name, limits)
-            earlier = self.tasks.get(task.name)
-            if earlier is not None and _origin(earlier.func) != _origin(function):
-                raise ValueError(
-                    f"{self!r} already has a task {task.name!r}, from {earlier.func.__module__}: "
-                    "give one of them another name, with task(name=...)"
-                )
+            if (earlier := self.tasks.get(task.name)) is not None:
+                self._free_name(earlier, function)
             self.tasks[task.name] = task
             return task
 
@@ -178,6 +172,8 @@ class Queue:
         """
         if (task := self.tasks.get(job.task)) is None:
             raise UnknownTask(f"{self!r} has no task {job.task!r:.200} in this worker")
+        if job.origin and job.origin != task.origin:
+            _warn_of_other_origin(task.name, job.origin[:200], task.origin)
         return task.func(*job.args, **job.kwargs)
 
     def limits_of(self, task: str) -> Limits:
@@ -212,129 +208,44 @@ class Queue:
     def _sender(self) -> Sender:
         return sender_of(self.cluster, self.topic, self._enqueue_timeout_s, self.share)
 
+    def _free_name(self, earlier: Task[..., Any], function: object) -> None:
+        """Let another function have the name of a task; raises ValueError."""
+        name, remedy = earlier.name, "give one of them another name, with task(name=...)"
+        if not have_same_source(earlier.func, function):
+            module = earlier.func.__module__
+            raise ValueError(f"{self!r} already has a task {name!r}, from {module}: {remedy}")
+        # A factory of applications may run once for each test, so this is no error.
+        if are_siblings(earlier.func, function):
+            earlier.name = f"{name}#{sum(each.startswith(f'{name}#') for each in self.tasks) + 1}"
+            self.tasks[earlier.name] = earlier
+            log.warning(
+                "%r has two functions for the task %r, and now calls the earlier one %r. That name "
+                "depends on the order of the definitions: if you use both, %s",
+                *(self, name, earlier.name, remedy),
+            )
+
     def _listed(self, jobs: Iterable[object]) -> list[Job]:
         listed: list[Job] = []
         for job in jobs:
             if not isinstance(job, Job):
                 raise TypeError(f"expected a job, as from `task.job(...)`, not {job!r:.100}")
-            if job.queue not in (None, self.name):
-                raise ValueError(f"task {job.task!r} belongs to queue {job.queue!r}, not {self!r}")
+            owner = job.queue
+            if owner is None and self.tasks and job.task not in self.tasks:
+                owner = job.origin.partition(":")[0]  # A parsed job may follow its task.
+            if owner and owner != self.name:
+                raise ValueError(f"task {job.task!r} belongs to queue {owner!r}, not {self!r}")
             listed.append(job)
         return listed
 
 
-class Task(Generic[P, R]):
-    """A function that the workers of a queue run. A plain call runs it at once, without a job."""
-
-    def __init__(
-        self, queue: Queue, function: Callable[P, R], name: str | None, limits: Limits
-    ) -> None:
-        """Use `Queue.task` instead."""
-        if not callable(function):
-            raise TypeError(f"a task must be a function; for a name, use task(name={function!r})")
-        if is_generator(cast("Any", function)):
-            raise TypeError("a task cannot be a generator, which no call runs: remove `yield`")
-        functools.update_wrapper(self, function, updated=())
-        self.name = _name_of(function, name)
-        self.queue = queue
-        self.func = function
-        self.limits = limits
-        self._signature = _signature_of(function)
-        parameters = self._signature.parameters.values()
-        self._names = [each.name for each in parameters if each.kind in _POSITIONAL]
-        self._run_after: datetime | timedelta | None = None
-        self._metadata: Mapping[str, object] = {}
-
-    def __repr__(self) -> str:
-        return f"<task {self.name!r} of {self.queue!r}>"
-
-    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
-        """Call the function."""
-        return self.func(*args, **kwargs)
-
-    if not TYPE_CHECKING:  # A checker would accept any attribute.
-
-        def __getattr__(self, name: str) -> NoReturn:
-            advice = f": {_FOR_CELERY[name]}" if name in _FOR_CELERY else ""
-            raise AttributeError(f"a task has no attribute {name!r}{advice}", name=name, obj=self)
-
-    def using(
-        self,
-        *,
-        run_after: datetime | timedelta | None = None,
-        metadata: Mapping[str, object] | None = None,
-    ) -> "Task[P, R]":
-        """Return this task with other options for its jobs.
-
-        `run_after` is a time with a zone, or a delay from each `enqueue`, within 366 days.
-        `metadata` is JSON that the task finds in `current_job()`.
-        """
-        task = copy.copy(self)
-        if run_after is not None:
-            task._run_after = run_after
-        task._metadata = {**self._metadata, **(metadata or {})}
-        return task
-
-    def job(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Return a job that is not sent, for `Queue.enqueue_many` or an outbox.
-
-        Raises TypeError for arguments that do not fit the function or are not JSON, and ValueError
-        if they exceed 1 MB or `run_after` is invalid.
-        """
-        try:
-            self._signature.bind(*args, **kwargs)
-        except TypeError as error:
-            raise TypeError(
-                f"{self.name}({', '.join(self._signature.parameters)}): {error}"
-            ) from None
-        job = Job.create(
-            self.name,
-            args,
-            kwargs,
-            run_after=self._run_after,
-            metadata=self._metadata,
-            names=self._names,
-        )
-        job.queue = self.queue.name
-        return job
-
-    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Send a job, and return it when it is stored; raises as `job` and `enqueue_many` do."""
-        job = self.job(*args, **kwargs)
-        self.queue.enqueue_many([job])
-        return job
-
-    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Do the same as `enqueue`, in any event loop."""
-        job = self.job(*args, **kwargs)
-        await self.queue.aenqueue_many([job])
-        return job
-
-
-def _name_of(function: object, given: object) -> str:
-    name = getattr(function, "__name__", None) if given is None else given
-    if not isinstance(name, str) or name in ("", "<lambda>"):
-        raise ValueError(f"{function!r} needs a name as a task: use task(name=...)")
-    return name
-
-
-def _signature_of(function: Callable[..., object]) -> inspect.Signature:
-    """Return the parameters that a job has to fit.
-
-    A decorator that takes any arguments mostly passes them on. If it supplies some itself, it has
-    to declare the others.
-    """
-    outer = inspect.signature(function, follow_wrapped=False)
-    is_open = all(
-        each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD) for each in outer.parameters.values()
+@functools.lru_cache(maxsize=1000)
+def _warn_of_other_origin(task: str, of_job: str, of_task: str) -> None:
+    """Log once. The job runs nevertheless, because a task may move while its jobs wait."""
+    log.warning(
+        "a job for the task %r of %r runs the task of %r (queue:module). If the task has not "
+        "moved, two functions have this name: rename one with task(name=...)",
+        *(task, of_job, of_task),
     )
-    return inspect.signature(function) if is_open else outer
-
-
-def _origin(function: Any) -> object:
-    """Return what stays the same if a module is imported again, as a main script can be."""
-    code = getattr(inspect.unwrap(function), "__code__", None)
-    return id(function) if code is None else (os.path.abspath(code.co_filename), code.co_qualname)
 
 
 def _checked(limits: Limits) -> Limits:

@@ -16,7 +16,8 @@ import click
 
 from ...client.work.failure_report import describe
 from ...client.work.handler import Handler, is_generator
-from ...tasks.queue import Queue, Task
+from ...tasks.queue import Queue
+from ...tasks.task import Task
 from ..failure import Failure
 
 

@@ -7,6 +7,7 @@
     enqueued_at   optional: a time with its zone (RFC 3339)
     run_after     optional: the same. The sender applies it; a worker runs each job that it gets
     metadata      optional: an object for the application, such as the context of a trace
+    origin        optional: QUEUE:MODULE of the task, to detect a job that reaches another function
 
 Readers ignore other members, so a new one needs no new version. Workers, commands and the web UI
 all use this parser, so they agree on what a job is.
@@ -33,6 +34,7 @@ class Envelope(NamedTuple):
     enqueued_at: datetime | None
     run_after: datetime | None
     metadata: dict[str, Any]
+    origin: str
 
 
 class Call(NamedTuple):
@@ -62,6 +64,7 @@ def parse_envelope(value: bytes) -> Envelope:
         _time_of(members, "enqueued_at"),
         _time_of(members, "run_after"),
         _collection_of(members, "metadata", {}),
+        origin if isinstance(origin := members.get("origin"), str) else "",
     )
 
 

@@ -34,6 +34,7 @@ def test_a_job_survives_its_envelope():
         "enqueued_at": job.enqueued_at.isoformat(),
         "run_after": job.run_after.isoformat(),
         "metadata": {"trace": "00-1"},
+        "origin": f"mail:{__name__}",
     }
     assert send.job(7).run_after is None
     assert send.job(7).id != send.job(7).id

@@ -1,0 +1,130 @@
+"""Inspects the function of a task: its name, its parameters, and where it was defined."""
+
+import inspect
+import logging
+import os
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+from ..client.work.handler import is_generator
+
+log = logging.getLogger("minikafka.tasks")
+
+MAX_SHAPES: Final = 1000
+"""A function with `**kwargs` can be called in any number of ways."""
+
+_POSITIONAL: Final = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
+_VARIADIC: Final = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
+
+
+class Parameters:
+    """Checks that the arguments of a job fit a function, once for each shape of arguments."""
+
+    def __init__(self, function: Callable[..., object]) -> None:
+        """Look behind a decorator that takes any arguments, because most pass them on."""
+        outer = _signature_of(function, follow_wrapped=False)
+        self._accepts_any = (
+            outer is not None
+            and tuple(each.kind for each in outer.parameters.values()) == _VARIADIC
+        )
+        is_hidden = outer is None or self._accepts_any
+        self._signature = _signature_of(function, follow_wrapped=True) if is_hidden else outer
+        parameters = self._signature.parameters.values() if self._signature else ()
+        self.positional = [each.name for each in parameters if each.kind in _POSITIONAL]
+        self._checked: set[tuple[object, ...]] = set()
+
+    def check(self, task: str, args: Sequence[object], kwargs: Mapping[str, object]) -> None:
+        """Raise TypeError if a call would; only warn if a decorator may change the arguments."""
+        shape = (len(args), *kwargs)
+        if shape in self._checked or self._signature is None:
+            return
+        try:
+            self._signature.bind(*args, **kwargs)
+        except TypeError as error:
+            problem = f"{task}({', '.join(self._signature.parameters)}): {error}"
+            if not self._accepts_any:
+                raise TypeError(problem) from None
+            log.warning(
+                "%s. The job will fail unless a decorator adapts the arguments; if one does, "
+                "declare the parameters of its wrapper to silence this warning",
+                problem,
+            )
+        if len(self._checked) < MAX_SHAPES:
+            self._checked.add(shape)
+
+
+def require_runnable(function: Any) -> None:
+    """Raise TypeError if a worker could not run this with the arguments of a job alone."""
+    if _is_unbound_method(function):
+        raise TypeError(
+            f"the method {function.__qualname__} cannot be a task, because a job has no object to "
+            "call it on: use a function, a static method, or `queue.task(instance.method)`"
+        )
+    if is_generator(function):
+        raise TypeError("a task cannot be a generator, which no call runs: remove `yield`")
+    if not callable(function):
+        raise TypeError(f"a task must be a function; for a name, use task(name={function!r})")
+
+
+def name_of(function: object, given: object) -> str:
+    """Return the name of a task; raises ValueError if there is none."""
+    name = getattr(function, "__name__", None) if given is None else given
+    if not isinstance(name, str) or name in ("", "<lambda>"):
+        raise ValueError(f"{function!r} needs a name as a task: use task(name=...)")
+    return name
+
+
+def module_of(function: object) -> str:
+    """Return the name by which a worker imports the module of a function, also of a main script."""
+    name = getattr(function, "__module__", None) or ""
+    if name not in ("__main__", "__mp_main__"):
+        return name
+    module = sys.modules.get(name)
+    if (spec := getattr(module, "__spec__", None)) is not None:
+        return spec.name
+    return inspect.getmodulename(getattr(module, "__file__", "")) or name
+
+
+def have_same_source(first: Any, second: Any) -> bool:
+    """Return whether two functions have the same name in the same file, as after a reload."""
+    return _source_of(first) == _source_of(second)
+
+
+def are_siblings(first: Any, second: Any) -> bool:
+    """Return whether two functions of the same source may do different things.
+
+    So it is if one `def` has made both from different values, as in a factory or a loop, and if the
+    file defines the name twice. A module that is imported again has new code at the same line.
+    """
+    one, other = _code_of(first), _code_of(second)
+    if one is not other:
+        return one.co_firstlineno != other.co_firstlineno
+    captured = ("__closure__", "__defaults__", "__kwdefaults__", "__self__")
+    return any(getattr(first, each, None) is not getattr(second, each, None) for each in captured)
+
+
+def _source_of(function: Any) -> object:
+    code = _code_of(function)
+    return id(function) if code is None else (os.path.abspath(code.co_filename), code.co_qualname)
+
+
+def _code_of(function: Any) -> Any:
+    return getattr(inspect.unwrap(function), "__code__", None)
+
+
+def _is_unbound_method(function: Any) -> bool:
+    if inspect.ismethod(function) or isinstance(function, staticmethod):
+        return False
+    if not inspect.isfunction(inner := inspect.unwrap(function)):
+        return False
+    scope = inner.__qualname__.rpartition(".")[0]
+    first = next(iter(inspect.signature(inner).parameters), None)
+    return bool(scope) and not scope.endswith("<locals>") and first in ("self", "cls")
+
+
+def _signature_of(function: Any, follow_wrapped: bool) -> inspect.Signature | None:
+    try:
+        return inspect.signature(function, follow_wrapped=follow_wrapped)
+    except ValueError:  # Functions in C may have none, such as the wrapper of `lru_cache`.
+        return None

@@ -1,0 +1,161 @@
+"""A task: a function that makes jobs for its queue."""
+
+import copy
+import functools
+import pkgutil
+from collections.abc import Callable, Iterable, Mapping
+from datetime import datetime, timedelta
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Generic,
+    NoReturn,
+    ParamSpec,
+    Protocol,
+    Self,
+    SupportsIndex,
+    TypeVar,
+)
+
+from ..client.work.delayed_retries import Limits
+from .functions import Parameters, module_of, name_of, require_runnable
+from .job import Job
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+_FOR_CELERY: Final = {
+    "delay": "call enqueue(...)",
+    "apply_async": "call enqueue(...), or using(run_after=...).enqueue(...)",
+    "retry": "raise any exception, or Retry(after_s=...)",
+}
+
+
+class _Owner(Protocol):
+    """What a task needs of its `Queue`."""
+
+    name: str
+
+    def enqueue_many(self, jobs: Iterable[Job]) -> None: ...
+
+    async def aenqueue_many(self, jobs: Iterable[Job]) -> None: ...
+
+
+class Task(Generic[P, R]):
+    """A function that the workers of a queue run. A plain call runs it at once, without a job."""
+
+    def __init__(
+        self, queue: _Owner, function: Callable[P, R], name: str | None, limits: Limits
+    ) -> None:
+        """Use `Queue.task` instead."""
+        require_runnable(function)
+        functools.update_wrapper(self, function, updated=())
+        self._name = [name_of(function, name)]
+        """In a list, so that a new name also applies to the copies from `using`."""
+        self.queue: Any = queue
+        self.func = function
+        self.limits = limits
+        self.origin = f"{queue.name}:{module_of(function)}"
+        self._owner = queue
+        self._parameters = Parameters(function)
+        self._run_after: datetime | timedelta | None = None
+        self._metadata: Mapping[str, object] = {}
+
+    def __repr__(self) -> str:
+        return f"<task {self.name!r} of {self.queue!r}>"
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
+        """Call the function."""
+        return self.func(*args, **kwargs)
+
+    if not TYPE_CHECKING:  # A checker would accept any attribute.
+
+        def __getattr__(self, name: str) -> NoReturn:
+            advice = f": {_FOR_CELERY[name]}" if name in _FOR_CELERY else ""
+            raise AttributeError(f"a task has no attribute {name!r}{advice}", name=name, obj=self)
+
+    def __copy__(self) -> Self:
+        task = object.__new__(type(self))
+        vars(task).update(vars(self))
+        return task
+
+    def __reduce_ex__(self, protocol: SupportsIndex) -> str | tuple[Any, ...]:
+        """Pickle a task by its name in its module, as a function is."""
+        if (path := self.import_path()) is None:
+            return super().__reduce_ex__(protocol)
+        return _imported, (path, self._run_after, self._metadata)
+
+    @property
+    def name(self) -> str:
+        """The name by which jobs refer to this task."""
+        return self._name[0]
+
+    @name.setter
+    def name(self, name: str) -> None:
+        """Change the name; the queue does so if a later task takes it."""
+        self._name[0] = name
+
+    def import_path(self) -> str | None:
+        """Return MODULE:NAME if this task has replaced its function there; otherwise None."""
+        try:
+            path = f"{self.func.__module__}:{self.func.__qualname__}"
+            found = pkgutil.resolve_name(path)
+        except (AttributeError, ImportError, ValueError):
+            return None
+        return path if getattr(found, "_name", None) is self._name else None
+
+    def using(
+        self,
+        *,
+        run_after: datetime | timedelta | None = None,
+        metadata: Mapping[str, object] | None = None,
+    ) -> "Task[P, R]":
+        """Return this task with other options for its jobs.
+
+        `run_after` is a time with a zone, or a delay from each `enqueue`, within 366 days.
+        `metadata` is JSON that the task finds in `current_job()`.
+        """
+        task = copy.copy(self)
+        if run_after is not None:
+            task._run_after = run_after
+        task._metadata = {**self._metadata, **(metadata or {})}
+        return task
+
+    def job(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
+        """Return a job that is not sent, for `Queue.enqueue_many` or an outbox.
+
+        Raises TypeError for arguments that do not fit the function or are not JSON, and ValueError
+        if they exceed 1 MB or `run_after` is invalid.
+        """
+        self._parameters.check(self.name, args, kwargs)
+        job = Job.create(
+            self.name,
+            args,
+            kwargs,
+            run_after=self._run_after,
+            metadata=self._metadata,
+            names=self._parameters.positional,
+            origin=self.origin,
+        )
+        job.queue = self._owner.name
+        return job
+
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
+        """Send a job, and return it when it is stored; raises as `job` and `enqueue_many` do."""
+        job = self.job(*args, **kwargs)
+        self._owner.enqueue_many([job])
+        return job
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
+        """Do the same as `enqueue`, in any event loop."""
+        job = self.job(*args, **kwargs)
+        await self._owner.aenqueue_many([job])
+        return job
+
+
+def _imported(path: str, run_after: Any, metadata: Mapping[str, object]) -> object:
+    """Unpickle a task. Stored pickles name this function."""
+    task = pkgutil.resolve_name(path)
+    is_plain = run_after is None and not metadata
+    return task if is_plain else task.using(run_after=run_after, metadata=metadata)
