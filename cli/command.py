@@ -17,7 +17,6 @@ import signal
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial
-from random import Random
 from typing import Any, Final, Literal, TypedDict, TypeVar
 
 import click
@@ -32,9 +31,9 @@ from ..client.errors import (
     KafkaTimeout,
     WrongSecurityProtocol,
 )
-from ..client.network.network import Network, NetworkSettings
+from ..client.network.reaching import reach_cluster
 from ..client.options.config import parse_servers
-from ..client.options.config_file import BOOTSTRAP_VARIABLE, DEFAULT_SERVERS
+from ..client.options.config_file import BOOTSTRAP_VARIABLE, DEFAULT_SERVERS, group_protocol_in
 from ..client.producer import Acks
 from ..protocol.errors import ErrorCode
 from ..testing.forked_process import BrokerFailed
@@ -45,7 +44,6 @@ from .failure import Failure, NoBroker
 REQUEST_TIMEOUT_MS: Final = 10_000
 """Shorter than the client's default, because a person waits at a terminal."""
 SECURITY_HINT: Final = "; a command reads these settings from --client-config FILE"
-ADVERTISED_TIMEOUT_MS: Final = 5000
 ACKS: Final[dict[str, Acks]] = {"all": "all", "1": 1, "0": 0}
 COMPRESSIONS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
 
@@ -90,14 +88,10 @@ class Bootstrap:
     @property
     def group_protocol(self) -> Literal["classic", "consumer"]:
         """The property group.protocol of the file; raises click.UsageError for an unknown one."""
-        if self.config is None:
-            return "classic"
-        name = self.config.properties.get("group.protocol", "classic").lower()
-        if name != "classic" and name != "consumer":
-            raise click.UsageError(
-                f"the client config has group.protocol={name}: set it to classic or consumer"
-            )
-        return name
+        try:
+            return group_protocol_in(self.config.properties if self.config else {})
+        except ValueError as error:
+            raise click.UsageError(str(error)) from error
 
     def __str__(self) -> str:
         return self.servers
@@ -195,21 +189,8 @@ def ask(
 
 
 async def check_advertised(bootstrap: Bootstrap) -> None:
-    """Raise KafkaTimeout if no broker can be reached at the address that it advertises.
-
-    Producers and consumers retry for minutes, because a broker may be restarting. At the start of
-    a command the likely reason is a wrong address.
-    """
-    settings = NetworkSettings(
-        parse_servers(bootstrap.servers),
-        connector=bootstrap.connector,
-        request_timeout_ms=REQUEST_TIMEOUT_MS,
-    )
-    network = await connect(Network(settings, Random()))
-    try:
-        await network.reach_any_broker(ADVERTISED_TIMEOUT_MS)
-    finally:
-        await network.close()
+    """Raise KafkaTimeout if no broker can be reached at the address that it advertises."""
+    await reach_cluster(bootstrap.servers, bootstrap.connector, REQUEST_TIMEOUT_MS)
 
 
 def cluster_options(command: Command) -> Command:

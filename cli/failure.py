@@ -13,7 +13,7 @@ from typing import Final
 
 import click
 
-from .terminal.printable import printable
+from ..monitoring.printable import printable
 
 DONE: Final = 0
 FAILED: Final = 1

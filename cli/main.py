@@ -148,7 +148,7 @@ def cli() -> None:
 def main(arguments: Sequence[str] | None = None, run_node: object = None) -> None:
     """Run the command line and exit with its status."""
     if os.getpid() == 1 and "worker" in (arguments or sys.argv[1:])[:1]:
-        from .work.first_process import fork_and_serve_as_init
+        from ..tasks.service.first_process import fork_and_serve_as_init
 
         fork_and_serve_as_init()
     sys.exit(run(arguments, run_node))

@@ -12,6 +12,6 @@ queue       the Queue that finds Django's tasks and runs them
 outbox      stores a job in the transaction, and sends it after the commit
 models      the table of the outbox
 framework   `django.tasks` or its backport
-workers     what the processes of a worker import
+workers     finds the queues and tasks for a worker
 apps        the application, with its migrations and the command in management/
 """

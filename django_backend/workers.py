@@ -1,13 +1,6 @@
-"""What `minikafka worker` imports for `manage.py minikafka_worker`, also in its child processes.
+"""Finds the queues and tasks of a project, for a worker and for each of its child processes."""
 
-Each attribute is a queue. Its first use sets up Django, imports the tasks and starts the sweep. By
-then the command has applied -b, so the sweep reaches the same cluster as the worker.
-"""
-
-import multiprocessing
-import threading
 from importlib import import_module
-from typing import Final
 
 import django
 from django.apps import apps
@@ -19,17 +12,6 @@ from .backend import KafkaBackend
 from .framework import task_backends
 from .queue import DjangoQueue
 
-PREFIX: Final = "queue_"
-STOP_TIMEOUT_S: Final = 3.0
-
-_stop: Final = threading.Event()
-_sweeps: Final[list[threading.Thread]] = []
-
-
-def argument_for(backend: str, queue: str) -> str:
-    """Return MODULE:QUEUE for a queue; its name and its backend's need not be identifiers."""
-    return f"{__name__}:{PREFIX}{f'{backend}/{queue}'.encode().hex()}"
-
 
 def backend_of(alias: str) -> KafkaBackend:
     """Return a backend; raises ImproperlyConfigured."""
@@ -38,27 +20,16 @@ def backend_of(alias: str) -> KafkaBackend:
     return found
 
 
-def stop_sweeping() -> None:
-    """Let the sweeps finish their batches, which would otherwise be sent again."""
-    _stop.set()
-    while _sweeps:
-        _sweeps.pop().join(STOP_TIMEOUT_S)
-    _stop.clear()
-
-
-def __getattr__(attribute: str) -> DjangoQueue:
-    if not attribute.startswith(PREFIX):
-        raise AttributeError(attribute)
-    if not apps.ready:
-        django.setup()
+def import_tasks() -> None:
+    """Import the module `tasks` of each application, and the URLconf."""
     autodiscover_modules("tasks")
     if urls := getattr(settings, "ROOT_URLCONF", None):
         import_module(urls)  # The views import the tasks that are elsewhere.
-    backend, _, name = bytes.fromhex(attribute.removeprefix(PREFIX)).decode().rpartition("/")
-    queue = backend_of(backend).queue(name)
-    if multiprocessing.parent_process() is None:
-        _sweeps.append(
-            threading.Thread(target=queue.outbox.keep_sweeping, args=[_stop], daemon=True)
-        )
-        _sweeps[-1].start()
-    return queue
+
+
+def load_queue(alias: str, name: str) -> DjangoQueue:
+    """In a child process, set up Django and return a queue."""
+    if not apps.ready:
+        django.setup()
+    import_tasks()
+    return backend_of(alias).queue(name)

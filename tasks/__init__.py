@@ -21,6 +21,7 @@ sending     writes jobs
 rounds      sends those of concurrent `aenqueue` calls together
 working     the Worker of a queue
 upkeep      what that does for topic and group: configs, and deleting finished jobs
+service/    runs workers as a service, for both commands
 
 The names are loaded on first use, so a program that only enqueues does not load the worker.
 """

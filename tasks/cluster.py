@@ -2,21 +2,26 @@
 
 1. `Overrides.for_all`, which the test kit sets, so that no test reaches a real cluster.
 2. The arguments of the queue.
-3. `Overrides.default`, from the options of `minikafka worker`.
+3. `Overrides.of_command`: the options -b and --client-config of a worker.
 4. The variables of the commands: MINIKAFKA_BOOTSTRAP, then MINIKAFKA_CLIENT_CONFIG.
+
+Senders and workers alike read the variables at the first use of a queue. So an application can set
+them while it is imported, as `load_dotenv()` does.
 """
 
 import os
 import time
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import Any
 
+from ..client.options.config import parse_servers
 from ..client.options.config_file import (
     BOOTSTRAP_VARIABLE,
     DEFAULT_SERVERS,
     SERVERS_NAMES,
     VARIABLE,
-    read_client_config,
+    read_settings,
 )
 from ..client.options.security import connector_of
 from ..client.options.security_options import SecurityOptions, security_options_of
@@ -38,28 +43,58 @@ class QueueCluster:
         return {"bootstrap_servers": self.servers, "connector": self.connector}
 
 
+@dataclass(frozen=True, slots=True)
+class ClusterOptions:
+    """The option -b of a worker, and the client config that it has read at its start.
+
+    `variable` is the value of MINIKAFKA_CLIENT_CONFIG if that has named the file. The file may be a
+    pipe, so it is read again only if the application changes the variable.
+    """
+
+    servers: str | None = None
+    config: Mapping[str, str] | None = field(default=None, repr=False)
+    variable: str | None = None
+
+    @classmethod
+    def read(cls, servers: str | None, path: str | None) -> "ClusterOptions":
+        """Check -b, and read the file of --client-config or of the variable; raises ValueError."""
+        if servers is not None:
+            parse_servers(servers)
+        variable = None if path else os.environ.get(VARIABLE)
+        path = path or variable
+        return cls(servers, read_settings(os.fspath(path)) if path else None, variable)
+
+    def settings(self) -> Mapping[str, str]:
+        """Return the properties of the client config that applies now; raises ValueError."""
+        path = os.environ.get(VARIABLE)
+        if self.config is not None and self.variable in (None, path):
+            return self.config
+        return read_settings(path) if path else {}
+
+
 class Overrides:
-    """The clusters that this process uses instead of those that its queues would find."""
+    """What this process uses instead of the clusters that its queues would find."""
 
     for_all: QueueCluster | None = None
-    default: QueueCluster | None = None
+    of_command = ClusterOptions()
 
 
 def find_cluster(servers: str | list[str] | None, security: SecurityOptions) -> QueueCluster:
     """Complete the arguments of a queue; raises ValueError for a client config that is invalid."""
-    default = Overrides.default or _from_variables(needs_file=not (servers and security))
-    connector = connector_of(security) if security else default.connector
-    return QueueCluster(servers or default.servers, connector)
+    if servers and security:
+        return QueueCluster(servers, connector_of(security))
+    given = Overrides.of_command
+    config = given.settings()
+    in_file = next(filter(None, map(config.get, SERVERS_NAMES)), None)
+    in_option = in_file if given.config is not None and given.variable is None else None
+    in_variables = os.environ.get(BOOTSTRAP_VARIABLE) or in_file
+    return QueueCluster(
+        servers or given.servers or in_option or in_variables or DEFAULT_SERVERS,
+        connector_of(security or security_options_of(config)),
+    )
 
 
 def now_s() -> float:
     """Return the seconds since 1970; in a test, by the clock of its broker."""
     forced = Overrides.for_all
     return time.time() if forced is None else time.time() + forced.clock.ahead_s
-
-
-def _from_variables(needs_file: bool) -> QueueCluster:
-    config = read_client_config() if needs_file and os.environ.get(VARIABLE) else {}
-    choices = os.environ.get(BOOTSTRAP_VARIABLE), *map(config.get, SERVERS_NAMES)
-    servers = next(filter(None, choices), DEFAULT_SERVERS)
-    return QueueCluster(servers, connector_of(security_options_of(config)))

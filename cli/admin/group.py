@@ -29,13 +29,13 @@ from ...client.administration.resets import PartitionReset, apply_reset, plan_re
 from ...client.administration.start_position import AtOffset, StartPosition
 from ...client.network.metadata import TopicInfo
 from ...client.queues.names import is_delay_name
+from ...monitoring.printable import printable
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
 from ..records.start_position import GRAMMAR, parse_start_position
 from ..terminal import completion
-from ..terminal.printable import printable
 from ..terminal.table import counted, show, show_done
 from .option_changes import change_options, check_deleted, read_changes
 

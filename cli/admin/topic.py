@@ -23,13 +23,13 @@ from ...client.cluster import Cluster, Segment
 from ...client.network.metadata import NO_LEADER, TopicInfo
 from ...client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp
 from ...client.queues.names import is_delay_name
+from ...monitoring.printable import printable
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap
 from ..log.segment_dump import shown_time
 from ..node.node_options import read_pairs
 from ..terminal import completion
-from ..terminal.printable import printable
 from ..terminal.table import show, show_done
 from .option_changes import change_options, check_deleted, read_changes
 from .topic_copy import copy

@@ -16,10 +16,10 @@ import click
 
 from ...client.cluster import Cluster
 from ...client.node_events import NodeEventReader, chapter_of
+from ...monitoring.printable import printable
 from ...protocol.control import NodeEvent
 from .. import command
 from ..command import Bootstrap
-from ..terminal.printable import printable
 
 POLL_S: Final = 0.5
 METADATA_MAX_AGE_MS: Final = 5000

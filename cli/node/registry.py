@@ -4,10 +4,10 @@ import logging
 
 import click
 
+from ...monitoring.log_format import formatter_of
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
-from ..terminal.log_format import formatter_of
 from .registry_option import DEFAULT_ADDRESS, listen_for_registry, reported
 
 

@@ -17,8 +17,8 @@ import click
 
 from ...broker.config.broker import BrokerConfig
 from ...broker.config.options import ConfigError
+from ...monitoring.log_format import formatter_of
 from ..failure import Failure
-from ..terminal.log_format import formatter_of
 from .node_options import build_config, read_pairs
 from .registry_option import registry_option
 from .secure_option import refuse_to_open, secure_option

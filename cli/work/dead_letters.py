@@ -18,6 +18,7 @@ from ...client.queues.envelope import call_in
 from ...client.queues.names import TASK_PREFIX
 from ...client.work.dead_letters.letter import DeadLetter
 from ...client.work.dead_letters.topic import DeadLetterTopic
+from ...monitoring.printable import printable
 from ...protocol.dead_letters import TOPIC_PREFIX
 from .. import command
 from ..command import Bootstrap, Command
@@ -26,7 +27,6 @@ from ..log.segment_dump import shown_time
 from ..records.record_format import json_value
 from ..records.start_position import parse_start_position
 from ..terminal import completion
-from ..terminal.printable import printable
 from ..terminal.table import counted, show
 
 T = TypeVar("T")

@@ -14,12 +14,12 @@ import click
 
 from ...client.queues.admin import Kind, PurgePlan, QueueAdmin
 from ...client.queues.state import JobSummary, QueueState
+from ...monitoring.printable import printable
 from .. import command
 from ..command import Bootstrap, Command
 from ..failure import Failure
 from ..log.segment_dump import shown_time
 from ..terminal import completion
-from ..terminal.printable import printable
 from ..terminal.table import counted, show
 
 T = TypeVar("T")

@@ -1,23 +1,16 @@
 """What `minikafka worker` does only for queues: checks its options, and passes on its cluster."""
 
-import contextlib
-import logging
-from collections.abc import Generator, Mapping
+import os
+from collections.abc import Mapping
 from typing import Final
 
 import click
 from click.core import ParameterSource
 
-from ...client.options.security import connector_of
-from ...client.options.security_options import security_options_of
-from ...client.work.handler import may_be_async
-from ...client.work.runners import Concurrency, Processes
-from ...tasks.cluster import Overrides, QueueCluster
+from ...tasks.cluster import ClusterOptions
 from ...tasks.queue import Queue
-from ..client_config import ClientConfig
+from ..client_config import VARIABLE
 from ..command import Bootstrap
-
-log = logging.getLogger("minikafka.worker")
 
 _INSTEAD: Final = {
     "topics": "it has its own topic",
@@ -48,37 +41,14 @@ def queues_in(found: Mapping[str, object]) -> dict[str, Queue]:
     return queues
 
 
-def warn_about(queue: Queue, concurrency: Concurrency) -> None:
-    """Log if a queue has no tasks, or time limits that this worker cannot enforce."""
-    if not queue.tasks and type(queue).call is Queue.call:
-        log.warning("%r has no tasks, so all its jobs fail: import them in its module", queue)
-    for task in () if isinstance(concurrency, Processes) else queue.tasks.values():
-        if task.limits.timeout_s is not None and not may_be_async(task.func):
-            log.warning("timeout_s cannot end %r in a thread: use --processes", task)
-
-
-def cluster_of(queue: Queue, bootstrap: Bootstrap) -> Bootstrap:
-    """Return the cluster of a queue; raises click.UsageError if -b names another one."""
-    cluster = queue.cluster
-    servers = cluster.servers if isinstance(cluster.servers, str) else ",".join(cluster.servers)
-    if _is_given("bootstrap") and servers != bootstrap.servers:
-        raise click.UsageError(f"{queue!r} has its own address, {servers}: leave out -b")
-    return Bootstrap(servers, ClientConfig(servers, cluster.connector, {}))
-
-
-@contextlib.contextmanager
-def default_cluster(bootstrap: Bootstrap) -> Generator[None]:
-    """Let the queues of this process use the cluster of the command, unless they have their own."""
-    Overrides.default = QueueCluster(bootstrap.servers, bootstrap.connector)
-    try:
-        yield
-    finally:
-        Overrides.default = None
-
-
-def set_default_cluster(servers: str, properties: Mapping[str, str]) -> None:
-    """Do the same in a child process, with the properties of the client config."""
-    Overrides.default = QueueCluster(servers, connector_of(security_options_of(properties)))
+def cluster_options_of(bootstrap: Bootstrap) -> ClusterOptions:
+    """Return what the command line says, without the variables: the application may change them."""
+    config = bootstrap.config
+    return ClusterOptions(
+        bootstrap.servers if _is_given("bootstrap") else None,
+        None if config is None else dict(config.properties),
+        os.environ[VARIABLE] if config is not None and config.is_from_variable else None,
+    )
 
 
 def _is_given(parameter: str) -> bool:

@@ -3,6 +3,7 @@
 network         the connections, and requests to one broker
 metadata        the brokers, and the leaders of partitions
 watch           notices a broker that has gone without closing its connections
+reaching        checks at the start of a program that its cluster can be reached
 reactions       which errors are retried, for each API
 requests        retries requests to the controller and to partition leaders, for the admin client
                 and offset lookups; producer and consumer retry their own: `produce/sender`,

@@ -6,7 +6,8 @@ often configure a schema registry, a producer or a consumer too, so other proper
 
 import os
 import re
-from typing import Final
+from collections.abc import Mapping
+from typing import Final, Literal
 
 from ...transport.placeholders import MAX_FILE_BYTES, resolve
 from ...transport.properties import decode_properties, read_properties
@@ -61,6 +62,16 @@ def read_settings(path: str) -> dict[str, str]:
         if name.endswith(".location"):
             settings[name] = _locate(value, path)
     return settings
+
+
+def group_protocol_in(settings: Mapping[str, str]) -> Literal["classic", "consumer"]:
+    """Return the property group.protocol; raises ValueError for an unknown one."""
+    name = settings.get(GROUP_PROTOCOL, "classic").lower()
+    if name != "classic" and name != "consumer":
+        raise ValueError(
+            f"the client config has group.protocol={name}: set it to classic or consumer"
+        )
+    return name
 
 
 def _read_properties(path: str) -> dict[str, str]:

@@ -8,6 +8,7 @@ import pytest
 
 from minikafka import Consumer, KafkaError, Producer
 from minikafka.cli import command
+from minikafka.client.network import reaching
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
@@ -31,8 +32,8 @@ def _sentence(node: Broker) -> str:
 def test_produce_reports_the_address_before_its_delivery_timeout(
     minikafka: Command, node: Broker, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):
-    assert command.ADVERTISED_TIMEOUT_MS < 10_000
-    monkeypatch.setattr(command, "ADVERTISED_TIMEOUT_MS", 1000)
+    assert reaching.ADVERTISED_TIMEOUT_MS < 10_000
+    monkeypatch.setattr(reaching, "ADVERTISED_TIMEOUT_MS", 1000)
     lines = tmp_path / "lines"
     lines.write_bytes(b"1\n")
     start_s = time.monotonic()
@@ -45,7 +46,7 @@ def test_produce_reports_the_address_before_its_delivery_timeout(
 def test_all_commands_print_the_same_message(
     minikafka: Command, node: Broker, monkeypatch: pytest.MonkeyPatch
 ):
-    monkeypatch.setattr(command, "ADVERTISED_TIMEOUT_MS", 1000)
+    monkeypatch.setattr(reaching, "ADVERTISED_TIMEOUT_MS", 1000)
     monkeypatch.setattr(command, "REQUEST_TIMEOUT_MS", 2000)
     commands = [("topic", "create"), ("consume",), ("consume", "--group", "g")]
     outcomes = [minikafka(*command, "t", "-b", node.bootstrap_servers) for command in commands]

@@ -6,7 +6,7 @@ import logging.config
 
 import pytest
 
-from minikafka.cli.work.worker_logging import logging_around_import
+from minikafka.tasks.service.logs import logging_around_import
 
 log = logging.getLogger("minikafka.worker")
 

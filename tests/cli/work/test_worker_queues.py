@@ -13,6 +13,7 @@ from types import ModuleType
 import pytest
 
 from minikafka.testing import Broker, Queues
+from minikafka.testing.ports import ReservedPorts
 
 from ...waiting import block_until
 from ..conftest import Command
@@ -113,6 +114,44 @@ def test_in_a_process_a_task_may_crash_or_hang_and_finds_the_cluster(
     [letter] = queues.dead_letters(app.mail)
     assert (letter.error.partition(":")[0], letter.attempts) == ("HandlerTimeout", 2)
     assert [job.args for job in queues.enqueued(app.reports)] == [["alice"]]
+
+
+def test_the_application_may_name_its_cluster_while_it_is_imported(
+    app, shared_broker: Broker, queues: Queues, monkeypatch: pytest.MonkeyPatch, request
+):
+    closed = ReservedPorts(1)
+    monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", f"127.0.0.1:{closed.numbers[0]}")
+    setting = f"os.environ['MINIKAFKA_BOOTSTRAP'] = {shared_broker.bootstrap_servers!r}"
+    Path("main.py").write_text(f"from app import *\n{setting}")
+    app.short.enqueue(1)
+    worker = Running("main:mail")
+    request.addfinalizer(worker.stop)
+    worker.wait_for("short 1")
+
+
+def test_reload_lets_jobs_finish_and_survives_a_syntax_error(app, start: Start, queues: Queues):
+    source = Path("app.py").read_text()
+    app.long.enqueue("first")
+    worker = start("app:mail", "--reload")
+    worker.wait_for("started first")
+    Path("app.py").write_text("def")
+    worker.wait_for("stopping")
+    Path("first").touch()
+    worker.wait_for("(?s)ended first.*SyntaxError.*status 1")
+    app.short.enqueue(1)
+    Path("app.py").write_text(source.replace('"short ', '"changed '))
+    worker.wait_for("changed 1")
+    assert worker.stop(signal.SIGINT) == 0
+    assert (worker.output.count("started first"), queues.enqueued(app.mail)) == (1, [])
+
+
+@pytest.mark.long
+def test_a_reloaded_worker_ends_with_its_parent(app, start: Start):
+    app.short.enqueue(1)
+    worker = start("app:mail", "--reload")
+    worker.wait_for("short 1")
+    worker.stop(signal.SIGKILL)
+    block_until(lambda: "stopped: 1 done" in worker.output)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The logging of `minikafka worker`, which shares its process with the user's program.
+"""The logging of a worker command, which shares its process with the user's program.
 
 The handler's module may set up logging as in any other program, with `basicConfig` or `dictConfig`.
 If it leaves the root logger without handlers, the command logs to stderr. An option that the user
@@ -13,8 +13,10 @@ import sys
 from collections.abc import Generator
 from typing import Final
 
-from ..terminal.log_format import formatter_of
+from ...monitoring.log_format import formatter_of
 
+FORMATS: Final = ("text", "json")
+LEVELS: Final = ("debug", "info", "warning", "error")
 DEFAULT_FORMAT: Final = "text"
 DEFAULT_LEVEL: Final = "info"
 

@@ -1,0 +1,92 @@
+"""Runs workers until SIGTERM or Ctrl-C, with a port for metrics and a log of start and stop."""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import AsyncGenerator, Sequence
+from functools import partial
+from typing import NamedTuple
+
+from ...client.errors import CannotConnect, KafkaError, KafkaTimeout
+from ...client.network.reaching import reach_cluster
+from ...client.work.failure_report import LoggedNote, describe
+from ...client.work.service import default_client_id
+from ...client.worker import Worker
+from ...installation import how_to_install
+from ...transport.addresses import Address, format_address
+from ..cluster import QueueCluster
+from .options import ServiceFailed
+
+log = logging.getLogger("minikafka.worker")
+
+
+class Service(NamedTuple):
+    """A worker and its cluster, with its group for the metrics and its description for the log."""
+
+    worker: Worker
+    cluster: QueueCluster
+    group: str
+    description: str
+
+
+async def serve(services: Sequence[Service], metrics: Address | None) -> None:
+    """Start the workers, and run them until a signal; raises KafkaError or ServiceFailed."""
+    workers, client_id = {each.group: each.worker for each in services}, default_client_id()
+    async with _metrics_port(metrics, workers), contextlib.AsyncExitStack() as started:
+        for service in services:
+            await reach_cluster(service.cluster.servers, service.cluster.connector)
+            try:
+                await started.enter_async_context(service.worker)
+            except KafkaTimeout as error:
+                raise CannotConnect(str(error)) from error
+            log.info("worker %s started: %s", client_id, service.description)
+        started.pop_all()  # `run_until_signal` closes them.
+        await _run(list(workers.values()), client_id)
+
+
+async def _run(workers: list[Worker], client_id: str) -> None:
+    """Work until a signal; raises KafkaError, or ServiceFailed if a record stops the worker."""
+    try:
+        await Worker.run_until_signal(*workers)
+    except (asyncio.CancelledError, KeyboardInterrupt):
+        raise
+    except BaseException as error:  # A handler may raise anything, even SystemExit(0).
+        notes: list[str] = getattr(error, "__notes__", [])
+        if isinstance(error, KafkaError) and not notes:
+            raise
+        where = notes[-1] if notes else "the worker stopped"
+        if not isinstance(where, LoggedNote):
+            log.exception("the worker cannot continue")
+        raise ServiceFailed(f"{where}: {describe(error)}") from error
+    finally:
+        counts = [each.statistics for each in workers]
+        sums = map(sum, zip(*((e.done, e.retried, e.failed) for e in counts), strict=True))
+        log.info("worker %s stopped: %d done, %d retried, %d failed", client_id, *sums)
+
+
+@contextlib.asynccontextmanager
+async def _metrics_port(
+    address: Address | None, workers: dict[str, Worker]
+) -> AsyncGenerator[None]:
+    """Serve the statistics at this address, if there is one; raises ServiceFailed."""
+    if address is None:
+        yield
+        return
+    try:
+        from ...monitoring.page_server import PageServer
+        from .metrics import page  # Imported on use: its package is optional.
+    except ModuleNotFoundError as error:
+        remedy = how_to_install("prometheus-client")
+        raise ServiceFailed(f"--metrics needs the package prometheus-client: {remedy}") from error
+    server = PageServer(partial(page, workers))
+    try:
+        bound = await server.serve(*address)
+    except OSError as error:
+        raise ServiceFailed(
+            f"cannot serve metrics on {format_address(*address)}: {error}"
+        ) from error
+    log.info("metrics: http://%s/metrics", format_address(*bound))
+    try:
+        yield
+    finally:
+        await server.stop()

@@ -1,0 +1,119 @@
+"""Prepares a process for an application, and starts the workers of its queues."""
+
+import contextlib
+import io
+import logging
+import sys
+from collections.abc import Callable, Generator, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import cast
+
+from ...client.options.config_file import group_protocol_in
+from ...client.record import ConsumerRecord
+from ...client.work.handler import Handler, may_be_async
+from ...client.work.runners import Concurrency, Processes
+from ..cluster import Overrides
+from ..queue import Queue
+from ..working import QueueWorker, default_concurrency
+from .logs import logging_around_import
+from .options import ServiceOptions, WrongUsage
+from .serving import Service, serve
+
+log = logging.getLogger("minikafka.worker")
+
+Loader = Callable[[str], Queue | Handler]
+"""Imports a queue or a handler by its name. It is pickled for the children of --processes."""
+
+
+@contextlib.contextmanager
+def using_cluster(options: ServiceOptions) -> Generator[None]:
+    """Let the queues of this process use -b and --client-config, unless they have their own."""
+    outer, Overrides.of_command = Overrides.of_command, options.cluster
+    try:
+        yield
+    finally:
+        Overrides.of_command = outer
+
+
+def importing(options: ServiceOptions) -> contextlib.AbstractContextManager[None]:
+    """Set up the output of this process, around a `with` block that imports the application."""
+    stdout = cast("object", sys.stdout)
+    if isinstance(stdout, io.TextIOWrapper):
+        stdout.reconfigure(line_buffering=True)  # `print` reaches the log of a service at once.
+    return logging_around_import(options.log_format, options.log_level)
+
+
+async def serve_queues(queues: Mapping[str, Queue], load: Loader, options: ServiceOptions) -> None:
+    """Run a worker for each queue until SIGTERM or Ctrl-C; the keys are their names for `load`.
+
+    Raises WrongUsage, ServiceFailed, and KafkaError.
+    """
+    try:
+        services = [_service_of(name, queue, load, options) for name, queue in queues.items()]
+    except (TypeError, ValueError) as error:
+        raise WrongUsage(str(error)) from error
+    await serve(services, options.metrics)
+
+
+@dataclass(frozen=True, slots=True)
+class LoadedByChild:
+    """A handler that each child process loads as its parent did, so it need not be picklable."""
+
+    handler: Handler
+    load: Callable[[], Queue | Handler]
+    options: ServiceOptions
+
+    def __call__(self, record: ConsumerRecord) -> object:
+        """Call the handler."""
+        return self.handler(record)
+
+    def __reduce__(self) -> tuple[Callable[..., Handler], tuple[object, ...]]:
+        return _load_in_child, (self.load, self.options)
+
+
+def _load_in_child(load: Callable[[], Queue | Handler], options: ServiceOptions) -> Handler:
+    Overrides.of_command = options.cluster
+    with importing(options):
+        found = load()
+    return found.handle if isinstance(found, Queue) else found
+
+
+def _service_of(name: str, queue: Queue, load: Loader, options: ServiceOptions) -> Service:
+    _check_fit(queue, options)
+    protocol = options.group_protocol or group_protocol_in(options.cluster.settings())
+    options.check_session_timeout(protocol)
+    concurrency = options.concurrency_or(default_concurrency(queue))
+    in_child = LoadedByChild(queue.handle, partial(load, name), options)
+    worker = QueueWorker(
+        queue,
+        concurrency=concurrency,
+        max_in_flight=options.max_in_flight,
+        stop_timeout_s=options.stop_timeout_s,
+        group_protocol=protocol,
+        session_timeout_s=options.session_timeout_s,
+        handler=in_child if isinstance(concurrency, Processes) else None,
+    )
+    _warn_about(queue, concurrency)
+    known = f" with the tasks {', '.join(map(repr, sorted(queue.tasks)))}" if queue.tasks else ""
+    description = f"queue {queue.name}{known}, {concurrency}"
+    return Service(worker, queue.cluster, queue.names.group, description)
+
+
+def _check_fit(queue: Queue, options: ServiceOptions) -> None:
+    if queue.share and (options.group_protocol or options.session_timeout_s):
+        option = "--group-protocol" if options.group_protocol else "--session-timeout"
+        raise WrongUsage(f"{option} needs a consumer group, and {queue!r} has share=True")
+    servers = queue.cluster.servers
+    address = servers if isinstance(servers, str) else ",".join(servers)
+    if options.cluster.servers not in (None, address):
+        raise WrongUsage(f"{queue!r} has its own address, {address}: leave out -b")
+
+
+def _warn_about(queue: Queue, concurrency: Concurrency) -> None:
+    """Log if a queue has no tasks, or time limits that this worker cannot enforce."""
+    if not queue.tasks and type(queue).call is Queue.call:
+        log.warning("%r has no tasks, so all its jobs fail: import them in its module", queue)
+    for task in () if isinstance(concurrency, Processes) else queue.tasks.values():
+        if task.limits.timeout_s is not None and not may_be_async(task.func):
+            log.warning("timeout_s cannot end %r in a thread: use --processes", task)
