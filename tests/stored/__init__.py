@@ -1,10 +1,12 @@
 """What users have from released versions: data directories and programs. Both must keep working.
 
-Each released storage format has a folder, named after its commit, with
+Each release has a folder, named after its commit, with
 
     *.tar.gz       data directories that this version wrote
-    manifest.json  what is in them: topics, records, options, committed offsets
+    tasks-*        those with queues, a Django outbox and schemas; test_queues says what they hold
+    manifest.json  what is in the others: topics, records, options, committed offsets
     surface.json   its public names, commands and options
 
-These files never change.
+These files never change. In the archives, zeros replace the random bytes of the file
+`reserved-space`, of which a node reads only the size.
 """

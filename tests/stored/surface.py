@@ -3,14 +3,15 @@
     python -m tests.stored.surface > tests/stored/COMMIT/surface.json      records a release
 
 The surface is what `import minikafka` and its public modules offer, with the parameters of classes,
-functions and methods; the commands and options of the command line; the options of nodes and topics
-with their defaults.
+functions and methods; the single names that the docs import from other modules; the commands and
+options of the command line and of Django; the options of nodes and topics with their defaults.
 
 New names, new parameters with a default and new options are welcome. What breaks programs is a
 name, parameter, field or option that is removed, becomes required, moves among the positional ones,
 or gets another default.
 """
 
+import argparse
 import dataclasses
 import enum
 import importlib
@@ -18,27 +19,67 @@ import inspect
 import json
 import re
 from collections.abc import Callable, Iterator
+from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any
 
 import click
+import django
 from click.testing import CliRunner
+from django.conf import settings
+from django.core.management import BaseCommand, get_commands, load_command_class
 
 from minikafka.cli import main as command_line
 
-MODULES = ("minikafka", "minikafka.sync", "minikafka.serializers", "minikafka.testing")
+MODULES = (
+    "minikafka",
+    "minikafka.sync",
+    "minikafka.serializers",
+    "minikafka.tasks",
+    "minikafka.testing",
+)
+NAMES = {
+    "minikafka.django_backend.backend": "KafkaBackend KafkaBackend.queue KafkaBackend.enqueue",
+    "minikafka.history.event": "format_event",
+    "minikafka.history.recorder": (
+        "HistoryLog HistoryLog.__init__ HistoryLog.recorder Recorder.invoke "
+        "PendingOperation.ok PendingOperation.fail PendingOperation.info"
+    ),
+    "minikafka.broker.log.files": "Files",
+    "minikafka.broker.log.log": (
+        "Log Log.open Log.stage Log.write Log.log_end_offset Log.close LogOptions"
+    ),
+    "minikafka.protocol.codec": "decode encode field message",
+    "minikafka.protocol.control": "DescribeSegments",
+    "minikafka.protocol.control_frame": "encode",
+    "minikafka.protocol.primitives": "INT32 STRING",
+    "minikafka.protocol.records": "Record build_batch read_header",
+}
+"""The public names of the other modules. A class is public only with the members listed here."""
+DJANGO_APP = "minikafka.django_backend"
 PROTOCOL_METHODS = ("__aenter__", "__aiter__", "__enter__", "__iter__", "__await__")
 ADDRESS = re.compile(r" at 0x[0-9a-f]+")
 Surface = dict[str, Any]
 
 
 def surface() -> Surface:
-    """The surface of this version, as JSON values."""
+    """The surface of this version, as JSON values; this configures Django in the process."""
+    settings.configure(INSTALLED_APPS=[DJANGO_APP])
+    django.setup()
+    modules = {name: _module(importlib.import_module(name)) for name in MODULES}
+    for module, names in NAMES.items():
+        modules[module] = {
+            name: _single(resolve_name(f"{module}:{name}")) for name in names.split()
+        }
     return {
-        "python": {name: _module(importlib.import_module(name)) for name in MODULES},
-        "commands": dict(_commands(_root_command(), "minikafka")),
+        "python": modules,
+        "commands": dict([*_commands(_root_command(), "minikafka"), *_django_commands()]),
         "options": _options(),
     }
+
+
+def _single(value: Any) -> Surface:
+    return _value(value) if inspect.isroutine(value) else {"kind": "name"}
 
 
 def _module(module: ModuleType) -> Surface:
@@ -134,6 +175,25 @@ def _command_option(option: click.Parameter) -> Surface:
         "choices": sorted(map(str, getattr(option.type, "choices", ()))),
         "multiple": bool(getattr(option, "multiple", False)) or option.nargs != 1,
     }
+
+
+def _django_commands() -> Iterator[tuple[str, Surface]]:
+    """The backend's commands, without the options that Django gives to all."""
+    common = {each.dest for each in BaseCommand().create_parser("", "")._actions}
+    for name in (name for name, app in get_commands().items() if app == DJANGO_APP):
+        actions = load_command_class(DJANGO_APP, name).create_parser("", name)._actions
+        options = {
+            (each.option_strings or [each.dest])[-1]: {
+                "names": sorted(each.option_strings),
+                "required": each.required,
+                "default": _shown(each.default or None),
+                "choices": sorted(map(str, each.choices or ())),
+                "multiple": isinstance(each, argparse._AppendAction),
+            }
+            for each in actions
+            if each.dest not in common
+        }
+        yield f"manage.py {name}", options
 
 
 def _options() -> Surface:

@@ -29,8 +29,8 @@ MANIFESTS = {
 ARCHIVES = effort.variants(
     (f"{release}/{name}" for release, each in MANIFESTS.items() for name in each["archives"]),
     "1618d42/lone-killed",
-    "e687fdc/lone-clean",
-    "3f07961/cluster-clean",
+    "3f07961/lone-clean",
+    "70a12dc/cluster-clean",
 )
 
 CENTURY_MS = 100 * 365 * 86_400_000

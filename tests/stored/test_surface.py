@@ -1,25 +1,47 @@
 """Programs written for a released version find everything that they use."""
 
 import json
+import re
+import subprocess
+import sys
 from copy import deepcopy
 from pathlib import Path
 
 import pytest
 
-from .surface import Surface, breaks, surface
+from .surface import MODULES, NAMES, Surface, breaks
 
+ROOT = Path(__file__).parents[2]
+IMPORT = re.compile(r"from (minikafka[\w.]*) import (\([^)]*|[\w, ]+)")
 RECORDS = sorted(Path(__file__).parent.glob("*/surface.json"))
 
 
 @pytest.fixture(scope="module")
 def now() -> Surface:
-    """The surface of this version."""
-    return surface()
+    """The surface of this version, from a process of its own, in which it can set up Django."""
+    command = [sys.executable, "-m", "tests.stored.surface"]
+    return json.loads(subprocess.check_output(command, cwd=ROOT))
 
 
 @pytest.mark.parametrize("record", RECORDS, ids=lambda path: path.parent.name)
 def test_nothing_public_is_removed_or_changed(record, now):
     assert list(breaks(json.loads(record.read_text()), now)) == []
+
+
+def test_every_import_that_the_docs_teach_is_public(now):
+    taught = {
+        (module, name)
+        for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
+        for module, names in IMPORT.findall(page.read_text())
+        for name in re.findall(r"(\w+)(?: as \w+)?", names)
+        if not module.startswith("minikafka.tests.")  # for contributors; it is not installed
+    }
+    assert taught <= {(module, name) for module, names in now["python"].items() for name in names}
+
+
+def test_the_promise_names_each_public_module():
+    page = (ROOT / "docs/compatibility.md").read_text()
+    assert [each for each in (*MODULES, *NAMES) if f"`{each}`" not in page] == []
 
 
 def test_each_incompatible_change_is_named(now):

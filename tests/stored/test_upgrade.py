@@ -31,7 +31,8 @@ ROOT = Path(__file__).parent.parent.parent
 RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/surface.json"))
 WITHOUT_TRANSACTIONS = "1618d42"
 WITHOUT_NEW_GROUPS = "e687fdc"
-LATEST = "3f07961"
+WITHOUT_QUEUES = "3f07961"
+LATEST = "70a12dc"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
@@ -71,7 +72,7 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
 
 
 @pytest.mark.parametrize(
-    "release", effort.variants([WITHOUT_NEW_GROUPS, LATEST], LATEST), indirect=True
+    "release", effort.variants([WITHOUT_NEW_GROUPS, WITHOUT_QUEUES, LATEST], LATEST), indirect=True
 )
 def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
     with TransactionTrial(tmp_path, environment=release) as trial:

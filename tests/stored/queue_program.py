@@ -1,0 +1,42 @@
+"""An application that runs with a release and with this version: a sender, or a worker.
+
+    VERSION=old SHARE=True python queue_program.py work
+    VERSION=new SHARE=True python queue_program.py send NAME...
+
+The name of a job begins with its kind. A worker appends each attempt to a file with the name of its
+version, in the current directory.
+"""
+
+import os
+import sys
+import time
+from datetime import timedelta
+from pathlib import Path
+
+from minikafka.tasks import Queue, QueueWorker, Reject, current_attempt
+
+VERSION = os.environ["VERSION"]
+
+queue = Queue("mixed", share=os.environ["SHARE"] == "True", enqueue_timeout_s=60)
+
+
+@queue.task(max_attempts=10_000, retry_backoff_s=1, retry_backoff_max_s=1)
+def work(name: str) -> None:
+    kind = name.partition("-")[0]
+    fails = kind in {"old", "new"} - {VERSION}  # Only the other version can finish it.
+    if kind == "slow":
+        time.sleep(0.5)
+    if kind == "rejected":
+        raise Reject(name)
+    with Path(VERSION).open("a") as file:
+        file.write(f"{name} {'failed' if fails else 'done'} {current_attempt()}\n")
+    if fails:
+        raise LookupError(name)
+
+
+if __name__ == "__main__":
+    if sys.argv[1] == "work":
+        QueueWorker(queue).run_forever()
+    later = work.using(run_after=timedelta(seconds=2))
+    for each in sys.argv[2:]:
+        (later if each.startswith("delayed") else work).enqueue(each)
