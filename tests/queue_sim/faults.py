@@ -11,8 +11,9 @@ from random import Random
 from minikafka.protocol.api import ApiKey
 
 from .history import GUILTY, JobHistory
-from .programs import Program, SenderProgram, WorkerProgram, log
-from .world import LOCK_S, QueueWorld
+from .programs import Program, SenderProgram, WorkerProgram
+from .stage import LOCK_S, log
+from .world import QueueWorld
 
 PROGRESS_REQUESTS = (ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, ApiKey.OFFSET_FETCH)
 

@@ -1,11 +1,9 @@
 """The processes that use the queue, each on a host of its own: senders and workers."""
 
 import asyncio
-import logging
 import math
 from collections.abc import Callable
 from datetime import timedelta
-from typing import TYPE_CHECKING
 
 from minikafka.client.errors import KafkaError
 from minikafka.client.work.runners import Tasks
@@ -15,39 +13,34 @@ from minikafka.tasks.sending import Sender
 
 from ..sim.transport import Transport
 from .history import BACKOFF_S, MAX_ATTEMPTS, RETRIED, JobHistory, Kind
+from .stage import QUEUE, Stage, log
 
-if TYPE_CHECKING:
-    from .world import QueueWorld
-
-log = logging.getLogger("minikafka.simulation")
-
-QUEUE = "mail"
 ENQUEUE_TIMEOUT_S = 5.0
 
 
 class Program:
     """One process, from its start to its end, with its own `Queue` object."""
 
-    def __init__(self, world: "QueueWorld", role: str) -> None:
-        number = len(world.programs) + 1
-        self.world = world
+    def __init__(self, stage: Stage, role: str) -> None:
+        number = len(stage.programs) + 1
+        self.stage = stage
         self.host = f"127.0.{3 + number // 256}.{number % 256}"
-        self.process = world.loop.new_process(self.host, f"{role}-{number}")
+        self.process = stage.loop.new_process(self.host, f"{role}-{number}")
         self.queue = Queue(
             QUEUE,
-            share=world.setup.share,
-            partitions=world.setup.partitions,
+            share=stage.setup.share,
+            partitions=stage.setup.partitions,
             max_attempts=MAX_ATTEMPTS,
             retry_backoff_s=BACKOFF_S,
             retry_backoff_max_s=BACKOFF_S,
-            bootstrap_servers=world.bootstrap,
+            bootstrap_servers=stage.bootstrap,
         )
         self.on_request: Callable[[ApiKey], object] = lambda api: None
         """Called for each request that the program sends."""
         self.loses_writes = False
         """If set, a connection hangs from its next Produce request on; the others still work."""
         self.hanging: set[Transport] = set()
-        world.programs[self.host] = self
+        stage.programs[self.host] = self
 
     def __str__(self) -> str:
         return self.process.name
@@ -64,15 +57,15 @@ class Program:
         """End the process at once; after a power loss, its connections seem to stay open."""
         log.info("%s %s", self, "vanishes" if is_power_loss else "ends")
         if is_power_loss:
-            self.world.loop.network.lose_power(self.host)
-        self.world.loop.kill(self.process, is_power_loss=is_power_loss)
+            self.stage.loop.network.lose_power(self.host)
+        self.stage.loop.kill(self.process, is_power_loss=is_power_loss)
 
 
 class SenderProgram(Program):
     """An application that enqueues jobs."""
 
-    def __init__(self, world: "QueueWorld") -> None:
-        super().__init__(world, "sender")
+    def __init__(self, stage: Stage) -> None:
+        super().__init__(stage, "sender")
         self._task = self.queue.task(name="work")(lambda number: None)
         self._sender = Sender(self.queue.cluster, self.queue.topic, ENQUEUE_TIMEOUT_S)
 
@@ -85,33 +78,33 @@ class SenderProgram(Program):
             self._task.using(run_after=timedelta(seconds=each.delay_s) or None).job(each.number)
             for each in jobs
         ]
-        began_s = self.world.loop.now_s
+        began_s = self.stage.loop.now_s
         try:
             await self._sender.send(calls)
         except KafkaError as error:
             log.info("cannot enqueue: %r", error)
-            if self.world.calm_from_s < began_s and not self.loses_writes:
-                self.world.violation(f"refused: {jobs[0]} on a healthy cluster: {error!r}")
+            if self.stage.calm_from_s < began_s and not self.loses_writes:
+                self.stage.violation(f"refused: {jobs[0]} on a healthy cluster: {error!r}")
             return
         for job in jobs:
             log.info("%s is acknowledged", job)
             job.is_acknowledged = True
             if not job.starts_s:
-                job.due_s = max(job.planned_s, self.world.loop.now_s)
+                job.due_s = max(job.planned_s, self.stage.loop.now_s)
 
 
 class WorkerProgram(Program):
     """A worker, which starts at once."""
 
-    def __init__(self, world: "QueueWorld") -> None:
-        super().__init__(world, "worker")
+    def __init__(self, stage: Stage) -> None:
+        super().__init__(stage, "worker")
         self.queue.task(name="work")(self._work)
         self.running: list[JobHistory] = []
         self.is_stopping = False
         self.has_vanished = False
         self.started_s = math.inf
         self.killed_s = -math.inf
-        self._worker = QueueWorker(self.queue, concurrency=Tasks(world.setup.slots))
+        self._worker = QueueWorker(self.queue, concurrency=Tasks(stage.setup.slots))
         self.process.create_task(self._live())
 
     @property
@@ -130,28 +123,28 @@ class WorkerProgram(Program):
         if self.process.is_dead:
             return
         super().kill(is_power_loss=is_power_loss)
-        self.world.may_repeat = True
-        self.killed_s, self.has_vanished = self.world.loop.now_s, is_power_loss
+        self.stage.may_repeat = True
+        self.killed_s, self.has_vanished = self.stage.loop.now_s, is_power_loss
         for job in self.running:
             job.due_s = self.killed_s
         self.running = []
 
     async def _live(self) -> None:
-        world, began_s = self.world, self.world.loop.now_s
+        stage, began_s = self.stage, self.stage.loop.now_s
         try:
             async with self._worker:
                 log.info("has started")
-                self.started_s = world.loop.now_s
+                self.started_s = stage.loop.now_s
                 await self._worker.run()
         except Exception as error:
             log.exception("has failed")
-            may_fail = self.started_s == math.inf and world.calm_from_s > began_s
+            may_fail = self.started_s == math.inf and stage.calm_from_s > began_s
             if not (may_fail and isinstance(error, KafkaError)):
-                world.violation(f"exited: {self} with {error!r}")
+                stage.violation(f"exited: {self} with {error!r}")
         super().kill()
 
     async def _work(self, number: int) -> None:
-        job, attempt, loop = self.world.jobs[number], current_attempt(), self.world.loop
+        job, attempt, loop = self.stage.jobs[number], current_attempt(), self.stage.loop
         log.info("%s starts attempt %d", job, attempt)
         job.starts_s.append(loop.now_s)
         job.due_s = None

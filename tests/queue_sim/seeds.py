@@ -12,9 +12,10 @@ from typing import TypeVar
 
 from .faults import CLUSTER_FAULTS, WORKER_FAULTS, lose_writes, stop
 from .history import JobHistory, Kind
-from .programs import SenderProgram, WorkerProgram, log
+from .programs import SenderProgram, WorkerProgram
+from .stage import LOCK_S, Setup, log
 from .waits import WaitCheck
-from .world import LOCK_S, QueueWorld, Setup
+from .world import QueueWorld
 
 T = TypeVar("T")
 

@@ -13,7 +13,8 @@ import pytest
 from .faults import lose_writes, replace_topic_in_sweep
 from .history import Kind
 from .programs import SenderProgram, WorkerProgram
-from .world import QueueWorld, Setup
+from .stage import Setup
+from .world import QueueWorld
 
 PATIENCE_S = 50
 

@@ -13,13 +13,10 @@ A job that is close to its limit of deliveries runs alone, so its worker does no
 
 import asyncio
 import math
-from typing import TYPE_CHECKING
 
 from .history import JobHistory
 from .programs import WorkerProgram
-
-if TYPE_CHECKING:
-    from .world import QueueWorld
+from .world import QueueWorld
 
 MAX_WAIT_S = 1.5
 AFTER_KILL_S = 5.0
@@ -32,7 +29,7 @@ CHECK_EVERY_S = 0.1
 class WaitCheck:
     """Looks at all workers and jobs at short intervals."""
 
-    def __init__(self, world: "QueueWorld") -> None:
+    def __init__(self, world: QueueWorld) -> None:
         self._world = world
         self._idle_from_s: dict[WorkerProgram, float] = {}
         self._holds_until_s: dict[str | None, float] = {}
