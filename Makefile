@@ -3,7 +3,7 @@
 # The first target that needs the virtual environment .venv creates it. When pyproject.toml has
 # changed, the next target updates it. These marker files show which packages are installed:
 #
-#   .venv/.runtime     minikafka and its dependencies (enough for `make run` and `make demo`)
+#   .venv/.runtime     minikafka and its dependencies (enough for `make run`, `make demo`, `make burst`)
 #   .venv/.labs        also those of the labs
 #   .venv/.notebooks   also those of the tutorials
 #   .venv/.docs        also those of the documentation site
@@ -53,7 +53,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format run demo test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-queue mutants hostile clients labs \
+.PHONY: help check format run demo burst test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-queue mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers pyodide mermaid
 
@@ -65,6 +65,9 @@ run: $(VENV)/.runtime ## start a broker on 127.0.0.1:9092 (options of `minikafka
 
 demo: $(VENV)/.runtime ## kill nodes while a million records are written, and count the lost ones
 	$(BIN)/minikafka demo $(ARGS)
+
+burst: $(VENV)/.runtime ## enqueue 5,000 jobs a second for a minute, kill a worker, and count the lost jobs
+	$(BIN)/minikafka lab burst $(ARGS)
 
 test-quick: $(VENV)/.dev ## run the fast tests, which start no process, in about two minutes
 	PYTHONHASHSEED=0 $(BIN)/pytest --quick --numprocesses $(JOBS) --dist loadfile $(ARGS)

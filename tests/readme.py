@@ -6,8 +6,8 @@
     ```python    a program, run in the second terminal; if its first line is `# NAME.py`, it is
                  saved under this name, for a worker that runs until it has handled a record
 
-Only `make test-quick` is left out, since CI runs it anyway. The brokers use their default ports:
-9092 to 9094 and 19092 to 19094 must be free.
+Only `make test-quick` is left out, since CI runs it anyway, and `make burst` is shortened. The
+brokers use their default ports: 9092 to 9094 and 19092 to 19094 must be free.
 
 At the end, another project installs the clone with pip, and runs the example for pytest in
 docs/testing-with-minikafka.md.
@@ -28,6 +28,7 @@ SERVERS = ("make run", "minikafka serve", "minikafka cluster")
 WORKER, HANDLED = "minikafka worker", "packed"
 FILE_NAME = re.compile(r"# (\w+\.py)\n")
 LEFT_OUT = ("make test-quick",)
+SHORTENED = {"make burst": 'make burst ARGS="--rate 500 --seconds 1"'}
 DEADLINE_S = 300.0
 END = "end of command"
 
@@ -109,7 +110,7 @@ def follow(text: str, directory: Path) -> None:
                     second.start(command, HANDLED)
                     second.stop()
                 elif command not in LEFT_OUT:
-                    (second or first).run(command)
+                    (second or first).run(SHORTENED.get(command, command))
             continue
         if second is None:
             second = Terminal(directory / "minikafka")

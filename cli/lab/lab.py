@@ -1,6 +1,7 @@
 """`minikafka lab`: the original experiments, run and measured on this machine.
 
     load-levelling   a burst of requests, with and without a queue               lab.py
+    burst            the same load on a task queue; a worker is killed           burst.py
     workers          one thread, a thread per record, a thread pool, processes   workers.py
     outputs          printing with threads, to a fast output and two slow ones   workers.py
     cluster          three nodes; one is killed, and a fourth one joins          cluster.py
@@ -26,6 +27,7 @@ from ...tutorials.labs.load_levelling import Plan, Run
 from ..failure import DONE, FAILED, INTERRUPTED
 from ..terminal import table
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
+from .burst import burst
 from .cluster import cluster
 from .results import (
     describe_machine,
@@ -49,6 +51,7 @@ def lab() -> None:
 
     \b
     Examples:
+      minikafka lab burst
       minikafka lab load-levelling --scale 0.1
       minikafka lab workers --scale 0.1
       minikafka lab outputs
@@ -229,6 +232,7 @@ def _number(value: float | None) -> str:
     return "-" if value is None else f"{value:,.0f}"
 
 
+lab.add_command(burst)
 lab.add_command(workers)
 lab.add_command(outputs)
 lab.add_command(cluster)

@@ -25,6 +25,11 @@ Lab 3, a running cluster:
 cluster_view      the state of a cluster after one step
 cluster_picture   draws these states
 
+The load of lab 1 on a task queue:
+
+burst             enqueues the jobs, kills a worker, and counts the jobs that ran
+burst_worker      one worker, which keeps a journal; a process
+
 Used by several labs:
 
 child             starts and stops the processes

@@ -90,6 +90,12 @@ class Child:
             process.kill()
             await process.wait()
 
+    async def kill(self) -> None:
+        """End the process with SIGKILL, if it is running."""
+        if self._process is not None and self._process.returncode is None:
+            self._process.kill()
+            await self._process.wait()
+
     def __str__(self) -> str:
         """Return the name of the module, and the end of the log."""
         return f"{self._module}: {self._log_tail()}"
