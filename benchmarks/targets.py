@@ -138,6 +138,7 @@ def _kafka(target: Target, setup: Setup, node: Node, nodes: Sequence[Node]) -> l
             "controller.quorum.voters": _voters(nodes),
             "log.dirs": node.directory / "data",
             **_listeners(setup, node),
+            **target.options,
             **setup.options,
         }
         properties.write_text("".join(f"{name}={value}\n" for name, value in options.items()))

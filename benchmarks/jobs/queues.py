@@ -1,4 +1,4 @@
-"""The producers and workers of three task queues, each through its task decorator.
+"""The producers and workers of four task queues, each through its task decorator.
 
 All brokers acknowledge a job when it is on disk, and all workers acknowledge it after the task.
 A job's arguments are a time and 100 characters. The task only notes when it was called.
@@ -8,8 +8,7 @@ import asyncio
 import os
 import threading
 import time
-from collections import deque
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from multiprocessing.connection import Connection as Pipe
@@ -17,19 +16,14 @@ from typing import Final, NamedTuple
 
 import uvloop
 
-from minikafka import Threads
-from minikafka.tasks import Queue, QueueWorker, current_job
+from minikafka.tasks import Queue, QueueWorker
 
 TEXT: Final = "x" * 100
-THREADS: Final = 8
-"""Of a producer with several threads, and of Dramatiq's worker, whose default it is."""
+THREADS: Final = 10
+"""Of each worker with threads; it is the default of minikafka."""
 PREFETCH: Final = 128
 """Celery's guide advises so many for each process if tasks are short."""
 LIST_LENGTH: Final = 100
-MAX_CALLS: Final = 1_000
-"""How many calls of `aenqueue` may be unfinished; later ones then start late."""
-TICK_S: Final = 0.001
-"""The resolution of uvloop's timers; a shorter sleep would spin."""
 FALLBACK: Final = "`share=False`"
 
 Handler = Callable[[float, str], None]
@@ -42,28 +36,37 @@ class Place(NamedTuple):
     library: str
     address: str
     name: str
-    concurrency: Threads | None = None
-    """Replaces the default of minikafka's worker."""
+    is_async: bool = False
+    """Whether the task is a coroutine function."""
+
+
+def _function(queue: Place, handler: Handler) -> Callable[[float, str], object]:
+    """Return the function of the task."""
+
+    def plain(enqueued_s: float, text: str) -> None:
+        handler(enqueued_s, text)
+
+    async def awaited(enqueued_s: float, text: str) -> None:
+        handler(enqueued_s, text)
+
+    return awaited if queue.is_async else plain
 
 
 class Minikafka:
     """`minikafka.tasks` with its defaults."""
 
     def __init__(self, queue: Place, handler: Handler) -> None:
-        share, self._concurrency = queue.library != FALLBACK, queue.concurrency
+        share = queue.library != FALLBACK
         self._queue = Queue(queue.name, share=share, bootstrap_servers=queue.address)
-
-        @self._queue.task
-        def task(enqueued_s: float, text: str) -> None:
-            handler(enqueued_s, text)
-
-        self.task, self.enqueue = task, task.enqueue
+        self._task = self._queue.task(name="task")(_function(queue, handler))
+        self.enqueue, self.aenqueue = self._task.enqueue, self._task.aenqueue
+        self.loop = uvloop.new_event_loop()
 
     def enqueue_list(self, enqueued_s: float, text: str) -> None:
-        self._queue.enqueue_many(self.task.job(enqueued_s, text) for _ in range(LIST_LENGTH))
+        self._queue.enqueue_many(self._task.job(enqueued_s, text) for _ in range(LIST_LENGTH))
 
     def work(self) -> None:
-        QueueWorker(self._queue, concurrency=self._concurrency).run_forever()
+        self.loop.run_until_complete(QueueWorker(self._queue).run_until_signal())
 
 
 class Celery:
@@ -79,12 +82,7 @@ class Celery:
             task_ignore_result=True,
             worker_prefetch_multiplier=PREFETCH,
         )
-
-        @self._app.task(name=queue.name, lazy=False)
-        def task(enqueued_s: float, text: str) -> None:
-            handler(enqueued_s, text)
-
-        self.enqueue = task.delay
+        self.enqueue = self._app.task(_function(queue, handler), name=queue.name, lazy=False).delay
 
     def work(self) -> None:
         options = ["--pool=solo", "--concurrency=1", "--loglevel=ERROR"]
@@ -93,7 +91,7 @@ class Celery:
 
 
 class Dramatiq:
-    """Dramatiq with its default middleware and threads, and a larger prefetch."""
+    """Dramatiq with its default middleware, and a larger prefetch."""
 
     def __init__(self, queue: Place, handler: Handler) -> None:
         os.environ["dramatiq_queue_prefetch"] = str(PREFETCH * THREADS)  # noqa: SIM112
@@ -101,12 +99,10 @@ class Dramatiq:
         from dramatiq.brokers.redis import RedisBroker
 
         self._broker = RedisBroker(url=f"redis://{queue.address}")
-
-        @dramatiq.actor(actor_name=queue.name, queue_name=queue.name, broker=self._broker)
-        def task(enqueued_s: float, text: str) -> None:
-            handler(enqueued_s, text)
-
-        self.enqueue = task.send
+        if queue.is_async:
+            self._broker.add_middleware(dramatiq.middleware.AsyncIO())
+        actor = dramatiq.actor(actor_name=queue.name, queue_name=queue.name, broker=self._broker)
+        self.enqueue = actor(_function(queue, handler)).send
 
     def work(self) -> None:
         import dramatiq
@@ -116,15 +112,39 @@ class Dramatiq:
         threading.Event().wait()
 
 
+class Taskiq:
+    """Taskiq on Redis streams, its broker with acknowledgements, and without results."""
+
+    def __init__(self, queue: Place, handler: Handler) -> None:
+        from taskiq_redis import RedisStreamBroker
+
+        self._broker = RedisStreamBroker(f"redis://{queue.address}", queue.name)
+        self.aenqueue = self._broker.task(task_name="task")(_function(queue, handler)).kiq
+        self.loop = uvloop.new_event_loop()
+        self.loop.run_until_complete(self._broker.startup())
+
+    def enqueue(self, enqueued_s: float, text: str) -> None:
+        self.loop.run_until_complete(self.aenqueue(enqueued_s, text))
+
+    def work(self) -> None:
+        from taskiq.receiver import Receiver
+
+        self._broker.is_worker_process = True
+        # The command `taskiq worker` has the same limit by default.
+        receiver = Receiver(self._broker, ThreadPoolExecutor(THREADS), max_async_tasks=100)
+        self.loop.run_until_complete(receiver.listen(asyncio.Event()))
+
+
 SYSTEMS: Final = {
     "minikafka": Minikafka,
     FALLBACK: Minikafka,
     "Celery": Celery,
     "Dramatiq": Dramatiq,
+    "Taskiq": Taskiq,
 }
 
 
-def enqueue_quickly(pipe: Pipe, queue: Place, threads: int, in_lists: bool) -> None:
+def enqueue_quickly(pipe: Pipe, queue: Place, threads: int, in_lists: bool = False) -> None:
     """For each duration in s that arrives, enqueue jobs for so long, and send their number."""
     system = SYSTEMS[queue.library](queue, _ignore)
     repeat = partial(_repeat, system.enqueue, 1)
@@ -133,6 +153,18 @@ def enqueue_quickly(pipe: Pipe, queue: Place, threads: int, in_lists: bool) -> N
     with ThreadPoolExecutor(threads) as pool:
         while True:
             pipe.send(sum(pool.map(repeat, [pipe.recv()] * threads)))
+
+
+def aenqueue_quickly(pipe: Pipe, queue: Place, callers: int) -> None:
+    """Do the same with concurrent callers in one event loop."""
+    system = SYSTEMS[queue.library](queue, _ignore)
+
+    async def call_for(duration_s: float) -> int:
+        calls = (_arepeat(system.aenqueue, duration_s) for _ in range(callers))
+        return sum(await asyncio.gather(*calls))
+
+    while True:
+        pipe.send(system.loop.run_until_complete(call_for(pipe.recv())))
 
 
 def enqueue_evenly(pipe: Pipe, queue: Place, count: int, rate: float) -> None:
@@ -149,38 +181,6 @@ def enqueue_evenly(pipe: Pipe, queue: Place, count: int, rate: float) -> None:
 def enqueue_one(pipe: Pipe, queue: Place) -> bytes:
     """Enqueue a job, which creates the queue's topic, and return its envelope."""
     return Minikafka(queue, _ignore).enqueue(time.monotonic(), TEXT).envelope
-
-
-def aenqueue_evenly(
-    pipe: Pipe, queue: Place, count: int, rate: float
-) -> tuple[dict[str, float], float, float]:
-    """Start calls of `aenqueue` at a fixed rate, as the requests of a web service do.
-
-    Return the seconds from the due time of each call to its end, by job id; and the times at which
-    the first call was due and the last one ended.
-    """
-    task = Minikafka(queue, _ignore).task
-    waits_s: dict[str, float] = {}
-    room = asyncio.Semaphore(MAX_CALLS)
-
-    async def call(due_s: float) -> None:
-        job = await task.aenqueue(due_s, TEXT)
-        waits_s[job.id] = time.monotonic() - due_s
-        room.release()
-
-    async def run(began_s: float) -> float:
-        async with asyncio.TaskGroup() as calls:
-            for number in range(count):
-                due_s = began_s + number / rate
-                if (early_s := due_s - time.monotonic()) > 0:
-                    await asyncio.sleep(max(early_s, TICK_S))
-                await room.acquire()
-                calls.create_task(call(due_s))
-        return time.monotonic()
-
-    task.enqueue(time.monotonic(), TEXT)  # This opens the connection.
-    began_s = time.monotonic()
-    return waits_s, began_s, uvloop.run(run(began_s))
 
 
 def work(pipe: Pipe, queue: Place, count: int, duration_s: float | None) -> None:
@@ -222,25 +222,20 @@ def work_silently(pipe: Pipe, queue: Place) -> None:
     Minikafka(queue, handle).work()
 
 
-def work_and_list(pipe: Pipe, queue: Place) -> None:
-    """Run a worker. Answer each message with the ids and start times of its jobs since the last."""
-    runs: deque[tuple[str, float]] = deque()
-
-    def answer() -> None:
-        while True:
-            pipe.recv()
-            pipe.send([runs.popleft() for _ in range(len(runs))])
-
-    threading.Thread(target=answer, daemon=True).start()
-    Minikafka(queue, lambda *_: runs.append((current_job().id, time.monotonic()))).work()
-
-
 def _repeat(enqueue: Callable[[float, str], object], jobs_per_call: int, duration_s: float) -> int:
     """Make one call after the other for some time, and return the number of jobs."""
     count, end_s = 0, time.monotonic() + duration_s
     while (now_s := time.monotonic()) < end_s or not count:
         enqueue(now_s, TEXT)
         count += jobs_per_call
+    return count
+
+
+async def _arepeat(enqueue: Callable[[float, str], Awaitable[object]], duration_s: float) -> int:
+    count, end_s = 0, time.monotonic() + duration_s
+    while (now_s := time.monotonic()) < end_s or not count:
+        await enqueue(now_s, TEXT)
+        count += 1
     return count
 
 

@@ -7,6 +7,7 @@ nodes leaves it cold, and therefore comes after those that need it warm.
 from typing import Final
 
 from . import (
+    burst,
     clients,
     groups,
     one_node,
@@ -36,6 +37,8 @@ SUITES: Final = (
     clients.SUITE,
     worker.SUITE,
     queues.SUITE,
+    burst.ONE_NODE,
+    burst.THREE_NODES,
     throwaway.SUITE,
     ui.SUITE,
     registry.SUITE,
