@@ -1,12 +1,14 @@
-"""`enqueue` beside a cluster that stops, and in a child process."""
+"""`enqueue` from many callers, beside a cluster that stops, and in a child process."""
 
+import asyncio
+import gc
 import subprocess
 import sys
 from functools import partial
 
 import pytest
 
-from minikafka import KafkaError
+from minikafka import ErrorCode, KafkaError
 from minikafka.tasks import Job, Queue
 from minikafka.tasks.sending import close_senders
 from minikafka.testing import Broker
@@ -63,3 +65,50 @@ def test_parent_and_child_enqueue_after_a_fork(shared_broker: Broker, name: str)
     command = [sys.executable, "-c", FORKING, name, shared_broker.bootstrap_servers]
     subprocess.run(command, check=True, timeout=DEADLINE_S)
     assert stored(shared_broker, Queue(name)) == {"before", "child", "after"}
+
+
+async def test_concurrent_calls_share_requests(queue: Queue, shared_broker: Broker):
+    note = queue.task(lambda text: None, name="note")
+    with shared_broker.faults.delay("Produce", 1) as requests:
+        await asyncio.gather(*(note.aenqueue(str(number)) for number in range(100)))
+        assert requests.fired < 10
+    assert stored(shared_broker, queue) == set(map(str, range(100)))
+
+
+async def test_a_refused_or_cancelled_call_affects_no_other(queue: Queue, shared_broker: Broker):
+    shared_broker.create_topic(queue.names.topic, configs={"max.message.bytes": "2000"})
+    note = queue.task(lambda text: None, name="note")
+    calls = [asyncio.create_task(note.aenqueue(text)) for text in ("a", "x" * 3000, "b", "c")]
+    for _ in range(3):  # The round has begun.
+        await asyncio.sleep(0)
+    calls[0].cancel()
+    _, refused, *others = await asyncio.gather(*calls, return_exceptions=True)
+    assert refused.code is ErrorCode.MESSAGE_TOO_LARGE
+    assert [job.args for job in others] == [["b"], ["c"]]
+    assert stored(shared_broker, queue) - {"a"} == {"b", "c"}
+
+
+def connections_of(queue: Queue) -> list:
+    channels = queue._sender()._prepared._running.network._channels.values()
+    return [each.connection for each in channels if each.connection]
+
+
+def test_a_connection_that_died_while_idle_costs_no_job(name: str, queues, shared_broker: Broker):
+    queue = Queue(name, enqueue_timeout_s=30)
+    note = queue.task(lambda text: None, name="note")
+    note.enqueue("before")
+    for connection in connections_of(queue):
+        connection.heard_s -= 300
+        queue._sender().background.loop.call_soon_threadsafe(connection._transport.pause_reading)
+    note.enqueue("after")
+    assert len(shared_broker.records(queue.names.topic)) == 2
+
+
+def test_a_dropped_queue_closes_its_connections(shared_broker: Broker, name: str):
+    queue = Queue(name, bootstrap_servers=shared_broker.bootstrap_servers, enqueue_timeout_s=30)
+    queue.enqueue_many([Job.create("note")])
+    connections = connections_of(queue)
+    assert connections
+    del queue
+    gc.collect()
+    block_until(lambda: all(each.is_closed for each in connections))

@@ -203,8 +203,8 @@ class PartitionSource:
 
     def _read_again(self) -> None:
         """Continue at the stored offsets; the ledger recognises the records that are finished."""
-        if self.dispatcher.is_stopping or self.dispatcher.runner is None:
-            return  # It would read nothing again, and so could not commit what it has finished.
+        if self.dispatcher.runner is None:  # The worker starts or closes.
+            return
         self.dispatcher.empty_runner()
         self._commits.cancel()
         self._let_go(tuple(self._ledger.partitions))

@@ -96,3 +96,10 @@ def test_a_batch_above_the_limit_is_released():
 def test_a_record_keeps_its_delivery_count_in_another_process():
     (record,) = decode(batch(0, 0), acquired=[(0, 0, 3)]).records
     assert pickle.loads(pickle.dumps(record)).delivery_count == 3  # noqa: S301
+
+
+def test_first_deliveries_beyond_the_room_for_values_are_released():
+    partition = fetched(batch(0, 4, GZIP), acquired=[(0, 3, 1), (4, 4, 2)])
+    found = acquired_of("t", b"id", partition, 1 << 20, check_crcs=True, room_bytes=1)
+    assert [each.offset for each in found.records] == [0, 1, 4]
+    assert found.others == [(2, 2, RELEASE), (3, 3, RELEASE)]

@@ -1,0 +1,27 @@
+"""The queues of `minikafka.tasks` on Apache Kafka."""
+
+import pytest
+
+from minikafka.tasks import Queue, QueueWorker
+from minikafka.tasks.sending import close_senders
+
+from ..tasks.conftest import name  # noqa: F401
+from ..tasks.test_delivery import test_no_job_waits_for_a_busy_stopping_or_killed_worker  # noqa: F401
+from ..waiting import DEADLINE_S
+
+
+@pytest.fixture
+def servers(kafka_with_groups) -> str:
+    return kafka_with_groups.bootstrap_servers
+
+
+async def test_finished_jobs_are_deleted_although_the_start_offset_trails_them(servers):
+    queue = Queue("swept", bootstrap_servers=servers, enqueue_timeout_s=DEADLINE_S)
+    note = queue.task(name="note")(lambda number: None)
+    await queue.aenqueue_many(map(note.job, range(20)))
+    close_senders(queue.cluster)
+    async with QueueWorker(queue) as worker:
+        await worker.run(until=lambda statistics: statistics.done == 20)
+        await worker.upkeep.sweep()
+        progress = await worker.upkeep.progress(True)
+    assert sum(each.first for each in progress.values()) == 20

@@ -1,0 +1,65 @@
+"""The topics of a queue are as durable as the cluster allows."""
+
+from datetime import timedelta
+
+import pytest
+
+from minikafka import ConfigResource, ErrorCode, KafkaError
+from minikafka.client.administration.side_topics import durable_configs
+from minikafka.sync import AdminClient
+from minikafka.tasks import Job, Queue, QueueWorker
+from minikafka.testing import Cluster, Queues
+
+from ..waiting import DEADLINE_S, block_until
+from .test_working import configs
+
+
+def test_a_queue_gets_three_replicas_and_needs_two_although_a_node_is_down():
+    with Cluster("-c", "min.insync.replicas=1") as cluster, Queues(cluster):
+        cluster.brokers[3].stop()
+        queue = Queue("mail", enqueue_timeout_s=DEADLINE_S)
+        with AdminClient(**cluster.client_options) as admin:
+            block_until(lambda: len(admin.describe_cluster().brokers) == 2)
+            queue.enqueue_many([Job.create("note", run_after=timedelta(days=1))])
+            topics = admin.describe_topics([queue.names.topic, queue.names.delay_topic])
+        for topic in topics:
+            found = configs(cluster, ConfigResource.topic(topic.name))
+            assert len(topic.partitions[0].replicas) == 3
+            assert (found["min.insync.replicas"], found["flush.messages"]) == ("2", "1")
+
+
+def test_no_default_is_lowered_and_two_replicas_survive_the_loss_of_one():
+    assert durable_configs(3, {"min.insync.replicas": "3", "flush.messages": "1"}) == {}
+    assert durable_configs(2, {"min.insync.replicas": "1", "flush.messages": "1"}) == {}
+
+
+@pytest.mark.parametrize(("own", "result"), [({}, "1"), ({"flush.messages": "9"}, "9")])
+async def test_a_worker_makes_an_older_topic_durable_unless_it_has_a_value(
+    queue, shared_broker, own, result
+):
+    shared_broker.create_topic(queue.names.topic, configs=own)
+    async with QueueWorker(queue):
+        found = configs(shared_broker, ConfigResource.topic(queue.names.topic))
+    assert found["flush.messages"] == result
+
+
+async def test_a_limit_of_the_retention_is_a_warning_but_compaction_an_error(
+    name, queues, shared_broker, caplog
+):
+    limited, compacted = Queue(name, share=False), Queue(f"{name}2", share=False)
+    shared_broker.create_topic(limited.names.topic, configs={"retention.ms": "2592000000"})
+    shared_broker.create_topic(compacted.names.topic, configs={"cleanup.policy": "compact"})
+    with shared_broker.faults.error("IncrementalAlterConfigs", "POLICY_VIOLATION"):
+        async with QueueWorker(limited):
+            assert "retention.ms=2592000000" in caplog.text
+        with pytest.raises(KafkaError) as raised:
+            await QueueWorker(compacted).start()
+    assert raised.value.code is ErrorCode.POLICY_VIOLATION
+
+
+async def test_the_first_worker_waits_until_its_broker_knows_the_new_topic(queue, shared_broker):
+    with shared_broker.faults.error(
+        "DescribeConfigs", "UNKNOWN_TOPIC_OR_PARTITION", count=2
+    ) as fault:
+        async with QueueWorker(queue):
+            assert fault.fired == 2

@@ -1,0 +1,81 @@
+"""A cluster that comes back empty, or from a backup, has new jobs at offsets that were used."""
+
+import shutil
+import signal
+from contextlib import closing
+
+import pytest
+
+from minikafka.tasks import Job, Queue
+from minikafka.tasks.sending import close_senders
+from minikafka.testing import Broker
+
+from ..waiting import DEADLINE_S
+from .worker_processes import WorkerProcesses
+
+
+def back_up(broker: Broker, restarts: int):
+    """Return a function that restores the present data; that of an empty node after no restart."""
+    backup = broker.data_dir.with_name("backup")
+    for number in range(restarts):
+        broker.stop()
+        if number == 0:
+            shutil.copytree(broker.data_dir, backup)
+        broker.start()
+
+    def restore() -> None:
+        broker.kill()
+        shutil.rmtree(broker.data_dir)
+        if restarts:
+            backup.rename(broker.data_dir)
+        broker.start()
+
+    return restore
+
+
+@pytest.mark.parametrize(
+    ("share", "restarts"),
+    [
+        (True, 0),
+        (False, 1),
+        *(
+            pytest.param(*each, marks=pytest.mark.long)
+            for each in [(True, 1), (True, 3), (False, 0), (False, 3)]
+        ),
+    ],
+)
+def test_an_older_worker_runs_all_new_jobs(broker, name, tmp_path, share, restarts):
+    """After one restart, the restored log has the same leader epoch; after three, a lower one."""
+    with closing(WorkerProcesses(broker.bootstrap_servers, name, tmp_path, share, 1)) as workers:
+        worker = workers.start()
+
+        def enqueue(text: str, count: int) -> None:
+            workers.enqueue(text, count)
+            workers.enqueue(text, count, delay_s=0.2)
+
+        enqueue("first", 1)
+        workers.wait_for("first", 2)
+        restore = back_up(broker, restarts)
+        enqueue("old", 5)
+        workers.wait_for("old", 10)
+        worker.send_signal(signal.SIGSTOP)  # The sender is the first to find the new cluster.
+        restore()
+        enqueue("new", 20)
+        worker.send_signal(signal.SIGCONT)
+        workers.wait_for("new", 40)
+        assert worker.poll() is None
+
+
+@pytest.mark.parametrize("restarts", [0, 1], ids=["empty", "backup"])
+def test_an_older_sender_is_not_taken_for_the_new_one_with_its_producer_id(broker, restarts):
+    options = {"bootstrap_servers": broker.bootstrap_servers, "enqueue_timeout_s": DEADLINE_S}
+    old, new = (Queue("mail", partitions=1, **options) for _ in range(2))
+    restore = back_up(broker, restarts)
+    old.enqueue_many([Job.create("lost with the data")])
+    restore()
+    jobs = [Job.create("note") for _ in range(3)]
+    for queue, job in zip((new, new, old), jobs, strict=True):
+        queue.enqueue_many([job])
+    for queue in old, new:
+        close_senders(queue.cluster)
+    assert [Job.parse(each.value) for each in broker.records(old.names.topic)] == jobs
