@@ -86,6 +86,7 @@ nav:
       - Django: django.md
       - The worker: worker.md
       - Metrics: metrics.md
+      - Upgrading: upgrading.md
       - Alternatives, moving to Kafka: moving-to-kafka.md
   - Reference:
       - Client library:
