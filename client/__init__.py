@@ -6,6 +6,7 @@ client                                       what all but the worker share: conn
 feed                                         the private interface from a worker to its consumer
 copies                                       writes jobs and dead letters, whatever codec and clock
 errors, record, serializers                  their exceptions and data
+reading                                      reads a known range of offsets
 node_events                                  merges the recent events of all nodes by time
 
 blocking/                                    the same classes with blocking methods

@@ -64,7 +64,7 @@ groups:
       - alert: DelayedJobsHaveNoWorker
         expr: |
           sum by (topic) (
-            kafka_topic_partition_current_offset{topic=~"minikafka-delay[.].+", partition!="20"} - kafka_topic_partition_oldest_offset
+            kafka_topic_partition_current_offset{topic=~"minikafka-delay[.].+", partition!~"20|21"} - kafka_topic_partition_oldest_offset
           ) > 0
           unless on (topic) label_replace(kafka_consumergroup_members > 0, "topic", "$1", "consumergroup", "(.+)")
         for: 5m
@@ -84,6 +84,13 @@ groups:
               or max by (topic, partition) (kafka_topic_partition_oldest_offset)
             )
           ) > 0
+      # This rule needs the metrics of the workers. Its second half finds the first such failure.
+      - alert: JobsKeepFailing
+        expr: |
+          count by (group, task, error) (
+            increase(minikafka_worker_task_failures_total{attempt="5+"}[30m]) > 0
+            or (minikafka_worker_task_failures_total{attempt="5+"} unless minikafka_worker_task_failures_total offset 30m)
+          )
       - alert: LocksExpire
         expr: sum by (group) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
         for: 15m

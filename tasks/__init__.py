@@ -19,6 +19,9 @@ job_record  a record with its parsed job
 cluster     where a queue finds its brokers
 sending     writes jobs
 rounds      sends those of concurrent `aenqueue` calls together
+timing      when a schedule ticks
+schedule    which of its ticks are due
+scheduler   sends them, in each worker
 working     the Worker of a queue
 upkeep      what that does for topic and group: configs, and deleting finished jobs
 service/    runs workers as a service, for both commands

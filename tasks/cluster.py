@@ -42,6 +42,10 @@ class QueueCluster:
         """The keyword arguments for a client."""
         return {"bootstrap_servers": self.servers, "connector": self.connector}
 
+    def now_ms(self) -> int:
+        """Return the ms since 1970 by this cluster's clock."""
+        return int((time.time() + self.clock.ahead_s) * 1000)
+
 
 @dataclass(frozen=True, slots=True)
 class ClusterOptions:

@@ -6,7 +6,7 @@ import math
 import os
 import random
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, cast
 
@@ -86,6 +86,13 @@ class Job:
             return cls(*found[:-1], envelope, None, found.origin)
         except ValueError as error:
             raise InvalidJob(f"the record is no job: {error}") from None
+
+    def repeated(self, job_id: str, run_after: datetime) -> "Job":
+        """Return the same call as another job, which is enqueued now and planned for this time."""
+        now = datetime.fromtimestamp(now_s(), UTC)
+        job = replace(self, id=job_id, enqueued_at=now, run_after=run_after)
+        job.envelope = job._encoded()
+        return job
 
     def _arguments(self, names: Sequence[str]) -> Iterator[tuple[str, object]]:
         for index, value in enumerate(self.args):

@@ -24,6 +24,7 @@ from .cluster import Overrides, QueueCluster, find_cluster
 from .functions import are_siblings, have_same_source
 from .job import Job
 from .job_record import job_in
+from .schedule import Schedule
 from .sending import Sender, queue_topic, sender_of
 from .task import Task
 
@@ -95,6 +96,7 @@ class Queue:
             Limits(max_attempts, retry_backoff_s, retry_backoff_max_s, timeout_s)
         )
         self.tasks: dict[str, Task[..., Any]] = {}
+        self.schedules: dict[str, Schedule] = {}
         self.topic = queue_topic(self.names.topic, partitions)
         self.bootstrap_servers = bootstrap_servers
         self._security = security
@@ -218,6 +220,9 @@ class Queue:
         if are_siblings(earlier.func, function):
             earlier.name = f"{name}#{sum(each.startswith(f'{name}#') for each in self.tasks) + 1}"
             self.tasks[earlier.name] = earlier
+            for schedule in self.schedules.values():
+                if schedule.model.task == name:
+                    schedule.model.task = earlier.name
             log.warning(
                 "%r has two functions for the task %r, and now calls the earlier one %r. That name "
                 "depends on the order of the definitions: if you use both, %s",

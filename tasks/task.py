@@ -3,7 +3,7 @@
 import copy
 import functools
 import pkgutil
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import (
     TYPE_CHECKING,
@@ -16,11 +16,15 @@ from typing import (
     Self,
     SupportsIndex,
     TypeVar,
+    cast,
 )
+from zoneinfo import ZoneInfo
 
 from ..client.work.delayed_retries import Limits
 from .functions import Parameters, module_of, name_of, require_runnable
 from .job import Job
+from .schedule import Schedule
+from .timing import timing_of
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -36,6 +40,7 @@ class _Owner(Protocol):
     """What a task needs of its `Queue`."""
 
     name: str
+    schedules: dict[str, Schedule]
 
     def enqueue_many(self, jobs: Iterable[Job]) -> None: ...
 
@@ -152,6 +157,41 @@ class Task(Generic[P, R]):
         job = self.job(*args, **kwargs)
         await self._owner.aenqueue_many([job])
         return job
+
+    def schedule(
+        self,
+        *,
+        cron: str | None = None,
+        every: timedelta | None = None,
+        timezone: str | ZoneInfo | None = None,
+        args: Sequence[object] = (),
+        kwargs: Mapping[str, object] = {},
+        name: str | None = None,
+    ) -> None:
+        """Let the queue's workers enqueue one job at each tick; call this before they start.
+
+        Give either `cron`, five fields that apply in `timezone` (by default UTC), or `every`, from
+        a second to 366 days. The task finds its tick in `current_job().run_after`. `name` is that
+        of the task by default, so a second schedule of a task needs one.
+
+        Raises ValueError or TypeError for an invalid part, also as `job` does for the arguments.
+        """
+        timing = timing_of(cron, every, timezone)
+        if not isinstance(args, list | tuple):
+            raise TypeError(f"args must be a list or a tuple, not {args!r:.100}")
+        if not isinstance(cast("object", kwargs), Mapping):
+            raise TypeError(f"kwargs must be a dict, not {kwargs!r:.100}")
+        checked = cast("Task[..., R]", self).job(*args, **kwargs)
+        if checked.run_after is not None:
+            raise TypeError("a schedule sets the time of its jobs: leave out run_after")
+        model = copy.deepcopy(checked)  # The caller may change its arguments later.
+        new = Schedule(self.name if name is None else name, timing, model)
+        if not self._owner.schedules.get(new.name, new).is_like(new):
+            raise ValueError(
+                f"{self.queue!r} already has a schedule {new.name!r}: give one of them another "
+                "name, with schedule(name=...)"
+            )
+        self._owner.schedules[new.name] = new
 
 
 def _imported(path: str, run_after: Any, metadata: Mapping[str, object]) -> object:

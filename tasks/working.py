@@ -24,6 +24,7 @@ from ..client.worker import Worker
 from .job import InvalidJob, Job
 from .job_record import JobRecord
 from .queue import Queue
+from .scheduler import Scheduler
 from .upkeep import Upkeep
 
 LAST_SWEEP_S: Final = 3.0
@@ -54,11 +55,13 @@ class QueueWorker(Worker):
         session_timeout_s: float | None = None,
         commit_interval_ms: int = 1000,
         handler: Handler | None = None,
+        sends_ticks: bool = True,
     ) -> None:
         """The options are those of the command and of `Worker`; raises ValueError or TypeError.
 
         `group_protocol` and the next two apply to a queue with `share=False`. `handler`
-        replaces `queue.handle`, and has to call it.
+        replaces `queue.handle`, and has to call it. With `sends_ticks=False`, this worker leaves
+        the queue's schedules to the others.
         """
         cluster, names = queue.cluster, queue.names
         concurrency = concurrency or default_concurrency(queue)
@@ -88,6 +91,8 @@ class QueueWorker(Worker):
         )
         self.queue = queue
         self.upkeep = Upkeep(queue, self._dispatcher.supervisor)
+        self._sends_ticks = sends_ticks
+        self._scheduler: Scheduler | None = None
         self._sweeping: asyncio.Task[None] | None = None
 
     def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
@@ -109,6 +114,10 @@ class QueueWorker(Worker):
             await self.upkeep.close()
             raise
         self._sweeping = asyncio.create_task(self.upkeep.keep_sweeping())
+        if self._sends_ticks and self.queue.schedules:
+            now_ms = self.queue.cluster.now_ms
+            self._scheduler = Scheduler(self.queue, now_ms, since_ms=now_ms())
+            self._scheduler.start(self._dispatcher.supervisor)
 
     async def _close_parts(self) -> None:
         sweeping, self._sweeping = self._sweeping, None
@@ -122,7 +131,11 @@ class QueueWorker(Worker):
             async with self._dispatcher.waits.until(deadline_s):
                 await self.upkeep.sweep()
         finally:
-            await self.upkeep.close()
+            try:
+                if self._scheduler is not None:
+                    await self._scheduler.close()
+            finally:
+                await self.upkeep.close()
 
     def _read_job(self, work: Work) -> Limits:
         """Parse a job anew for each call, because a task may change its arguments."""

@@ -32,6 +32,7 @@ from ..client.work.runners import Threads
 from ..tasks.cluster import Overrides, QueueCluster, now_s
 from ..tasks.job import InvalidJob, Job
 from ..tasks.queue import Queue, current_job
+from ..tasks.scheduler import Scheduler
 from ..tasks.sending import close_senders
 from ..tasks.working import QueueWorker
 from .kafka import WAIT_S, Kafka
@@ -58,6 +59,7 @@ class Queues:
         clock = kafka.clock if isinstance(kafka, ControlledKafka) else REAL_CLOCK
         connector = connector_of(security_options_of(kafka.client_config))
         self._cluster = QueueCluster(kafka.bootstrap_servers, connector, clock)
+        self._began_ms, self._began_ahead_s = self._cluster.now_ms(), clock.ahead_s
         self._outer: QueueCluster | None = None
 
     def __enter__(self) -> Self:
@@ -88,14 +90,16 @@ class Queues:
     def run(self, queue: Queue, *others: Queue, timeout_s: float = 60.0) -> RunResult:
         """Run the jobs of these queues, one at a time, until none is due; also the new ones.
 
-        A task's exception is logged, and not raised. Delayed jobs and retries wait until the clock
-        is advanced. Raises TimeoutError if jobs are still due after `timeout_s`.
+        A task's exception is logged, and not raised. Delayed jobs, retries and ticks wait until the
+        clock is advanced. Raises TimeoutError if jobs are still due after `timeout_s`.
         """
         if Overrides.for_all is not self._cluster:
             raise RuntimeError("use Queues in a `with` block")
         for each in queue, *others:
             if not isinstance(each, Queue):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(f"expected a Queue, as from `backend.queue(name)`, not {each!r}")
+            if each.schedules:
+                background_loop().run(self._send_ticks(each))
         run = _Run([queue, *others], self._has_due_delayed_job)
         try:
             run.until_idle(monotonic_s() + timeout_s)
@@ -103,12 +107,22 @@ class Queues:
             run.close()
         return run.result()
 
+    async def _send_ticks(self, queue: Queue) -> None:
+        """Only an advance of the clock counts, so that no tick falls into a test by chance."""
+        now_ms = self._began_ms + round((self._cluster.clock.ahead_s - self._began_ahead_s) * 1000)
+        scheduler = Scheduler(queue, lambda: now_ms, self._began_ms)
+        try:
+            if scheduler.next_tick_ms <= now_ms:
+                await scheduler.send_due(now_ms)
+        finally:
+            await scheduler.close()
+
     def _has_due_delayed_job(self, queue: Queue) -> bool:
         now_ms = now_s() * 1000
         return any(
             (job := steps.job_of(record, queue.names.topic)) is not None and job.due_ms <= now_ms
             for record in self._records(queue.names.delay_topic)
-            if record.partition != steps.PARKED
+            if record.partition < steps.PARKED
         )
 
     def _records(self, topic: str) -> list[ConsumerRecord]:
@@ -133,6 +147,7 @@ class _Run:
                 handler=partial(self._hand_over, each),
                 stop_timeout_s=STOP_TIMEOUT_S,
                 commit_interval_ms=1,
+                sends_ticks=False,
             )
             for each in dict.fromkeys(queues)
         ]

@@ -1,19 +1,25 @@
-"""Queues as values for JSON, and their purge. `client/queues/admin.py` reads their state."""
+"""Queues and their jobs as values for JSON, and changes to them; see `client/queues/`."""
 
+import asyncio
 import time
+from collections.abc import AsyncGenerator, Mapping
 from typing import Any, Final, cast, get_args
 
+from ..client.errors import KafkaError
 from ..client.queues.admin import Kind, QueueAdmin
+from ..client.queues.search import JobQuery, Search
 from ..client.queues.state import QueueState
+from ..client.reading import ScanProgress
 from .changing import REQUEST_TIMEOUT_MS
 from .reading import CLIENT_ID, ClusterReader, Fields
 
 MAX_JOBS: Final = 100
 """The most jobs in each list of a queue."""
+PROGRESS_EVERY_S: Final = 0.25
 
 
 class QueueReader:
-    """Reads and purges the queues of one cluster."""
+    """Reads and changes the queues of one cluster."""
 
     def __init__(self, cluster: ClusterReader) -> None:
         self._cluster = cluster
@@ -35,7 +41,38 @@ class QueueReader:
     async def describe_queue(self, group_id: str) -> Fields:
         """Return a queue with its workers and its first jobs; raises GROUP_ID_NOT_FOUND."""
         state = await self._read_one(group_id)
-        return state.figures() | state.lists(MAX_JOBS)
+        return state.figures() | state.lists(MAX_JOBS, _now_ms())
+
+    async def search(self, group_id: str, query: Mapping[str, str]) -> AsyncGenerator[Fields]:
+        """Yield the progress of a search, and at last its `jobs` or an `error`.
+
+        The conditions are `state`, `task`, `id` and `search`. Raises ValueError for a wrong state.
+        """
+        state, *others = (query.get(each) or None for each in ("state", "task", "id", "search"))
+        search = Search(JobQuery([state] if state else (), *others), MAX_JOBS)
+        progress = ScanProgress()
+
+        async def run() -> Fields:
+            try:
+                await self._admin.search(await self._read_one(group_id), search, progress)
+            except (KafkaError, ValueError) as error:  # A page would repeat a stream that fails.
+                return {"error": str(error)}
+            jobs, has_more = search.result()
+            return {"jobs": [each._asdict() for each in jobs], "has_more": has_more}
+
+        running = asyncio.create_task(run())
+        try:
+            while not running.done():
+                yield {"done": progress.done, "total": progress.total}
+                await asyncio.wait([running], timeout=PROGRESS_EVERY_S)
+            yield running.result()
+        finally:
+            running.cancel()
+            await asyncio.wait([running])
+
+    async def retry_now(self, group_id: str) -> Fields:
+        """Make the retries of a task queue due now."""
+        return {"retries": await self._admin.retry_now(await self._read_one(group_id))}
 
     async def purge(self, group_id: str, body: Fields) -> Fields:
         """Delete the jobs of a `kind`: waiting, delayed or dead. `dry_run` only counts them."""

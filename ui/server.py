@@ -15,6 +15,7 @@
     GET  /api/groups/ID             members, assignment, offsets and lag
     GET  /api/queues                task queues and other groups, with their jobs and workers
     GET  /api/queues/GROUP          one of them, with its oldest and its delayed jobs
+    GET  /api/queues/GROUP/jobs     a search by `state`, `task`, `id` and `search`, as a stream
     GET  /api/configs/KIND/NAME     configs of a `topic`, a `broker` or a `group`
 
     GET  /tutorials/N               a chapter of the tutorials (see `chapters`)
@@ -28,6 +29,7 @@
     POST   /api/groups/ID/offsets       reset the offsets of a group
     DELETE /api/groups/ID               delete it
     POST   /api/queues/GROUP/purge      delete its jobs: {"kind": "waiting", "dry_run": true}
+    POST   /api/queues/GROUP/retry      make its retries due now
     PATCH  /api/configs/KIND/NAME       change configs
 
 For clusters that `minikafka cluster --ui` or the test kit has started:
@@ -155,6 +157,8 @@ class UiServer:
         application.router.add_get("/api/groups/{id}", self._group)
         application.router.add_get("/api/queues", self._all_queues)
         application.router.add_get("/api/queues/{id}", self._queue)
+        application.router.add_get("/api/queues/{id}/jobs", self._jobs)
+        application.router.add_post("/api/queues/{id}/retry", self._retry_now)
         application.router.add_post("/api/queues/{id}/purge", self._purge)
         application.router.add_get("/api/configs/{kind:topic|broker|group}/{name}", self._configs)
         application.router.add_post("/api/topics", self._create_topic)
@@ -280,6 +284,13 @@ class UiServer:
 
     async def _queue(self, request: web.Request) -> web.StreamResponse:
         return success(await self._queues.describe_queue(request.match_info["id"]))
+
+    async def _jobs(self, request: web.Request) -> web.StreamResponse:
+        steps = self._queues.search(request.match_info["id"], request.query)
+        return await self._streams.send(request, "search", steps)
+
+    async def _retry_now(self, request: web.Request) -> web.StreamResponse:
+        return await self._change(self._queues.retry_now(request.match_info["id"]))
 
     async def _purge(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import click
 
 from ...client.delay.steps import PREFIX, delay_topic_of
-from ...client.queues.names import TASK_PREFIX, QueueNames
+from ...client.queues.names import SCHEDULE_SUFFIX, TASK_PREFIX, QueueNames
 from ...client.work.dead_letters.resending import LOG_SUFFIX
 from ...client.work.shares.group import default_dead_letter_topic
 from ...protocol.acls import (
@@ -182,6 +182,13 @@ class AclOptions:
             if self.worker:
                 yield topic, ["delete", "alter-configs"]
                 yield group, ["delete"]  # To change between a share group and a consumer group.
+            ticks = topic if is_prefix else topic._replace(name=topic.name + SCHEDULE_SUFFIX)
+            if self.worker:
+                yield ticks, ["read", "write", "create"]
+                yield topic._replace(type=ResourceType.TRANSACTIONAL_ID), ["write"]
+            if self.operator:
+                yield ticks, ["read"]
+                yield _delay_topics(topic), ["write", "alter"]  # For `queue retry`.
 
     def _of_operations(self, resources: Resources) -> tuple[Resources, list[str]]:
         possible = (AclOperation.ALL, *RESOURCE_OPERATIONS[resources.type])
@@ -326,7 +333,7 @@ def role_options(command: Command) -> Command:
         _flag("--delayed", "With --producer: also send delayed jobs."),
         _flag("--consumer", "Role: read the topics as a member of the groups."),
         _flag("--worker", "Role: a consumer that also moves delayed jobs into the topics."),
-        _flag("--operator", "Role: show and purge queues, and resend their dead letters."),
+        _flag("--operator", "Role: show, retry and purge queues, and resend dead letters."),
         _names(
             "--queue",
             "With a role: a task queue, or '*' for all, in place of its topics and groups",

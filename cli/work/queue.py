@@ -1,19 +1,24 @@
-"""`minikafka queue`: list, show and purge task queues and the groups of plain workers.
+"""`minikafka queue`: look into task queues and the groups of plain workers, and change them.
 
 `client/queues/` reads their state. Names and arguments are text of strangers: control characters
 are escaped.
 """
 
+import asyncio
 import json
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from typing import Any, Final, TypeVar
 
 import click
 
+from ...client.administration.permissions import if_allowed
 from ...client.queues.admin import Kind, PurgePlan, QueueAdmin
-from ...client.queues.state import JobSummary, QueueState
+from ...client.queues.search import STATES, FoundJob, JobQuery, Search
+from ...client.queues.state import JobSummary, QueueState, cut
+from ...client.queues.ticks import ScheduleState
+from ...client.reading import ScanProgress
 from ...monitoring.printable import printable
 from .. import command
 from ..command import Bootstrap, Command
@@ -24,14 +29,27 @@ from ..terminal.table import counted, show
 
 T = TypeVar("T")
 
-COLUMNS: Final = ("queue", "kind", "waiting", "oldest", "workers", "delayed", "next_due", "dead")
+COLUMNS: Final = (
+    "queue",
+    "kind",
+    "waiting",
+    "oldest",
+    "workers",
+    "delayed",
+    "next_due",
+    "dead",
+    "retrying",
+)
+SCHEDULE_COLUMNS: Final = ("name", "task", "timing", "last_tick", "next_tick")
+JOB_COLUMNS: Final = ("state", "id", "task", "arguments", "attempt", "due", "last_error")
+PROGRESS_EVERY_S: Final = 0.5
 NOUNS: Final = {"waiting": "waiting job", "delayed": "delayed job", "dead": "dead letter"}
 UNITS: Final = (("d", 86_400), ("h", 3600), ("min", 60))
 
 
 @click.group()
 def queue() -> None:
-    """List, show and purge queues of jobs.
+    """List and show queues; find, retry and purge their jobs.
 
     \b
     Example:
@@ -68,7 +86,8 @@ def _one_queue(function: Command) -> Command:
 def list_(output: str, bootstrap: Bootstrap) -> None:
     """List the queues with their jobs and workers.
 
-    WAITING includes the jobs that are running. DEAD leaves out letters that were resent.
+    WAITING includes the jobs that are running. DEAD leaves out letters that were resent. RETRYING
+    counts those of the DELAYED jobs whose last call has failed; with a +, there may be more.
 
     \b
     Example:
@@ -96,7 +115,7 @@ def list_(output: str, bootstrap: Bootstrap) -> None:
     help="Most jobs in each list.",
 )
 def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
-    """Show the workers and the oldest and delayed jobs of a queue.
+    """Show the workers, schedules and first jobs of a queue.
 
     NAME is a task queue, or the group of a worker.
 
@@ -106,11 +125,21 @@ def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
       minikafka queue show billing --dead-letter-topic failed-orders
     """
     now_ms = _now_ms()
-    state = _ask(bootstrap, lambda admin: _find(admin, now_ms, **which))
+    search = Search(JobQuery(["waiting"]), limit)
+
+    async def read(admin: QueueAdmin) -> QueueState:
+        state = await _find(admin, now_ms, **which)
+        if state.waiting and state.oldest_jobs:  # Otherwise a leader or a permission is missing.
+            await if_allowed(admin.search(state, search))
+        return state
+
+    state = _ask(bootstrap, read)
+    waiting, _ = search.result()
     if output == "json":
-        click.echo(json.dumps(state.figures() | state.lists(limit)))
+        lists = state.lists(limit, now_ms) | {"waiting_jobs": [each._asdict() for each in waiting]}
+        click.echo(json.dumps(state.figures() | lists))
         return
-    oldest, delayed = state.oldest_jobs[:limit], state.delayed_jobs[:limit]
+    delayed = state.delayed_jobs[:limit]
     show(output, COLUMNS, [_row(state, now_ms)])
     click.echo(f"\ngroup: {printable(state.group_id)}")
     click.echo(f"topics: {', '.join(state.topics)}")
@@ -118,9 +147,103 @@ def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
     if members := [(each.client_id, each.host, each.member_id) for each in state.members]:
         click.echo("\nworkers:")
         show(output, ("client_id", "host", "member_id"), members)
-    _show_jobs("the oldest waiting job of each partition", "since", oldest)
+    if state.schedules:
+        click.echo("\nschedules:")
+        show(output, SCHEDULE_COLUMNS, [_schedule_row(each, now_ms) for each in state.schedules])
+    title = "the oldest jobs that are waiting, running or just finished"
+    _show_jobs(title, "since", waiting or state.oldest_jobs[:limit])
     _show_jobs(f"delayed jobs ({len(delayed)} of {state.delayed or len(delayed)})", "due", delayed)
     _warn(_warnings(state))
+
+
+@queue.command("jobs")
+@_one_queue
+@click.option(
+    "--state",
+    "states",
+    metavar="STATE",
+    type=click.Choice(STATES),
+    multiple=True,
+    help=f"One of {', '.join(STATES)}; repeatable.",
+)
+@click.option("--task", metavar="NAME", help="Only the jobs of this task.")
+@click.option("--id", "job_id", metavar="ID", help="Only the job with this id.")
+@click.option(
+    "--search", "text", metavar="TEXT", help="Only jobs with this in task, arguments or error."
+)
+@click.option(
+    "--limit",
+    metavar="N",
+    type=click.IntRange(min=1),
+    default=100,
+    show_default=True,
+    help="Most jobs to list.",
+)
+def jobs_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
+    """Find the jobs that are waiting, delayed, retrying or dead.
+
+    If only one job is found, its last traceback follows. ATTEMPT and DUE are those of the next
+    call, or for a dead job of the last. --search ignores case, and 17 does not find 170.
+
+    \b
+    Examples:
+      minikafka queue jobs mail --search 17
+      minikafka queue jobs mail --state retrying --task welcome -o json
+    """
+    query = JobQuery(*(which.pop(each) for each in ("states", "task", "job_id", "text")))
+    search = Search(query, limit)
+
+    async def read(admin: QueueAdmin) -> QueueState:
+        state = await _find(admin, _now_ms(), **which)
+        progress = ScanProgress()
+        showing = asyncio.create_task(_keep_showing(progress))
+        try:
+            await admin.search(state, search, progress)
+        finally:
+            showing.cancel()
+            await asyncio.wait([showing])
+        return state
+
+    state = _ask(bootstrap, read)
+    jobs, has_more = search.result()
+    if output == "json":
+        show(output, FoundJob._fields, jobs)
+    elif jobs:
+        show(output, JOB_COLUMNS, map(_job_row, jobs))
+        if len(jobs) == 1 and jobs[0].traceback:
+            click.echo("\n".join(["", *map(printable, jobs[0].traceback.rstrip().split("\n"))]))
+    for each in _search_notes(state, jobs, has_more):
+        click.echo(printable(each), err=True)
+
+
+@queue.command()
+@click.argument("name", shell_complete=completion.queues, callback=command.check_group)
+@command.output_option
+@command.cluster_options
+def retry(name: str, output: str, bootstrap: Bootstrap) -> None:
+    """Make the retries of a task queue due now, as after a fix.
+
+    Each uses its next attempt now, instead of at its old time. Planned and postponed jobs keep
+    their times. For dead jobs, use `minikafka dead-letters resend`.
+
+    \b
+    Example:
+      minikafka queue retry mail
+    """
+
+    async def request(admin: QueueAdmin) -> tuple[QueueState, int]:
+        state = await admin.describe_queue(await admin.group_of(name), _now_ms())
+        return state, await admin.retry_now(state)
+
+    state, count = _ask(bootstrap, request)
+    if output == "json":
+        click.echo(json.dumps({"name": state.name, "retries": count}))
+    elif count:
+        click.echo(f"made {counted(count, 'retry', 'retries')} of queue {state.name} due now")
+    else:
+        click.echo(f"found no retries in queue {state.name}")
+    if count and state.workers == 0:
+        _warn([f"queue {state.name} has no worker: the retries run when one starts"])
 
 
 @queue.command()
@@ -210,9 +333,20 @@ def _row(state: QueueState, now_ms: int) -> tuple[object, ...]:
     if due_ms is not None:
         span = _duration(abs(due_ms - now_ms))
         due = f"in {span}" if due_ms > now_ms else f"{span} ago"
+    retrying = f"{state.retrying or 0}+" if state.may_have_more_retries else state.retrying
     kind = "tasks" if state.is_task_queue else "group"
     oldest = None if age_ms is None else _duration(age_ms)
-    return state.name, kind, state.waiting, oldest, state.workers, state.delayed, due, state.dead
+    return (
+        state.name,
+        kind,
+        state.waiting,
+        oldest,
+        state.workers,
+        state.delayed,
+        due,
+        state.dead,
+        retrying,
+    )
 
 
 def _duration(span_ms: int) -> str:
@@ -221,16 +355,54 @@ def _duration(span_ms: int) -> str:
     return f"{round(span_ms / 1000 / seconds)} {unit}"
 
 
-def _show_jobs(title: str, time_column: str, jobs: Sequence[JobSummary]) -> None:
+def _show_jobs(title: str, time_column: str, jobs: Sequence[JobSummary | FoundJob]) -> None:
     if not jobs:
         return
     click.echo(f"\n{title}:")
     if any(each.task is not None for each in jobs):
-        rows = [(shown_time(each.time_ms), each.task, each.arguments) for each in jobs]
-        show("table", (time_column, "task", "arguments"), rows)
+        rows = [
+            (shown_time(e.time_ms), e.task, cut(e.arguments), e.attempt, cut(e.error) or None)
+            for e in jobs
+        ]
+        show("table", (time_column, "task", "arguments", "attempt", "last_error"), rows)
     else:
-        places = [(shown_time(e.time_ms), e.topic, e.partition, e.arguments) for e in jobs]
+        places = [(shown_time(e.time_ms), e.topic, e.partition, cut(e.arguments)) for e in jobs]
         show("table", (time_column, "topic", "partition", "value"), places)
+
+
+def _schedule_row(state: ScheduleState, now_ms: int) -> tuple[object, ...]:
+    last = None if state.last_tick_ms is None else shown_time(state.last_tick_ms)
+    note = " (no worker has sent it)" if state.is_overdue(now_ms) else ""
+    return state.name, state.task, state.timing, last, shown_time(state.next_tick_ms) + note
+
+
+def _job_row(job: FoundJob) -> tuple[object, ...]:
+    texts = job.job_id, job.task, job.arguments, job.error
+    *call, error = (cut(each) if each else None for each in texts)
+    return job.state, *call, job.attempt, shown_time(job.time_ms), error
+
+
+async def _keep_showing(progress: ScanProgress) -> None:
+    """Write to stderr, because stdout has the result: one line on a terminal, else a few."""
+    erase = "\r\x1b[K" if sys.stderr.isatty() else ""
+    try:
+        while True:
+            await asyncio.sleep(PROGRESS_EVERY_S if erase else 4 * PROGRESS_EVERY_S)
+            text = f"{erase}searched {progress.done:,} of {progress.total:,} jobs"
+            click.echo(text, err=True, nl=not erase)
+    finally:
+        click.echo(erase, err=True, nl=False)
+
+
+def _search_notes(state: QueueState, jobs: Sequence[FoundJob], has_more: bool) -> Iterator[str]:
+    if not jobs:
+        yield "found no job; a finished one is only in its worker's log, with --log-level debug"
+    if has_more:
+        yield f"note: these are the first {len(jobs)} jobs: narrow the search, or raise --limit"
+    if state.group_type is not None and any(each.state == "waiting" for each in jobs):
+        yield "note: a waiting job may also be running or just finished: the cluster does not tell"
+    if jobs and state.workers == 0:
+        yield f"warning: queue {state.name} has no worker"
 
 
 def _jobs(kind: Kind, count: int | None) -> str:
@@ -240,6 +412,9 @@ def _jobs(kind: Kind, count: int | None) -> str:
 def _warnings(state: QueueState) -> Iterator[str]:
     if state.needs_worker:
         yield f"queue {state.name} has jobs to run, but no worker"
+    for task, error, count in state.failing:
+        jobs = counted(count, "failing job")
+        yield f"queue {state.name} has {jobs} of task {task}: {error or 'no error is stored'}"
     if state.new_dead:
         letters = counted(state.new_dead, "dead letter")
         topics = " and ".join(state.dead_letter_topics)
@@ -259,6 +434,6 @@ def _purge_warnings(plan: PurgePlan) -> Iterator[str]:
         yield "the workers may have fetched thousands of jobs, which they run unless they restart"
 
 
-def _warn(sentences: Iterator[str]) -> None:
+def _warn(sentences: Iterable[str]) -> None:
     for each in sentences:
         click.echo(printable(f"warning: {each}"), err=True)

@@ -42,11 +42,14 @@ from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import EARLIEST, list_offsets
 from ..options.config import parse_servers
 from ..producer import CompressionName
+from ..queues.attempts import is_retry
+from ..reading import Reader
 from ..record import ConsumerRecord, OffsetAndMetadata
 from ..work.clock import Clock
 from ..work.supervisor import SideTask, Supervisor
 from . import steps as delay_steps
 from . import topic as delay_topic
+from .retry_now import LastRequest
 from .steps import Job
 
 log = logging.getLogger(__name__)
@@ -197,6 +200,12 @@ class Forwarder(RebalanceListener):
         )
         self._feed = self._consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._copier = Copier(self._new_producer)
+        reader = Reader(
+            bootstrap_servers=feed.known_servers(),
+            connector=feed.consumer.connector,
+            client_id=CLIENT_ID,
+        )
+        self._request = LastRequest(self._name, reader)
         self._held: dict[TopicPartition, deque[ConsumerRecord]] = {}
         self._moved: dict[TopicPartition, int] = {}
         """For each step, the offset below which all records are written to their next place."""
@@ -217,6 +226,7 @@ class Forwarder(RebalanceListener):
             self._topic_id = await delay_topic.repair(network, self._name, TIMEOUT_MS)
             stack.push_async_callback(self._close_consumer)
             stack.push_async_callback(self._copier.close)
+            stack.push_async_callback(self._request.close)
             self._consumer.subscribe([self._name], listener=self)
             await self._consumer.start()
             await _until_one_ends(self._keep_moving(network), self._keep_deleting(network))
@@ -263,8 +273,11 @@ class Forwarder(RebalanceListener):
     async def _keep_moving(self, network: Network) -> None:
         while not self._is_stopping:
             await self._read()
-            if 0 in self._waits_ms() and not await self._check_topic(network):
-                return
+            if 0 in self._waits_ms() or (self._has_requests and self._request.is_stale):
+                if not await self._check_topic(network):
+                    return
+                if self._has_requests:
+                    await self._request.refresh()
             if leaving := self._take_leaving():
                 await self._move(network, leaving)
             if self._ends().items() - self._moved.items():
@@ -273,6 +286,10 @@ class Forwarder(RebalanceListener):
                 news = dict(self._ends().items() - self._moved.items())
                 self._moved |= news
                 await self._commit(news)
+
+    @property
+    def _has_requests(self) -> bool:
+        return self._leaders.get(delay_steps.REQUESTS, -1) >= 0
 
     async def _read(self) -> None:
         """Read the steps that hold no records; wait until a held record can leave, at most."""
@@ -298,13 +315,16 @@ class Forwarder(RebalanceListener):
     def _waits_ms(self) -> list[int]:
         """Return the time until the first record leaves, for each step that holds any."""
         now_ms = self._now_ms()
-        return [delay_steps.wait_ms(held[0], now_ms) for held in self._held.values() if held]
+        return [self._wait_ms(held[0], now_ms) for held in self._held.values() if held]
+
+    def _wait_ms(self, record: ConsumerRecord, now_ms: int) -> int:
+        return 0 if self._request.covers(record) else delay_steps.wait_ms(record, now_ms)
 
     def _take_leaving(self) -> list[ConsumerRecord]:
         now_ms = self._now_ms()
         leaving: list[ConsumerRecord] = []
         for held in self._held.values():
-            while held and not delay_steps.wait_ms(held[0], now_ms):
+            while held and not self._wait_ms(held[0], now_ms):
                 leaving.append(held.popleft())
         return leaving
 
@@ -345,6 +365,8 @@ class Forwarder(RebalanceListener):
             await self._park(record, "send_later() did not write it")
         else:
             now_ms = self._now_ms()
+            if self._request.covers(record) and is_retry(record):
+                job = job._replace(due_ms=now_ms)
             longest = delay_steps.longest_next_step(record, now_ms)
             moved = delay_steps.next_record(job, now_ms, longest)
             if moved.topic == self._topic and job.partition >= count:

@@ -39,6 +39,8 @@ STEP_COUNT: Final = 20
 PARKED: Final = STEP_COUNT
 """The partition for records that cannot go to their topic. No worker reads or deletes them."""
 PARTITION_COUNT: Final = STEP_COUNT + 1
+REQUESTS: Final = PARTITION_COUNT
+"""The partition for requests to the forwarders (see retry_now); the first request adds it."""
 MAX_DELAY_DAYS: Final = 366
 MAX_SKEW_MS: Final = 1000
 """How long a ticket from a clock that is ahead may hold up the jobs behind it."""

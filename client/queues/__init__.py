@@ -3,6 +3,8 @@
 names       the topics and the group of a task queue
 envelope    the format of a job, and its parser
 attempts    the headers of a job that has run before
+ticks       how far each schedule has come
 state       the jobs and workers of a queue, and what needs attention
-admin       reads that state from a cluster, and purges queues
+search      finds single jobs among its records
+admin       reads all that from a cluster, retries jobs, and purges queues
 """

@@ -1,4 +1,4 @@
-"""Reads the state of queues, and purges them, for commands and the web UI.
+"""Reads the state of queues, and searches, retries and purges their jobs.
 
     topics -> groups with their positions -> offsets -> first records, dead letters -> state
 
@@ -12,7 +12,8 @@ and takes the records from all groups of the topic.
 import asyncio
 import contextlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Final, Literal, NamedTuple, cast
+from contextlib import aclosing
+from typing import Any, Final, Literal, NamedTuple, cast
 
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
@@ -20,20 +21,31 @@ from ...transport.connector import Connector
 from ..admin import AdminClient, ConfigResource, GroupListing
 from ..administration.groups import CLASSIC, SHARE
 from ..administration.permissions import DENIED, denied_operations, if_allowed
-from ..administration.positions import Positions, find_group, is_share_group, read_positions
-from ..consumer import Consumer
-from ..delay.steps import PARKED, delay_topic_of
+from ..administration.positions import (
+    Position,
+    Positions,
+    find_group,
+    is_share_group,
+    read_positions,
+)
+from ..copies import CopyProducer
+from ..delay.retry_now import Retries, request_for
+from ..delay.steps import PARKED, REQUESTS, STEP_COUNT, delay_topic_of
 from ..network.metadata import TopicInfo
 from ..network.requests import EARLIEST, LATEST, NO_OFFSET
-from ..record import OffsetAndMetadata
+from ..reading import Reader, Scan, ScanProgress, read_last, read_range
+from ..record import OffsetAndMetadata, ProducerRecord
 from ..work.dead_letters.resend_log import ResendLog
 from ..work.dead_letters.resending import LOG_SUFFIX
 from ..work.dead_letters.topic import DeadLetterTopic
 from ..work.partitions import finished
 from ..work.shares.group import TOPIC as DEAD_LETTER_CONFIG
 from . import state as rules
-from .names import TASK_PREFIX, is_delay_name, is_task_name
+from .attempts import is_retry
+from .names import SCHEDULE_SUFFIX, TASK_PREFIX, is_delay_name, is_task_name
+from .search import Search, states_in
 from .state import DeadCount, JobSummary, Part, QueueGroup, QueueState
+from .ticks import ScheduleState, parse_states
 
 Kind = Literal["waiting", "delayed", "dead"]
 Topics = Mapping[str, TopicInfo]
@@ -42,10 +54,14 @@ Kept = Mapping[TopicPartition, range]
 
 MAX_READ_OFFSETS: Final = 200
 """How far a partition is read for its first job, or a step for due times."""
+MAX_RETRY_OFFSETS: Final = 5000
+"""How many of the newest jobs in a step are also read, to count the retries among them."""
+BLOCK_OFFSETS: Final = 500
 MAX_READ_LETTERS: Final = 2000
 """The letters of a larger topic are counted by their offsets."""
+MAX_REQUESTS: Final = 3
 GROUPS_AT_ONCE: Final = 50
-POLL_MS: Final = 20
+SCAN_FETCH_BYTES: Final = 512 << 10
 MOVE_S: Final = 0.5
 """Time for a delayed job to arrive in its next step, after a worker has taken it from the last."""
 
@@ -74,6 +90,7 @@ class _Read(NamedTuple):
     name: TopicPartition
     offsets: range
     limit: int
+    only_retries: bool = False
 
 
 class _Letters(NamedTuple):
@@ -93,6 +110,17 @@ class _Queue(NamedTuple):
     moved: Positions
     """The positions of the groups that move its delayed jobs."""
     dead_topics: list[str]
+
+    @property
+    def schedule_topic(self) -> str:
+        """The name of that topic, which need not exist; empty for a plain group."""
+        return self.group.group_id + SCHEDULE_SUFFIX if self.group.is_task_queue else ""
+
+    def position_in(self, name: TopicPartition) -> Position:
+        return self.moved.get(name) or self.group.positions.get(name) or Position()
+
+    def starts_in(self, names: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
+        return {name: self.position_in(name).offset or 0 for name in names}
 
 
 class QueueAdmin(AdminClient):
@@ -117,6 +145,7 @@ class QueueAdmin(AdminClient):
         self._jobs: dict[_Read, list[JobSummary]] = {}
         self._letters: dict[str, tuple[object, _Letters]] = {}
         """For each dead letter topic, what identifies its contents, and the letters."""
+        self._schedules: dict[str, tuple[object, list[ScheduleState]]] = {}
 
     async def list_queues(self, now_ms: int) -> list[QueueState]:
         """Return the task queues, and then the other groups, by name; raises KafkaError."""
@@ -146,15 +175,55 @@ class QueueAdmin(AdminClient):
 
         `dead_letter_topic` replaces the topics with the usual names.
         """
-        topics, groups = await self._find_all(group_id)
-        found = await self._queues_of(groups, topics)
-        if not found:
-            message = f"found no queue {group_id!r}: no such task queue, and no group with a topic"
-            raise KafkaError.of(ErrorCode.GROUP_ID_NOT_FOUND, message)
+        topics, queue = await self._find_one(group_id)
         if dead_letter_topic is not None:
             await self.describe_topics([dead_letter_topic])
-            found = [found[0]._replace(dead_topics=[dead_letter_topic])]
-        return (await self._measure(found, topics, now_ms))[0]
+            queue = queue._replace(dead_topics=[dead_letter_topic])
+        return (await self._measure([queue], topics, now_ms))[0]
+
+    async def search(
+        self, state: QueueState, search: Search, progress: ScanProgress | None = None
+    ) -> None:
+        """Let a search look at all jobs of a queue; raises KafkaError if some cannot be read."""
+        topics, queue = await self._find_one(state.group_id)
+        dead = [each for each in state.dead_letter_topics if each in topics]
+        starts = queue.starts_in(_partitions(topics, [*queue.delay_topics, *queue.topics, *dead]))
+        resent = {
+            name: await DeadLetterTopic(name, **self._options()).resent_offsets()
+            for name in dead
+            if "dead" in search.query.states
+        }
+
+        def wants(name: TopicPartition) -> bool:
+            return search.wants(name, ["dead"] if name.topic in dead else states_in(name))
+
+        async with self._reader(SCAN_FETCH_BYTES) as reader:
+            scan = Scan(reader, starts, self._timeout_ms, wants, progress)
+            async for records in scan.new_records():
+                if (topic := records[0].topic) in dead:
+                    search.add_letters(records, queue.topics, resent[topic])
+                else:
+                    search.add_jobs(records)
+
+    async def retry_now(self, state: QueueState) -> int:
+        """Make the retries of a task queue due now, and return their number; raises KafkaError.
+
+        The workers move them within about a second, or when they start. Raises ValueError for the
+        group of a plain worker, whose retries are in its memory.
+        """
+        if not state.is_task_queue:
+            raise ValueError(f"{state.name!r} is no task queue: its retries wait in its workers")
+        topics, queue = await self._find_one(state.group_id)
+        steps = [e for e in _partitions(topics, queue.delay_topics) if e.partition < STEP_COUNT]
+        async with self._reader(SCAN_FETCH_BYTES) as reader:
+            scan = Scan(reader, queue.starts_in(steps), self._timeout_ms)
+            retries = Retries()
+            for _ in range(MAX_REQUESTS):
+                if not await retries.find_in(scan):
+                    break
+                await self._request(request_for(steps[0].topic, retries.ends))
+                await asyncio.sleep(MOVE_S)
+        return retries.count
 
     async def plan_purge(self, state: QueueState, kinds: Collection[Kind]) -> PurgePlan:
         """Return what a purge of these kinds of job would delete; raises KafkaError."""
@@ -196,6 +265,26 @@ class QueueAdmin(AdminClient):
             await self.delete_records(steps)
             await asyncio.sleep(MOVE_S)
         await self.delete_records(ends)
+
+    async def _request(self, request: ProducerRecord) -> None:
+        [topic] = await self.describe_topics([request.topic])
+        if len(topic.partitions) <= REQUESTS:
+            try:
+                await self.create_partitions({topic.name: REQUESTS + 1})
+            except KafkaError as error:  # Another client may have added it just now.
+                if error.code is not ErrorCode.INVALID_PARTITIONS:
+                    raise
+        limits = {"max_block_ms": self._timeout_ms, "delivery_timeout_ms": 2 * self._timeout_ms}
+        async with CopyProducer("none", **self._options(), **limits) as producer:
+            await producer.send_and_wait(*request)
+
+    async def _find_one(self, group_id: str) -> tuple[Topics, _Queue]:
+        topics, groups = await self._find_all(group_id)
+        found = await self._queues_of(groups, topics)
+        if not found:
+            message = f"found no queue {group_id!r}: no such task queue, and no group with a topic"
+            raise KafkaError.of(ErrorCode.GROUP_ID_NOT_FOUND, message)
+        return topics, found[0]
 
     async def _by_name(self, names: Sequence[str] | None = None) -> Topics:
         return {each.name: each for each in await self.describe_topics(names)}
@@ -259,27 +348,27 @@ class QueueAdmin(AdminClient):
     ) -> list[QueueState]:
         with_jobs = {name for each in found for name in (*each.topics, *each.delay_topics)}
         dead = {name for each in found for name in each.dead_topics}
-        kept = await self._kept(topics, with_jobs | dead | {name + LOG_SUFFIX for name in dead})
+        others = {name + LOG_SUFFIX for name in dead} | {each.schedule_topic for each in found}
+        kept = await self._kept(topics, with_jobs | dead | others)
         reads = [_reads_of(each, topics, kept) for each in found]
-        jobs = await self._read_jobs({read for each in reads for read in each.values()})
+        jobs = await self._read_jobs({r for each in reads for some in each.values() for r in some})
         self._letters = {name: each for name, each in self._letters.items() if name in topics}
+        self._schedules = {name: each for name, each in self._schedules.items() if name in topics}
         states: list[QueueState] = []
         for queue, read in zip(found, reads, strict=True):
-            firsts = {name: jobs.get(each) for name, each in read.items()}
+            firsts = {name: jobs.get(each[0]) for name, each in read.items()}
             waiting = [
                 _waiting(queue.group, name, kept.get(name), firsts.get(name))
                 for name in _partitions(topics, queue.topics)
             ]
             delayed = {
-                name: _delayed(queue, name, kept.get(name), firsts.get(name))
+                name: _delayed(queue, name, kept.get(name), read.get(name, ()), jobs)
                 for name in _partitions(topics, queue.delay_topics)
             }
             count = await self._count_dead(queue, topics, kept, now_ms)
-            states.append(
-                rules.state_of(
-                    queue.group, queue.topics, waiting, delayed, queue.dead_topics, count, now_ms
-                )
-            )
+            schedules = await self._schedules_of(queue, topics, kept)
+            parts = queue.topics, waiting, delayed, queue.dead_topics, count
+            states.append(rules.state_of(queue.group, *parts, now_ms, schedules))
         return states
 
     async def _kept(self, topics: Topics, names: Iterable[str]) -> Kept:
@@ -304,26 +393,53 @@ class QueueAdmin(AdminClient):
         missing = reads - found.keys()
         denied = await self._denied("read", {each.name.topic for each in missing})
         missing = {each for each in missing if each.name.topic not in denied}
-        while missing:  # A consumer is at one offset of a partition at a time.
-            some = {each.name: each for each in missing}
-            missing -= {*some.values()}
+        if missing:
             with contextlib.suppress(KafkaError, TimeoutError):
-                async with asyncio.timeout(self._timeout_ms / 1000), self._consumer() as consumer:
-                    await _read(consumer, some, found)
+                async with asyncio.timeout(self._timeout_ms / 1000), self._reader() as reader:
+                    stable = await reader.end_offsets([*{each.name for each in missing}])
+                    for each in sorted(missing, key=lambda read: read.only_retries):
+                        jobs = await self._summaries(reader, each, stable[each.name])
+                        # Otherwise, an open transaction hides some of them.
+                        if len(jobs) == each.limit or stable[each.name] >= each.offsets.stop:
+                            found[each] = jobs
         self._jobs = found
         return found
 
-    def _consumer(self) -> Consumer:
-        return Consumer(
-            bootstrap_servers=self._servers(),
-            connector=self.connector,
-            client_id=self._client_id,
-            isolation_level="read_committed",
-            auto_offset_reset="earliest",
-            allow_auto_create_topics=False,
-            fetch_max_wait_ms=POLL_MS,
-            max_partition_fetch_bytes=64 << 10,
-        )
+    async def _summaries(self, reader: Reader, read: _Read, stable: int) -> list[JobSummary]:
+        jobs: list[JobSummary] = []
+        offsets = range(read.offsets.start, min(read.offsets.stop, stable))
+        async with aclosing(read_range(reader, read.name, offsets, self._timeout_ms)) as batches:
+            async for records in batches:
+                wanted = [*filter(is_retry, records)] if read.only_retries else records
+                jobs += map(rules.summarize, wanted[: read.limit - len(jobs)])
+                if len(jobs) == read.limit:
+                    break
+        return jobs
+
+    async def _schedules_of(self, queue: _Queue, topics: Topics, kept: Kept) -> list[ScheduleState]:
+        name = TopicPartition(queue.schedule_topic, 0)
+        if name not in kept:
+            return []
+        contents = topics[name.topic].id, kept[name]
+        known, states = self._schedules.get(name.topic, (None, []))
+        if known != contents:
+            async with self._reader() as reader:
+                found = await if_allowed(read_last(reader, name, parse_states, self._timeout_ms))
+            states = sorted((found or {}).values())
+            self._schedules[name.topic] = contents, states
+        return states
+
+    def _reader(self, fetch_bytes: int = 64 << 10) -> Reader:
+        return Reader(**self._options(), max_partition_fetch_bytes=fetch_bytes)
+
+    def _options(self) -> dict[str, Any]:
+        """Return the options of a further client."""
+        return {
+            "bootstrap_servers": self._servers(),
+            "connector": self.connector,
+            "client_id": self._client_id,
+            "request_timeout_ms": self._timeout_ms,
+        }
 
     def _servers(self) -> list[str]:
         brokers = self._require_running().metadata.brokers.values()
@@ -369,13 +485,7 @@ class QueueAdmin(AdminClient):
 
     async def _read_letters(self, topic: TopicInfo, offsets: Mapping[int, range]) -> _Letters:
         size = sum(map(len, offsets.values()))
-        source = DeadLetterTopic(
-            topic.name,
-            bootstrap_servers=self._servers(),
-            connector=self.connector,
-            client_id=self._client_id,
-            request_timeout_ms=self._timeout_ms,
-        )
+        source = DeadLetterTopic(topic.name, **self._options())
         try:
             if size > MAX_READ_LETTERS:
                 log = cast(ResendLog, await source.resent_offsets())
@@ -400,17 +510,26 @@ def _partitions(topics: Topics, names: Iterable[str]) -> list[TopicPartition]:
     return [TopicPartition(name, each.index) for name in names for each in topics[name].partitions]
 
 
-def _reads_of(queue: _Queue, topics: Topics, kept: Kept) -> dict[TopicPartition, _Read]:
-    """Return what to read in each partition with jobs: the first waiting one, or delayed ones."""
-    reads: dict[TopicPartition, _Read] = {}
+def _reads_of(queue: _Queue, topics: Topics, kept: Kept) -> dict[TopicPartition, list[_Read]]:
+    """Return what to read in each partition: its first jobs, and in a step also its retries."""
+    reads: dict[TopicPartition, list[_Read]] = {}
     for name in _partitions(topics, [*queue.topics, *queue.delay_topics]):
-        is_step = name.topic in queue.delay_topics
-        position = (queue.moved if is_step else queue.group.positions).get(name)
-        offsets = rules.unfinished(kept.get(name, range(0)), position)[:MAX_READ_OFFSETS]
+        is_step, topic_id = name.topic in queue.delay_topics, topics[name.topic].id
+        offsets = rules.unfinished(kept.get(name, range(0)), queue.position_in(name))
         if offsets and not (is_step and name.partition >= PARKED):
             limit = MAX_READ_OFFSETS if is_step else 1
-            reads[name] = _Read(topics[name.topic].id, name, offsets, limit)
+            reads[name] = [_Read(topic_id, name, offsets[:MAX_READ_OFFSETS], limit)]
+            if is_step and queue.group.is_task_queue:
+                blocks = _blocks(offsets[MAX_READ_OFFSETS:][-MAX_RETRY_OFFSETS:])
+                reads[name] += (_Read(topic_id, name, each, len(each), True) for each in blocks)
     return reads
+
+
+def _blocks(offsets: range) -> list[range]:
+    """Split offsets at fixed borders, so that the next call has most blocks in its cache."""
+    starts = range(offsets.start - offsets.start % BLOCK_OFFSETS, offsets.stop, BLOCK_OFFSETS)
+    blocks = (range(max(e, offsets.start), min(e + BLOCK_OFFSETS, offsets.stop)) for e in starts)
+    return [*filter(None, blocks)]
 
 
 def _waiting(
@@ -429,33 +548,15 @@ def _waiting(
 
 
 def _delayed(
-    queue: _Queue, name: TopicPartition, kept: range | None, jobs: list[JobSummary] | None
+    queue: _Queue,
+    name: TopicPartition,
+    kept: range | None,
+    reads: Sequence[_Read],
+    jobs: Mapping[_Read, list[JobSummary]],
 ) -> Part:
     if kept is None:
         return Part(None)
-    return Part(len(rules.unfinished(kept, queue.moved.get(name))), jobs or ())
-
-
-async def _read(
-    consumer: Consumer, reads: dict[TopicPartition, _Read], found: dict[_Read, list[JobSummary]]
-) -> None:
-    """Add the jobs of each read to `found`, unless an open transaction hides them."""
-    stable = await consumer.end_offsets(list(reads))
-    jobs: dict[TopicPartition, list[JobSummary]] = {name: [] for name in reads}
-    consumer.assign(list(reads))
-    for name, read in reads.items():
-        consumer.seek(name, read.offsets.start)
-    while jobs:
-        for name, records in (await consumer.getmany(POLL_MS)).items():
-            read = reads[name]
-            wanted = [each for each in records if each.offset in read.offsets]
-            jobs[name] += map(rules.summarize, wanted[: read.limit - len(jobs[name])])
-        positions = consumer.positions()
-        for name in list(jobs):
-            read, position = reads[name], positions.get(name, -1)
-            is_complete = len(jobs[name]) == read.limit or position >= read.offsets.stop
-            if is_complete:
-                found[read] = jobs[name]
-            if is_complete or position >= stable[name]:
-                del jobs[name]
-                consumer.pause(name)
+    size = len(rules.unfinished(kept, queue.moved.get(name)))
+    first, later = ([j for e in some for j in jobs.get(e, ())] for some in (reads[:1], reads[1:]))
+    read_count = sum(len(each.offsets) for each in reads if each in jobs)
+    return Part(size, first, later, has_unread=queue.group.is_task_queue and read_count < size)

@@ -8,6 +8,7 @@ from ...protocol.dead_letters import TOPIC_PREFIX
 from ..delay import steps
 
 TASK_PREFIX: Final = "minikafka-queue."
+SCHEDULE_SUFFIX: Final = ".schedules"
 MAX_NAME_LENGTH: Final = 150
 _NAME: Final = re.compile(rf"[A-Za-z0-9_-]{{1,{MAX_NAME_LENGTH}}}")
 """Without a dot, so that the resend log of one queue cannot be the dead letter topic of another."""
@@ -40,6 +41,16 @@ class QueueNames:
     def delay_topic(self) -> str:
         """The topic of delayed jobs and retries."""
         return steps.delay_topic_of(self.topic)
+
+    @property
+    def schedule_topic(self) -> str:
+        """The topic with the last tick of each schedule; only a queue with schedules has it."""
+        return self.topic + SCHEDULE_SUFFIX
+
+    @property
+    def transactional_id(self) -> str:
+        """The id with which the workers send ticks, one worker at a time."""
+        return self.topic
 
     @property
     def dead_letter_topic(self) -> str:

@@ -22,13 +22,16 @@ from ..administration.groups import GroupMember
 from ..administration.positions import Position, Positions
 from ..delay import steps
 from ..record import ConsumerRecord
+from .attempts import attempt_of, failure_of, is_retry
 from .envelope import call_in
 from .names import is_delay_name, is_task_name, queue_name
+from .ticks import ScheduleState
 
 DEAD_SUFFIX: Final = ".dead"
 NEW_LETTER_MS: Final = 24 * 3600 * 1000
 """How long a dead letter counts as new."""
 MAX_TEXT_CHARACTERS: Final = 200
+MAX_FAILING: Final = 5
 
 
 class QueueGroup(NamedTuple):
@@ -68,6 +71,19 @@ class JobSummary(NamedTuple):
     time_ms: int
     task: str | None
     arguments: str
+    job_id: str | None = None
+    attempt: int = 1
+    """The number of its next call."""
+    error: str = ""
+    is_retry: bool = False
+
+
+class Failing(NamedTuple):
+    """The retries of one task that have the same type of error, and the error of one of them."""
+
+    task: str | None
+    error: str
+    jobs: int
 
 
 class DeadCount(NamedTuple):
@@ -98,6 +114,13 @@ class QueueState:
     dead_letter_topics: tuple[str, ...]
     needs_worker: bool
     """Whether jobs are waiting or due while the queue has no worker."""
+    retrying: int | None
+    """Those of the delayed jobs whose last call has failed."""
+    may_have_more_retries: bool
+    """Whether there are too many delayed jobs to read them all."""
+    failing: tuple[Failing, ...]
+    """The most frequent failures, also of the first waiting jobs."""
+    schedules: tuple[ScheduleState, ...]
     members: tuple[GroupMember, ...]
     oldest_jobs: tuple[JobSummary, ...]
     """The first unfinished job of each partition, oldest first."""
@@ -105,12 +128,16 @@ class QueueState:
     """The delayed jobs that were read, by due time."""
 
     def figures(self) -> dict[str, Any]:
-        """Return the fields but the last three, as values for JSON."""
-        return {each.name: getattr(self, each.name) for each in fields(self)[:-3]}
+        """Return the fields but the last four, as values for JSON."""
+        figures = {each.name: getattr(self, each.name) for each in fields(self)[:-4]}
+        return figures | {"failing": [each._asdict() for each in self.failing]}
 
-    def lists(self, max_jobs: int) -> dict[str, Any]:
-        """Return the workers and the first jobs, as values for JSON."""
+    def lists(self, max_jobs: int, now_ms: int) -> dict[str, Any]:
+        """Return the schedules, the workers and the first jobs, as values for JSON."""
         return {
+            "schedules": [
+                each._asdict() | {"is_overdue": each.is_overdue(now_ms)} for each in self.schedules
+            ],
             "members": [
                 {"client_id": each.client_id, "host": each.host, "member_id": each.member_id}
                 for each in self.members
@@ -125,6 +152,8 @@ class Part(NamedTuple):
 
     size: int | None
     jobs: Sequence[JobSummary] = ()
+    later_retries: Sequence[JobSummary] = ()
+    has_unread: bool = False
 
 
 def dead_letter_topics(
@@ -180,8 +209,10 @@ def summarize(record: ConsumerRecord) -> JobSummary:
     value: bytes = record.value or b""
     if (call := call_in(topic, value)) is None:
         text = value[: 4 * MAX_TEXT_CHARACTERS + 4].decode(errors="backslashreplace")
-        return JobSummary(topic, partition, time_ms, None, _cut(text))
-    return JobSummary(topic, partition, time_ms, *map(_cut, call[:2]))
+        return JobSummary(topic, partition, time_ms, None, cut(text))
+    task, arguments, job_id, error = map(cut, (*call, failure_of(record)[0]))
+    history = attempt_of(record), error, is_retry(record)
+    return JobSummary(topic, partition, time_ms, task, arguments, job_id, *history)
 
 
 def state_of(
@@ -192,12 +223,18 @@ def state_of(
     dead_topics: Sequence[str],
     dead: DeadCount,
     now_ms: int,
+    schedules: Iterable[ScheduleState] = (),
 ) -> QueueState:
     """Put the parts of a queue together; `delayed` has those of its delay topics."""
     in_steps = [part for name, part in delayed.items() if name.partition < steps.PARKED]
-    parked = [part for name, part in delayed.items() if name.partition >= steps.PARKED]
+    parked = [part for name, part in delayed.items() if name.partition == steps.PARKED]
     oldest, due = _by_time(waiting), _by_time(in_steps)
     has_work = any(part.size for part in waiting) or bool(due and due[0].time_ms <= now_ms)
+    schedules = tuple(each for each in schedules if not each.is_forgotten(now_ms))
+    has_work = has_work or any(each.is_overdue(now_ms) for each in schedules)
+    retries = [
+        job for part in in_steps for job in (*part.jobs, *part.later_retries) if job.is_retry
+    ]
     since_ms = next((each.time_ms for each in oldest if each.time_ms >= 0), None)
     return QueueState(
         name=queue_name(group.group_id),
@@ -215,10 +252,23 @@ def state_of(
         new_dead=dead.new,
         dead_letter_topics=tuple(dead_topics),
         needs_worker=has_work and group.members == (),
+        retrying=None if _total(in_steps) is None else len(retries),
+        may_have_more_retries=any(part.has_unread for part in in_steps),
+        failing=_failing([*retries, *(job for job in oldest if job.is_retry)]),
+        schedules=schedules,
         members=group.members or (),
         oldest_jobs=oldest,
         delayed_jobs=due,
     )
+
+
+def _failing(retries: Iterable[JobSummary]) -> tuple[Failing, ...]:
+    """Count a job once: for a moment, it is both in its old place and in its new one."""
+    kinds: dict[tuple[str | None, str], dict[str | None, JobSummary]] = {}
+    for job in retries:
+        kinds.setdefault((job.task, job.error.partition(":")[0]), {})[job.job_id] = job
+    most = sorted(kinds.items(), key=lambda each: -len(each[1]))[:MAX_FAILING]
+    return tuple(Failing(task, [*jobs.values()][-1].error, len(jobs)) for (task, _), jobs in most)
 
 
 def _by_time(parts: Iterable[Part]) -> tuple[JobSummary, ...]:
@@ -230,7 +280,7 @@ def _total(parts: Iterable[Part]) -> int | None:
     return None if None in sizes else sum(filter(None, sizes))
 
 
-def _cut(text: str) -> str:
+def cut(text: str, length: int = MAX_TEXT_CHARACTERS) -> str:
     """Return the start of a text, without the lone surrogates that JSON allows."""
-    text = text[: MAX_TEXT_CHARACTERS + 1].encode(errors="backslashreplace").decode()
-    return text if len(text) <= MAX_TEXT_CHARACTERS else f"{text[: MAX_TEXT_CHARACTERS - 1]}…"
+    text = text[: length + 1].encode(errors="backslashreplace").decode()
+    return text if len(text) <= length else f"{text[: length - 1]}…"

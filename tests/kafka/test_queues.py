@@ -1,7 +1,11 @@
-"""The state and the purge of queues with Apache Kafka."""
+"""The state, search, retries, purge and schedules of queues with Apache Kafka."""
 
 import pytest
 
+from ..client.delay.test_retry_now import (  # noqa: F401
+    test_a_retry_behind_many_planned_jobs_is_counted,
+    test_retries_run_now_and_once_while_other_jobs_keep_their_times,
+)
 from ..client.queues.test_admin import (  # noqa: F401
     admin,
     shop,
@@ -11,6 +15,13 @@ from ..client.queues.test_admin import (  # noqa: F401
     test_a_task_queue_is_known_before_its_first_worker,
     test_a_transaction_marker_is_no_job,
     test_a_worker_with_a_long_job_and_dead_letters,
+)
+from ..tasks.conftest import name  # noqa: F401
+from ..tasks.test_scheduler import (  # noqa: F401
+    hourly,
+    test_a_purge_neither_ends_nor_repeats_a_schedule,
+    test_a_sender_that_freezes_at_its_commit_doubles_no_tick,
+    test_old_and_new_workers_send_each_tick_once,
 )
 
 pytestmark = pytest.mark.long

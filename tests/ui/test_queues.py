@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator
+from datetime import timedelta
 
 import pytest
 from playwright.sync_api import expect
@@ -12,12 +13,13 @@ from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.options.security import connector_of
 from minikafka.client.options.security_options import security_options_of
 from minikafka.client.queues.names import TASK_PREFIX
+from minikafka.tasks import Queue, current_attempt
 from minikafka.testing import Broker
 from minikafka.ui.queues import QueueReader
 from minikafka.ui.reading import ClusterReader
 
 from ..client.queues.test_admin import DAY_S, envelope
-from ..waiting import DEADLINE_MS
+from ..waiting import DEADLINE_MS, block_until
 from .browser import PROGRAM, browse
 
 MAIL = TASK_PREFIX + "mail"
@@ -102,3 +104,39 @@ def test_an_operator_follows_a_warning_to_the_queue_and_purges_it(secured):
         for view in ("nodes/1", "groups/audit/configs"):
             ui.go(page, view)
             expect(page.locator(".configs")).to_contain_text("describe-configs")
+
+
+@pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed")
+def test_a_failing_job_is_found_by_its_argument_and_retried(kafka_broker, kafka_queues):
+    shop, sent = Queue("shop", retry_backoff_s=3600), []
+
+    @shop.task
+    def confirm(order: int) -> None:
+        if current_attempt() == 1:
+            raise ConnectionError(HTML)
+        sent.append(order)
+
+    job, _ = confirm.enqueue(17), confirm.enqueue(170)
+    confirm.using(run_after=timedelta(hours=1)).enqueue(18)
+    shop.task(print).schedule(every=timedelta(seconds=1), name="nightly")
+    kafka_broker.clock.advance(seconds=1)
+    assert kafka_queues.run(shop) == (1, 2, 0)
+    expect.set_options(timeout=DEADLINE_MS)
+    with browse(kafka_broker.bootstrap_servers) as ui:
+        page = ui.open(viewport={"width": 360, "height": 800})
+        page.get_by_role("link", name=f"confirm: ConnectionError: {HTML}").click()
+        expect(page.get_by_role("cell", name="nightly")).to_be_visible()
+        page.get_by_role("searchbox").fill("17")
+        page.keyboard.press("Enter")
+        for text in job.id, HTML, "raise ConnectionError":
+            expect(page.get_by_role("article")).to_contain_text(text)
+        assert page.locator("main img").count() == 0
+        assert page.evaluate("document.documentElement.scrollWidth") == 360
+        with page.expect_response("**/retry", timeout=DEADLINE_MS):
+            page.get_by_role("button", name="Retry now").click()
+        block_until(lambda: kafka_queues.run(shop) and len(sent) == 2)
+        expect(page.get_by_role("button", name="Retry now")).to_have_count(0)
+    assert (sorted(sent), [each.args for each in kafka_queues.enqueued(shop)]) == (
+        [17, 170],
+        [[18]],
+    )

@@ -49,6 +49,7 @@ from ...produce.delivery import Delivery
 from ...produce.partitioner import murmur2
 from ...producer import CompressionName, Producer
 from ...queues.envelope import call_in
+from ...reading import read_range
 from ...record import ConsumerRecord, ProducerRecord
 from .letter import (
     BROKER_PREFIX,
@@ -646,23 +647,10 @@ class Run:
         self, consumer: Consumer, name: TopicPartition, offsets: range
     ) -> AsyncGenerator[ConsumerRecord]:
         """Yield the records at these offsets; raises KafkaTimeout if the leader sends none."""
-        loop, timeout_ms = asyncio.get_running_loop(), self._clients.request_timeout_ms
-        consumer.assign([name])
-        consumer.seek(name, offsets.start)
-        position, progress_s = offsets.start, loop.time()
-        while position < offsets.stop:
-            for record in (await consumer.getmany(POLL_MS, POLL_RECORDS)).get(name, ()):
-                if record.offset in offsets:
-                    yield record
-            before, position = position, await consumer.position(name)
-            if position != before:
-                progress_s = loop.time()
-            elif loop.time() - progress_s > timeout_ms / 1000:
-                raise KafkaTimeout(
-                    f"cannot read offset {position} of {name.topic}-{name.partition} within "
-                    f"{timeout_ms} ms"
-                )
-        consumer.assign([])
+        timeout_ms = self._clients.request_timeout_ms
+        async for records in read_range(consumer, name, offsets, timeout_ms, POLL_RECORDS):
+            for record in records:
+                yield record
 
     def _no_letters(self, count: int) -> ValueError:
         return ValueError(

@@ -137,3 +137,22 @@ tests:
       - expr: 'count by (alertname, consumergroup, group, topic) (ALERTS{alertstate="firing"})'
         eval_time: 60m
         exp_samples: []
+  - name: a task whose jobs keep failing, and one whose first retry succeeds
+    interval: 1m
+    input_series:
+      - series: 'minikafka_worker_task_failures_total{group="mail", task="welcome", error="OSError", attempt="5+"}'
+        values: _x10 50x50 51x20
+      - series: 'minikafka_worker_task_failures_total{group="mail", task="remind", error="OSError", attempt="1"}'
+        values: 0+5x80
+    promql_expr_test:
+      - expr: 'count by (alertname, task, error) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="JobsKeepFailing", task="welcome", error="OSError"}', value: 1}
+      - expr: 'count by (alertname, task, error) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: []
+      - expr: 'count by (alertname, task, error) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="JobsKeepFailing", task="welcome", error="OSError"}', value: 1}

@@ -205,3 +205,24 @@ def test_the_roles_of_a_task_queue_cover_enqueueing_retries_and_dead_letters(
     assert state["delayed_jobs"][0]["task"].endswith("flaky")
     assert len(as_app("dead-letters", "resend", *state["dead_letter_topics"])) == 1
     assert as_app("queue", "purge", "mail", "--yes")[0]["waiting"] == 1
+
+
+def test_the_roles_of_a_task_queue_cover_schedules_and_early_retries(
+    secured, grant, as_app, minikafka
+):
+    assert minikafka("acl", "add", "--user=app", "--worker", "--queue=chores").status == 0
+    login = {"sasl_plain_username": "app", "sasl_plain_password": "secret"}
+    chores = Queue("chores", retry_backoff_s=3600, **secured.client_options | login)
+    chores.task(lambda: 1 / 0, name="tidy").schedule(every=timedelta(seconds=1))
+
+    async def work() -> None:
+        async with asyncio.timeout(DEADLINE_S), QueueWorker(chores) as worker:
+            await worker.run(until=lambda now: now.retried)
+
+    asyncio.run(work())
+    assert minikafka("acl", "delete", "--user=app", "--all").status == 0
+    assert minikafka("acl", "add", "--user=app", "--operator", "--queue=chores").status == 0
+    [schedule] = as_app("queue", "show", "chores")[0]["schedules"]
+    assert schedule["next_tick_ms"] == schedule["last_tick_ms"] + 1000
+    retries = as_app("queue", "jobs", "chores", "--search", "ZeroDivisionError")
+    assert as_app("queue", "retry", "chores")[0]["retries"] == len(retries) > 0

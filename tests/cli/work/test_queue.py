@@ -2,12 +2,15 @@
 
 import io
 import json
+from datetime import timedelta
 
 import pytest
 
 from minikafka import NewTopic, sync
 from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.queues.names import TASK_PREFIX
+from minikafka.tasks import Queue
+from minikafka.testing import Queues
 
 from ...client.queues.test_admin import DAY_S, NUMBERS, envelope
 
@@ -42,7 +45,11 @@ def counts(on_broker, name: str) -> tuple[int, int]:
 def test_list_and_show_print_jobs_as_text_and_warn_on_stderr(on_broker, mail):
     status, out, err = on_broker("queue", "list")
     [row] = [line.split() for line in out.splitlines() if line.startswith(f"{mail} ")]
-    assert (status, row[:3], row[5:]) == (0, [mail, "tasks", "2"], ["0", "1", "in", "14", "d", "0"])
+    assert (status, row[:3], row[5:]) == (
+        0,
+        [mail, "tasks", "2"],
+        ["0", "1", "in", "14", "d", "0", "0"],
+    )
     assert mail in err
     status, out, _ = on_broker("queue", "show", mail)
     assert (status, "remind" in out, "\\x1b[2J\\n" in out, "\x1b" in out) == (0, True, True, False)
@@ -76,3 +83,32 @@ def test_an_unknown_queue_or_dead_letter_topic_is_one_error(on_broker, mail):
     for arguments in (["nothing"], [mail, "--group"], [mail, "--dead-letter-topic", "nothing"]):
         status, out, err = on_broker("queue", "show", *arguments)
         assert (status, out, len(err.splitlines())) == (1, "", 1)
+
+
+def test_a_failing_job_is_found_by_its_argument_and_retried(on_broker, shared_broker):
+    queue = Queue(f"mail-{next(NUMBERS)}", retry_backoff_s=3600)
+
+    @queue.task
+    def confirm(order: int) -> None:
+        raise ConnectionError(ESCAPE)
+
+    with Queues(shared_broker) as queues:
+        job = confirm.enqueue(17)
+        confirm.using(run_after=timedelta(hours=1)).enqueue(170)
+        queues.run(queue)
+        queue.enqueue_many(map(confirm.job, range(100, 130)))
+    status, out, _ = on_broker("queue", "jobs", queue.name, "--search", "17")
+    assert out.splitlines()[1].split()[:5] == ["retrying", job.id, "confirm", "17", "2"]
+    assert (status, "raise ConnectionError" in out, "\x1b" in out) == (0, True, False)
+    found = on_broker("queue", "jobs", queue.name, "--state", "delayed", "-o", "json").out
+    assert json.loads(found)["arguments"] == "170"
+    assert on_broker("queue", "jobs", queue.name, "--id", "none")[:2] == (0, "")
+    assert "confirm: ConnectionError: \\x1b" in on_broker("queue", "list").err
+    shown = json.loads(on_broker("queue", "show", queue.name, "--limit", "99", "-o", "json").out)
+    assert (len(shown["waiting_jobs"]), shown["delayed"], shown["retrying"]) == (30, 2, 1)
+    assert json.loads(on_broker("queue", "retry", queue.name, "-o", "json").out)["retries"] == 1
+
+
+def test_only_a_task_queue_can_be_retried(on_broker, mail):
+    assert json.loads(on_broker("queue", "retry", mail, "-o", "json").out)["retries"] == 0
+    assert on_broker("queue", "retry", "audit")[:2] == (1, "")

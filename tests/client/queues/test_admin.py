@@ -110,8 +110,8 @@ async def test_a_task_queue_is_known_before_its_first_worker(servers, admin):
     state = await admin.describe_queue(group_id, sent_ms + 5000)
     assert (state.waiting, state.oldest_age_ms, state.workers) == (2, 5000, 0)
     assert (state.delayed, state.dead, state.needs_worker, state.group_type) == (2, 0, True, None)
-    assert [each[3:] for each in state.oldest_jobs] == [("welcome", "7")]
-    assert [each[3:] for each in state.delayed_jobs] == [("soon", '"a"'), ("late", "")]
+    assert [each[3:5] for each in state.oldest_jobs] == [("welcome", "7")]
+    assert [each[3:5] for each in state.delayed_jobs] == [("soon", '"a"'), ("late", "")]
     assert before_ms <= state.next_due_ms - 7 * DAY_S * 1000 <= now_ms() + 1
 
 

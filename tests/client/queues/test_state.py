@@ -51,7 +51,7 @@ def test_waiting_jobs_are_kept_and_not_finished(position, finished, expected):
 )
 def test_any_record_has_a_summary(value, task, arguments):
     record = ConsumerRecord(MAIL, 0, 0, 5, 0, None, value, (), 0)
-    assert queues.summarize(record) == (MAIL, 0, 5, task, arguments)
+    assert queues.summarize(record)[:5] == (MAIL, 0, 5, task, arguments)
 
 
 @pytest.mark.parametrize(

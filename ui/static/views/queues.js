@@ -3,8 +3,9 @@
 import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { groupType } from "../groups.js";
-import { duration, number, t, time } from "../language.js";
+import { duration, number, t } from "../language.js";
 import { Table, confirm, facts, numberColumn, report, state } from "../parts.js";
+import { JobSearch, jobButton, scrollToSearch, second } from "./jobs.js";
 
 const KINDS = ["waiting", "delayed", "dead"];
 
@@ -12,6 +13,7 @@ const KINDS = ["waiting", "delayed", "dead"];
 export function queueWarnings(queue) {
   return [
     queue.needs_worker && t("queueNeedsWorker", queue.name),
+    ...queue.failing.map(({ task, error, jobs }) => t("queueHasFailingJobs", queue.name, jobs, task) + (error && `: ${error}`)),
     queue.new_dead > 0 && t("queueHasDeadLetters", queue.name, queue.new_dead),
     queue.parked > 0 && t("queueHasParkedJobs", queue.name, queue.parked),
   ].filter(Boolean);
@@ -39,6 +41,7 @@ export class QueuesView {
       numberColumn("oldestJob", "oldest_age_ms", { isMinor: true, cell: (row) => duration(row.oldest_age_ms) }),
       numberColumn("workers", "workers", { cell: workers }),
       numberColumn("jobs.delayed", "delayed", { isMinor: true }),
+      numberColumn("jobs.retrying", "retrying", { cell: retrying }),
       numberColumn("nextDue", "next_due_ms", { isMinor: true, cell: (row) => second(row.next_due_ms) }),
       numberColumn("jobs.dead", "dead", { cell: dead }),
     ], app.redraw, (row) => row.name);
@@ -64,6 +67,9 @@ export class QueueView {
   #id;
   #queue = null;
   #tables = null;
+  #search;
+  #schedules;
+  #isRetrying = false;
 
   get title() {
     return this.#queue?.name ?? this.#id;
@@ -72,6 +78,18 @@ export class QueueView {
   constructor(app, [id]) {
     this.#app = app;
     this.#id = id;
+    this.#search = new JobSearch(id, app.redraw);
+    this.#schedules = new Table([
+      { title: "name", value: (row) => row.name, cell: (row) => row.name },
+      { title: "task", isMinor: true, cell: (row) => row.task },
+      { title: "timing", isMinor: true, cell: (row) => h("code", null, row.timing) },
+      { title: "lastTick", value: (row) => row.last_tick_ms, cell: (row) => second(row.last_tick_ms) },
+      { title: "nextTick", value: (row) => row.next_tick_ms, cell: nextTick },
+    ], app.redraw, (row) => row.name);
+  }
+
+  close() {
+    this.#search.close();
   }
 
   async load() {
@@ -104,6 +122,7 @@ export class QueueView {
         [t("oldestJob"), duration(queue.oldest_age_ms)],
         [t("workers"), workers(queue)],
         [t("jobs.delayed"), number(queue.delayed)],
+        [t("jobs.retrying"), retrying(queue)],
         [t("nextDue"), second(queue.next_due_ms)],
         [t("jobs.dead"), dead(queue)],
       ),
@@ -115,7 +134,14 @@ export class QueueView {
         [t("deadLetterTopics"), topicLinks(queue.dead_letter_topics)],
       )),
       this.#app.cluster?.can_write && purgeable.length > 0 && h("div", { key: "purge", class: "buttons" },
+        (queue.retrying > 0 || queue.may_have_more_retries) && h("button", {
+          key: "retry", class: "main", disabled: this.#isRetrying, onclick: () => this.#retryNow(),
+        }, t("retryNow")),
         purgeable.map((kind) => h("button", { key: kind, onclick: () => this.#purge(kind) }, t(`purge.${kind}`)))),
+      this.#search.render(),
+      queue.schedules.length > 0 && h("section", { key: "schedules", class: "jobs" },
+        h("h2", null, t("schedules")),
+        this.#schedules.render(queue.schedules, (row) => row.name)),
       jobs("waiting", queue.oldest_jobs, t("waitingJobsLead")),
       jobs("delayed", queue.delayed_jobs, t("delayedJobsLead", queue.delayed_jobs.length, queue.delayed)),
       queue.members.length > 0 && h("section", { key: "workers" },
@@ -131,10 +157,25 @@ export class QueueView {
     return new Table([
       { title: timeTitle, value: (row) => row.time_ms, cell: (row) => second(row.time_ms) },
       isOfTasks
-        ? { title: "task", value: (row) => row.task ?? "", cell: (row) => row.task ?? "–" }
+        ? { title: "task", value: (row) => row.task ?? "", cell: (row) => (row.job_id ? jobButton(row, () => this.#open(row)) : "–") }
         : { title: "partition", isMinor: true, cell: (row) => `${row.topic}-${row.partition}` },
       { title: isOfTasks ? "arguments" : "value", cell: (row) => h("code", null, row.arguments) },
+      ...isOfTasks ? [{ title: "lastError", isMinor: true, cell: lastError }] : [],
     ], this.#app.redraw, (row) => `${row.task ?? ""} ${row.arguments}`);
+  }
+
+  #open(job) {
+    this.#search.start({ id: job.job_id });
+    scrollToSearch();
+  }
+
+  async #retryNow() {
+    this.#isRetrying = true;
+    this.#app.redraw();
+    const isDone = await report(send("POST", path`/api/queues/${this.#id}/retry`).then(this.#app.reload));
+    this.#isRetrying = false;
+    this.#app.redraw();
+    if (isDone) this.#search.start();
   }
 
   /** Say what will be deleted, and who else loses it, before anything changes. */
@@ -161,15 +202,24 @@ function workers(queue) {
   return queue.needs_worker ? state("warning", number(queue.workers)) : number(queue.workers);
 }
 
+function retrying(queue) {
+  const text = number(queue.retrying) + (queue.may_have_more_retries ? "+" : "");
+  return queue.retrying > 0 ? state("warning", text) : text;
+}
+
+function lastError(job) {
+  return job.is_retry ? state("warning", job.error || t("jobs.retrying")) : "–";
+}
+
+function nextTick(schedule) {
+  const text = second(schedule.next_tick_ms);
+  return schedule.is_overdue ? state("warning", t("tickNotSent", text)) : text;
+}
+
 function dead(queue) {
   return queue.new_dead > 0 ? state("warning", number(queue.dead)) : number(queue.dead);
 }
 
 function topicLinks(names) {
   return names.length ? names.map((name, index) => [index > 0 && ", ", h("a", { href: path`#/topics/${name}` }, name)]) : "–";
-}
-
-/** A time without its milliseconds. */
-function second(ms) {
-  return time(ms).replace(/\.\d+$/, "");
 }

@@ -1,0 +1,218 @@
+"""Finds jobs among the records of a queue's topics. PURE: `admin` reads the records.
+
+There is no index, so a search looks at every unfinished job. Parsing takes most of that time. So
+`JobQuery.may_match` first rules out the records that lack a word of the query.
+
+A job that moves is in two places for a moment, and a search takes longer than that. The result has
+each job once, in the place where the job has come furthest.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Container, Iterable
+from typing import Final, Literal, NamedTuple, get_args
+
+from ...protocol.topic_partition import TopicPartition
+from ..delay import steps
+from ..record import ConsumerRecord
+from ..work.dead_letters.letter import parse_letter
+from .attempts import attempt_of, failure_of, is_retry
+from .envelope import call_in
+from .names import is_delay_name
+from .state import cut
+
+JobState = Literal["retrying", "dead", "parked", "waiting", "delayed"]
+STATES: Final[tuple[JobState, ...]] = get_args(JobState)
+"""In the order of a result: first the jobs that need attention."""
+MAX_TEXT_CHARACTERS: Final = 10_000
+
+_CALL: Final = re.compile(
+    rb'(?s)\{"version":1,"id":"\w*"(.*),"enqueued_at":"[^"]*"'
+    rb'(?:,"run_after":"[^"]*")?(?:,"metadata":\{[^{}]*\})?(?:,"origin":"[^"]*")?\}'
+)
+"""Leaves out id and times of a usual envelope, because their digits contain most short numbers."""
+
+
+class FoundJob(NamedTuple):
+    """A job, with texts of at most MAX_TEXT_CHARACTERS, which may have control characters.
+
+    A `waiting` job may also be running, or finished just now. `attempt` is the number of the next
+    call, and `time_ms` the due time; for a dead letter, they are those of its last call. A record
+    without an envelope has no `job_id` and no `task`, and its value as `arguments`.
+    """
+
+    state: JobState
+    job_id: str | None
+    task: str | None
+    arguments: str
+    attempt: int
+    error: str
+    traceback: str
+    time_ms: int
+    topic: str
+    partition: int
+    offset: int
+
+
+class JobQuery:
+    """The conditions that a job has to meet, all together."""
+
+    def __init__(
+        self,
+        states: Collection[str] = (),
+        task: str | None = None,
+        job_id: str | None = None,
+        text: str | None = None,
+    ) -> None:
+        """Raises ValueError for an unknown state.
+
+        `text` is a part of the task, the arguments or the error, in upper or lower case, or else
+        the whole id. It does not split a number: 17 is no part of 170.
+        """
+        if unknown := set(states).difference(STATES):
+            raise ValueError(f"state must be one of {', '.join(STATES)}, not {min(unknown)!r}")
+        self.states = frozenset(states or STATES)
+        self._task, self._job_id, self._text = task, job_id, text or ""
+        self._pattern = _pattern_of(self._text)
+        self._as_id = f'"{self._text}"'.encode(errors="replace")
+        self._words = [_pattern_of(each) for each in re.findall(r"\w+", self._text)]
+        self._names = [each.encode() for each in re.findall(r"\w+", f"{task or ''} {job_id or ''}")]
+
+    def may_match(self, record: ConsumerRecord) -> bool:
+        """Return False only if the job in a record cannot match."""
+        value: bytes = record.value or b""
+        if b"\\u" in value:  # JSON can write any letter as an escape.
+            return True
+        for name in self._names:
+            if name not in value:
+                return False
+        if not self._words or self._as_id in value:
+            return True
+        if (call := _CALL.fullmatch(value)) is not None:
+            value = call[1]
+        for name, error in record.headers:
+            if error and name.endswith(("error", "message")):
+                value += b" " + error
+        text = value.decode(errors="backslashreplace").casefold()
+        for word in self._words:  # noqa: SIM110 - a generator would double the time
+            if not word.search(text):
+                return False
+        return True
+
+    def matches(self, job: FoundJob) -> bool:
+        """Return whether a job meets the conditions other than the state."""
+        texts = job.task or "", job.arguments, job.error
+        return (
+            self._task in (None, job.task)
+            and self._job_id in (None, job.job_id)
+            and (self._text == job.job_id or any(self._pattern.search(e.casefold()) for e in texts))
+        )
+
+
+class Search:
+    """The matches of one query. It keeps the first `limit` of each state in each partition."""
+
+    def __init__(self, query: JobQuery, limit: int) -> None:
+        """`limit` is the most jobs in the result."""
+        self.query = query
+        self._limit = limit
+        self._counts = Counter[tuple[str, int, JobState]]()
+        self._found: list[FoundJob] = []
+        self._letters: dict[int, FoundJob] = {}
+        """By a hash of their record, for which a worker and a broker may each write a letter."""
+        self._resent: set[int] = set()
+
+    def wants(self, name: TopicPartition, states: Iterable[JobState]) -> bool:
+        """Return whether to read on in a partition whose jobs can have these states."""
+        return any(self._has_room(*name, each) for each in states)
+
+    def add_jobs(self, records: Iterable[ConsumerRecord]) -> None:
+        """Look at records of the queue's topic, or of its delay topic."""
+        for record in filter(self.query.may_match, records):
+            state = _state_of(record)
+            if self._has_room(record.topic, record.partition, state):
+                topic = record.topic.removeprefix(steps.PREFIX)
+                delayed = None if state == "waiting" else steps.job_of(record, topic)
+                time_ms = record.timestamp if delayed is None else delayed.due_ms
+                history = attempt_of(record), *failure_of(record)
+                job = FoundJob(state, *_call_of(topic, record), *history, time_ms, *record[:3])
+                if self.query.matches(job):
+                    self._found.append(self._kept(job))
+
+    def add_letters(
+        self,
+        records: Iterable[ConsumerRecord],
+        topics: Container[str],
+        resent: Container[tuple[int, int]],
+    ) -> None:
+        """Look at dead letters; only those count that are from these topics, and not resent."""
+        for record in filter(self.query.may_match, records):
+            letter = parse_letter(record)
+            if letter is None or letter.original_topic not in topics:
+                continue
+            origin = *letter[3:6], hash(letter.value)
+            if (letter.partition, letter.offset) in resent:
+                self._resent.add(hash(origin))
+            elif self._has_room(record.topic, record.partition, "dead"):
+                history = letter.attempts, letter.error, letter.traceback, letter.timestamp
+                call = _call_of(letter.original_topic, record)
+                if self.query.matches(job := FoundJob("dead", *call, *history, *record[:3])):
+                    self._letters.setdefault(hash(origin), self._kept(job))
+
+    def result(self) -> tuple[list[FoundJob], bool]:
+        """Return the jobs by state and time, and whether the limit has left some out."""
+        letters = (job for origin, job in self._letters.items() if origin not in self._resent)
+        found = sorted((*self._found, *letters), key=_advance)
+        jobs = [*{_identity(each): each for each in found}.values()]
+        jobs.sort(key=lambda each: (STATES.index(each.state), each.time_ms))
+        return jobs[: self._limit], max([len(jobs), *self._counts.values()]) > self._limit
+
+    def _has_room(self, topic: str, partition: int, state: JobState) -> bool:
+        return state in self.query.states and self._counts[topic, partition, state] <= self._limit
+
+    def _kept(self, job: FoundJob) -> FoundJob:
+        self._counts[job.topic, job.partition, job.state] += 1
+        return job._make(cut(e, MAX_TEXT_CHARACTERS) if isinstance(e, str) else e for e in job)
+
+
+def states_in(name: TopicPartition) -> tuple[JobState, ...]:
+    """Return the states that jobs can have in a partition of a queue's topic or delay topic."""
+    if not is_delay_name(name.topic):
+        return ("waiting",)
+    if name.partition < steps.STEP_COUNT:
+        return "retrying", "delayed"
+    return ("parked",) if name.partition == steps.PARKED else ()
+
+
+def _state_of(record: ConsumerRecord) -> JobState:
+    if not is_delay_name(record.topic):
+        return "waiting"
+    if record.partition == steps.PARKED:
+        return "parked"
+    return "retrying" if is_retry(record) else "delayed"
+
+
+def _call_of(topic: str, record: ConsumerRecord) -> tuple[str | None, str | None, str]:
+    if (call := call_in(topic, record.value)) is None:
+        return None, None, (record.value or b"").decode(errors="backslashreplace")
+    return call.job_id, call.task, call.arguments
+
+
+def _identity(job: FoundJob) -> object:
+    """Not only the id, because another program may have given several jobs the same one."""
+    if job.job_id is None:
+        return job.topic, job.partition, job.offset
+    return job.job_id, job.task, job.arguments
+
+
+def _advance(job: FoundJob) -> tuple[bool, int, int]:
+    """Return what grows on a job's way."""
+    return job.state == "dead", job.attempt, job.time_ms
+
+
+def _pattern_of(text: str) -> re.Pattern[str]:
+    """Return a pattern for a text in lower case. It starts with the text, which makes it fast."""
+    literal = re.escape(text.casefold())
+    before = rf"(?<!\d{literal})" if text[:1].isdecimal() else ""
+    after = r"(?!\d)" if text[-1:].isdecimal() else ""
+    return re.compile(literal + before + after)

@@ -1,0 +1,86 @@
+"""A schedule, and the rules for which of its ticks a worker sends. `scheduler` does the I/O.
+
+The stored state belongs to the name of a schedule, and its ticks only move forward. So workers with
+different code can run together: each sends the ticks of its own schedules, and keeps the state of
+the others. A schedule that is new, or has another timing than the stored one, has missed nothing.
+"""
+
+import hashlib
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Final, NamedTuple
+
+from ..client.queues.ticks import ScheduleState
+from .job import Job
+from .timing import Timing, latest_tick, ticks_between
+
+MAX_NAME_LENGTH: Final = 200
+OUTAGE_MS: Final = 3000
+"""If a running worker is less late than this, as after a takeover, it leaves out no tick."""
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    """A call of a task that the workers of its queue enqueue at each tick."""
+
+    name: str
+    timing: Timing
+    model: Job
+    """Has the task, the arguments and the metadata of all its jobs."""
+
+    def __post_init__(self) -> None:
+        name = self.name
+        if type(name) is not str or not name.isprintable() or not 0 < len(name) <= MAX_NAME_LENGTH:
+            raise ValueError(f"name must have 1 to {MAX_NAME_LENGTH} characters, not {name!r:.300}")
+
+    def job_at(self, tick_ms: int) -> Job:
+        """Return the job of a tick, which has the same id in every worker."""
+        key = f"{self.model.queue} {tick_ms} {self.name}".encode()
+        return self.model.repeated(hashlib.sha256(key).hexdigest()[:32], time_of(tick_ms))
+
+    def is_like(self, other: "Schedule") -> bool:
+        """Return whether both are the same declaration, as when a factory of apps runs twice."""
+        one, two = (
+            (job.task.partition("#")[0], job.args, job.kwargs, job.metadata)
+            for job in (self.model, other.model)
+        )
+        return self.timing == other.timing and one == two
+
+
+class Plan(NamedTuple):
+    """What a worker writes in one transaction."""
+
+    jobs: list[Job]
+    states: dict[str, ScheduleState]
+    missed: dict[str, tuple[int, int]]
+    """For each schedule that leaves out ticks, the first of them and the tick that it sends."""
+
+
+def plan(
+    schedules: Iterable[Schedule], stored: Mapping[str, ScheduleState], since_ms: int, now_ms: int
+) -> Plan:
+    """Return the ticks that are due; `since_ms` is the worker's start, or its last plan."""
+    kept = {name: each for name, each in stored.items() if not each.is_forgotten(now_ms)}
+    result = Plan([], kept, {})
+    for schedule in schedules:
+        name, timing, old = schedule.name, schedule.timing, stored.get(schedule.name)
+        last_ms = old.last_tick_ms if old else None
+        is_known = old is not None and old.timing == str(timing)
+        settled_ms = old.settled_ms if old and is_known else max(since_ms, last_ms or 0)
+        if (first_ms := timing.after(settled_ms)) <= now_ms:
+            if first_ms > max(since_ms, now_ms - OUTAGE_MS):
+                ticks = ticks_between(timing, settled_ms, now_ms)
+            elif (ticks := [latest_tick(timing, now_ms)]) != [first_ms]:
+                result.missed[name] = first_ms, ticks[0]
+            result.jobs.extend(map(schedule.job_at, ticks))
+            settled_ms = last_ms = ticks[-1]
+        result.states[name] = ScheduleState(
+            name, schedule.model.task, str(timing), settled_ms, last_ms, timing.after(settled_ms)
+        )
+    return result
+
+
+def time_of(tick_ms: int) -> datetime:
+    """Return a tick as a time in UTC."""
+    return datetime.fromtimestamp(tick_ms / 1000, UTC)

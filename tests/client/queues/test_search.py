@@ -1,0 +1,83 @@
+"""The conditions of a search, and its result."""
+
+import json
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from minikafka import ConsumerRecord
+from minikafka.client.delay.steps import delay_topic_of
+from minikafka.client.queues import attempts
+from minikafka.client.queues.envelope import call_in
+from minikafka.client.queues.search import JobQuery, Search
+from minikafka.client.work.dead_letters.letter import Failure, copies_of
+from minikafka.tasks import Job
+
+MAIL = "minikafka-queue.mail"
+DELAY = delay_topic_of(MAIL)
+JOB = Job.create("confirm", [17, "Grüße"], {"to": "김철수"})
+FAILED = attempts.retry_headers(2, "OSError: server down", "line 99")
+
+
+def record(value=JOB.envelope, topic=MAIL, partition=0, offset=0, headers=()) -> ConsumerRecord:
+    return ConsumerRecord(topic, partition, offset, 5, 0, None, value, (*dict(headers).items(),), 0)
+
+
+def find(*records: ConsumerRecord, **conditions) -> list:
+    search = Search(JobQuery(**conditions), 10)
+    search.add_jobs(records)
+    return search.result()[0]
+
+
+@pytest.mark.parametrize(
+    "value", [JOB.envelope, json.dumps(json.loads(JOB.envelope)).encode()], ids=["own", "escaped"]
+)
+def test_a_text_is_looked_for_in_what_the_user_sees(value):
+    retry = record(value, DELAY, headers=FAILED)
+    for text in "17", '17, "GRÜSSE', 'to="김철', "firm", "Server Down", JOB.id:
+        assert find(retry, text=text, task="confirm", job_id=JOB.id), text
+    for text in "7", "1", "version", "99", ".*", "\udcff", JOB.id[:20]:
+        assert not find(retry, text=text), text
+    assert not find(retry, task="firm") + find(retry, job_id="17") + find(retry, states=["delayed"])
+
+
+@given(st.lists(st.text('aBnß17İ김 "\\\n\x01') | st.integers(), min_size=1), st.data())
+def test_the_quick_check_rules_out_no_match(args, data):
+    job = record(Job.create("a", args).envelope)
+    shown = call_in(MAIL, job.value).arguments
+    query = JobQuery(text=shown[data.draw(st.slices(len(shown)))])
+    assert query.may_match(job) or not query.matches(find(job)[0])
+
+
+@pytest.mark.parametrize(
+    ("partition", "headers", "expected"),
+    [
+        (3, {}, ("delayed", 1)),
+        (3, FAILED, ("retrying", 2)),
+        (3, {attempts.ATTEMPT_HEADER: b"4"}, ("retrying", 4)),
+        (3, FAILED | attempts.postponed_headers(2), ("delayed", 2)),
+        (3, attempts.postponed_headers(1) | {attempts.ATTEMPT_HEADER: b"2"}, ("retrying", 2)),
+        (20, FAILED, ("parked", 2)),
+    ],
+)
+def test_a_job_is_listed_once_where_it_has_come_furthest(partition, headers, expected):
+    [job] = find(record(), record(topic=DELAY, partition=partition, headers=headers))
+    assert (job.state, job.attempt) == expected
+
+
+@pytest.mark.parametrize(("resent", "count"), [((), 1), ([(0, 1)], 0)])
+def test_a_job_is_dead_until_any_of_its_letters_is_resent(resent, count):
+    [letter] = copies_of("dlq", record(), Failure("OSError", 3))
+    search = Search(JobQuery(text="oserror"), 10)
+    letters = [record(topic="dlq", offset=n, headers=letter.headers) for n in range(2)]
+    search.add_letters([*letters, record(b"OSError", "dlq")], [MAIL], resent)
+    assert [(job.state, job.attempt) for job in search.result()[0]] == [("dead", 3)] * count
+
+
+@pytest.mark.parametrize("count", [2, 3])
+def test_the_result_says_whether_the_limit_has_cut_it(count):
+    search = Search(JobQuery(), 2)
+    search.add_jobs(record(b"\xff", offset=each) for each in range(count))
+    jobs, has_more = search.result()
+    assert ([job.arguments for job in jobs], has_more) == (["\\xff"] * 2, count > 2)

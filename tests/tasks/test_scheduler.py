@@ -1,0 +1,129 @@
+"""Ticks on a real cluster. tests/kafka runs those with `servers` on Apache Kafka too."""
+
+import asyncio
+import contextlib
+from datetime import timedelta
+
+import pytest
+
+from minikafka import KafkaError, TopicPartition
+from minikafka.client.copies import CopyProducer
+from minikafka.client.reading import Reader, Scan
+from minikafka.tasks import Job, Queue, QueueWorker, current_job
+from minikafka.tasks.scheduler import Scheduler
+
+from ..client.queues import test_admin
+from ..client.queues.test_admin import now_ms
+from ..waiting import DEADLINE_MS, until
+
+HOUR = 3_600_000
+admin, servers = test_admin.admin, test_admin.servers
+
+
+class Hourly:
+    """A queue with an hourly schedule, and two schedulers whose clock the test sets."""
+
+    def __init__(self, name: str, address: str) -> None:
+        self.queue = Queue(name, partitions=1, bootstrap_servers=address)
+        self.queue.task(print).schedule(every=timedelta(hours=1))
+        self.now = self.start = (now_ms() // HOUR - 10) * HOUR
+        self.one, self.other = (Scheduler(self.queue, lambda: self.now, self.now) for _ in "ab")
+
+    async def send(self, scheduler: Scheduler, hour: int) -> None:
+        self.now = self.start + hour * HOUR
+        await scheduler.send_due(self.now)
+
+    async def sent_until(self, hour: int) -> list[float]:
+        hours = []
+        async with Reader(**self.queue.cluster.options) as reader:
+            scan = Scan(reader, {TopicPartition(self.queue.names.topic, 0): 0}, DEADLINE_MS)
+            while hour not in hours:
+                jobs = [Job.parse(each.value) async for some in scan.new_records() for each in some]
+                hours += [(job.run_after.timestamp() * 1000 - self.start) / HOUR for job in jobs]
+        return hours
+
+
+@pytest.fixture
+async def hourly(name, servers):
+    made = Hourly(name, servers)
+    yield made
+    await made.one.close()
+    await made.other.close()
+
+
+@pytest.mark.parametrize("has_committed", [False, True])
+async def test_a_sender_that_freezes_at_its_commit_doubles_no_tick(
+    hourly, monkeypatch, has_committed
+):
+    async def is_behind(_) -> bool:
+        return True  # as if it had looked just before the commit
+
+    async def commit_slowly(producer) -> None:
+        monkeypatch.undo()
+        await (producer.commit_transaction() if has_committed else producer.flush())
+        monkeypatch.setattr(hourly.other, "_is_behind", is_behind)
+        await hourly.send(hourly.other, 1)
+        if not has_committed:
+            await producer.commit_transaction()
+
+    monkeypatch.setattr(CopyProducer, "commit_transaction", commit_slowly)
+    with contextlib.suppress(KafkaError):
+        await hourly.send(hourly.one, 1)
+    await hourly.send(hourly.other, 2)
+    assert await hourly.sent_until(2) == [1, 2]
+
+
+async def test_a_purge_neither_ends_nor_repeats_a_schedule(hourly, admin):
+    await hourly.send(hourly.one, 1)
+    group = hourly.queue.names.group
+    while not (state := await admin.describe_queue(group, hourly.now)).schedules:
+        await asyncio.sleep(0.02)
+    assert state.schedules[0][-2:] == (hourly.now, hourly.now + HOUR)
+    await admin.purge(await admin.plan_purge(state, ["waiting", "delayed", "dead"]))
+    await hourly.send(hourly.other, 1)
+    await hourly.send(hourly.other, 5)
+    assert await hourly.sent_until(5) == [5]
+
+
+async def test_old_and_new_workers_send_each_tick_once(name, servers, monkeypatch):
+    seen = {"removed": [], "kept": [], "added": []}
+
+    async def note(which: str) -> None:
+        seen[which].append(current_job().run_after)
+
+    def worker(*names: str) -> QueueWorker:
+        task = Queue(name, partitions=2, bootstrap_servers=servers).task(note)
+        for each in names:
+            task.schedule(every=timedelta(seconds=1), args=[each], name=each)
+        return QueueWorker(task.queue)
+
+    monkeypatch.setattr("minikafka.tasks.schedule.OUTAGE_MS", DEADLINE_MS)
+    async with worker("kept", "added") as new:
+        runs = [asyncio.create_task(new.run())]
+        async with worker("removed", "kept") as old:
+            runs.append(asyncio.create_task(old.run()))
+            await until(lambda: all(len(each) >= 2 for each in seen.values()))
+        stopped_s = now_ms() / 1000
+        await until(lambda: max(seen["kept"]).timestamp() > stopped_s)
+    await asyncio.gather(*runs)
+    assert max(seen["removed"]).timestamp() <= stopped_s
+    assert all(len(set(each)) == len(each) for each in seen.values())
+
+
+async def test_a_scheduler_that_cannot_start_is_reported_and_tries_again(
+    queue, shared_broker, monkeypatch
+):
+    queue.task(print).schedule(every=timedelta(days=300))
+    monkeypatch.setattr(Scheduler, "_take_over", lambda _: 1 / 0)
+    async with QueueWorker(queue) as worker:
+        await until(lambda: worker.statistics.side_failures)
+        await asyncio.to_thread(shared_broker.clock.advance, days=300)
+        monkeypatch.undo()
+        await worker.run(until=lambda now: now.done == 1)
+
+
+def test_only_the_clock_of_the_kit_makes_ticks(any_queue, queues, shared_broker):
+    any_queue.task(print).schedule(every=timedelta(seconds=1))
+    assert queues.run(any_queue).done == 0
+    shared_broker.clock.advance(days=3)
+    assert [queues.run(any_queue).done for _ in range(2)] == [1, 0]
