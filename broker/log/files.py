@@ -64,8 +64,8 @@ BOOT_ID_PATH = "/proc/sys/kernel/random/boot_id"
 TEMPORARY_ENDING = ".tmp"
 """The ending of a temporary file, which is later renamed to the name without it."""
 FLUSH_THREADS = 8
-"""Maximum number of simultaneous flushes, for which the file system writes its journal only
-once."""
+"""Maximum number of simultaneous flushes of records, and of other files. The file system writes its
+journal only once for flushes that run at the same time."""
 MAX_CHUNKS = 1024
 """Maximum number of buffers in one writev: IOV_MAX of Linux and macOS."""
 
@@ -323,7 +323,8 @@ class Files:
 
     def __init__(self, calls: SystemCalls = SYSTEM_CALLS) -> None:
         self._calls = calls
-        self._threads: _FlushThreads | None = None
+        self._threads: dict[bool, _FlushThreads] = {}
+        """The threads for records (True), and those for all other files."""
         self._background = Lock()
         self._failure: str | None = None
 
@@ -469,9 +470,14 @@ class Files:
             raise StorageError(f"{path} is locked: another process uses the directory") from None
         return file
 
-    async def flush(self, files: Sequence[File | str]) -> None:
-        """Make the content of `files` durable, in worker threads; a string is a path."""
-        threads = self._threads = self._threads or _FlushThreads()
+    async def flush(self, files: Sequence[File | str], *, has_records: bool = False) -> None:
+        """Make the content of `files` durable, in worker threads; a string is a path.
+
+        Set `has_records` for the segments of partitions. Their flushes can take seconds, so they
+        have threads of their own, and never delay the metadata log, a vote or a new partition.
+        """
+        if (threads := self._threads.get(has_records)) is None:
+            threads = self._threads[has_records] = _FlushThreads()
         count = max(1, min(len(files), FLUSH_THREADS))
         shares = [files[first::count] for first in range(count)]
         for ended in [threads.start(partial(self.flush_now, share)) for share in shares]:
@@ -548,6 +554,6 @@ class Files:
 
     def close(self) -> None:
         """Wait for the flushes in progress, and end the worker threads."""
-        threads, self._threads = self._threads, None
-        if threads is not None:
+        while self._threads:
+            _, threads = self._threads.popitem()
             threads.close()

@@ -141,7 +141,7 @@ class Compactor:
         with closing(steps):
             for files in steps:
                 if files:
-                    await self._files.flush(files)
+                    await self._files.flush(files, has_records=True)
                 elif loop.time() >= deadline:
                     await asyncio.sleep(REST_MS / 1000)
                 else:

@@ -241,7 +241,7 @@ class ReplicaManager:
                 waiting, self._until_flushed = self._until_flushed, []
                 points = [(partition, partition.log.begin_flush()) for partition in dirty]
                 began_s = stopwatch_s()
-                await self.files.flush([file for _, point in points for file in point.files])
+                await self._flush_files(points)
                 self.flush_times.add(stopwatch_s() - began_s)
                 # More may have been written in the meantime: only `points` are flushed.
                 self._flushed(points)
@@ -250,6 +250,10 @@ class ReplicaManager:
             self.on_failure(error)
         finally:
             self._flushing = None
+
+    async def _flush_files(self, points: list[tuple[Partition, FlushPoint]]) -> None:
+        files = [file for _, point in points for file in point.files]
+        await self.files.flush(files, has_records=True)
 
     def _flushed(self, points: list[tuple[Partition, FlushPoint]]) -> None:
         for partition, point in points:
@@ -503,7 +507,7 @@ class ReplicaManager:
     async def flush(self, *partitions: Partition) -> None:
         """Flush all written records of these partitions; return when they are on disk."""
         points = [(partition, partition.log.begin_flush()) for partition in partitions]
-        await self.files.flush([file for _, point in points for file in point.files])
+        await self._flush_files(points)
         for partition, point in points:
             if not partition.is_removed:
                 partition.log.flushed(point)

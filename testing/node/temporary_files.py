@@ -24,10 +24,10 @@ class TemporaryFiles(Files):
         self._replaceable = calls
         self._deletions: list[Callable[[], None]] = []
 
-    async def flush(self, files: Sequence[File | str]) -> None:
+    async def flush(self, files: Sequence[File | str], *, has_records: bool = False) -> None:
         """Do nothing, unless a fault makes flushes slow."""
         if self._replaceable.is_replaced("fdatasync"):
-            await super().flush(files)
+            await super().flush(files, has_records=has_records)
         else:
             await asyncio.sleep(0)
 

@@ -103,7 +103,7 @@ class MemoryFiles(Files):
     def in_background(self, job: Callable[[], None]) -> None:
         job()
 
-    async def flush(self, files: Sequence[File | str]) -> None:
+    async def flush(self, files: Sequence[File | str], *, has_records: bool = False) -> None:
         pass
 
     def flush_now(self, files: Sequence[File | str]) -> None:

@@ -86,11 +86,8 @@ MUTATIONS = (
     _mutation(
         "acknowledge before the fsync",
         "broker/replica/manager.py",
-        "                await self.files.flush("
-        "[file for _, point in points for file in point.files])\n",
-        "                self._flushed(points)\n"
-        "                await self.files.flush("
-        "[file for _, point in points for file in point.files])\n",
+        "                await self._flush_files(points)\n",
+        "                self._flushed(points)\n                await self._flush_files(points)\n",
         NODE_STATES,
     ),
     _mutation(

@@ -370,9 +370,9 @@ def held_flushes() -> Iterator[None]:
     """Let no flush end before the `with` block does."""
     flush, released = Files.flush, asyncio.Event()
 
-    async def held(files: Files, paths: Any) -> None:
+    async def held(files: Files, paths: Any, **options: bool) -> None:
         await released.wait()
-        await flush(files, paths)
+        await flush(files, paths, **options)
 
     with patch.object(Files, "flush", held):
         try:

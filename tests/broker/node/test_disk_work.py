@@ -1,11 +1,12 @@
 """The number of disk operations of a node, counted at the system calls."""
 
+import asyncio
 import os
 import threading
 from collections.abc import Sequence
 from pathlib import Path
 
-from minikafka.broker.log.files import Files, SystemCalls
+from minikafka.broker.log.files import FLUSH_THREADS, Files, SystemCalls
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.primitives import Buffer
 
@@ -123,3 +124,27 @@ async def test_removing_an_expired_segment_does_not_block_the_event_loop(tmp_pat
         removed = ("remove", f"orders-0/{LOG}.deleted")
         await until(lambda: removed in calls.changed)
         assert removed not in calls.blocking
+
+
+async def test_a_topic_is_created_while_all_flushes_of_records_wait(tmp_path):
+    waiting, may_end = [], threading.Event()
+
+    class BusyCalls(CountingCalls):
+        def fdatasync(self, descriptor: int) -> None:
+            if Path(self._paths[descriptor]).match("orders-*/*.log"):
+                waiting.append(descriptor)
+                may_end.wait()
+
+    async with serving(tmp_path, files=Files(BusyCalls(tmp_path))) as node:
+        await node.create("orders", 2 * FLUSH_THREADS)
+        replicas = parts_of(node.node).replicas
+        try:
+            for index in range(2 * FLUSH_THREADS):
+                await node.produce("orders", batch_of(b"a"), index=index, acks=1)
+            flushing = asyncio.gather(*map(replicas.flush, replicas.partitions.values()))
+            await until(lambda: len(waiting) == FLUSH_THREADS)
+            await node.create("payments")
+            assert node.partition("payments").is_leader
+        finally:
+            may_end.set()
+        await flushing

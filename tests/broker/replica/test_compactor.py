@@ -263,8 +263,8 @@ async def test_a_truncation_ends_the_compaction(tmp_path: Path, nth: int) -> Non
 
         after_flush = staticmethod(lambda: None)
 
-        async def flush(self, files: Sequence[File | str]) -> None:
-            await super().flush(files)
+        async def flush(self, files: Sequence[File | str], *, has_records: bool = False) -> None:
+            await super().flush(files, has_records=has_records)
             self.after_flush()
 
     files, flushes = Watched(), 0

@@ -97,8 +97,8 @@ async def test_a_new_segment_is_durable_before_old_ones_are_removed(tmp_path: Pa
                 events.append("created")
             return super().open(path, create=create)
 
-        async def flush(self, files: Sequence[File | str]) -> None:
-            await super().flush(files)
+        async def flush(self, files: Sequence[File | str], *, has_records: bool = False) -> None:
+            await super().flush(files, has_records=has_records)
             if any(isinstance(each, str) and each.endswith("orders-0") for each in files):
                 events.append("flushed")
 

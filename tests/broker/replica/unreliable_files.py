@@ -47,13 +47,13 @@ class UnreliableFiles(Files):
         file.owner = self
         return file
 
-    async def flush(self, files: Sequence[File | str]) -> None:
+    async def flush(self, files: Sequence[File | str], *, has_records: bool = False) -> None:
         self.flushes += 1
         self.flushing.set()
         await self._gate.wait()
         if self.flush_error is not None:
             raise self.flush_error
-        await super().flush(files)
+        await super().flush(files, has_records=has_records)
 
     def hold(self) -> None:
         """Delay all flushes."""
