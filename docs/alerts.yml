@@ -30,6 +30,8 @@ groups:
       - alert: DiskIsFull
         expr: kafka_log_logmanager_diskfull > 0
         for: 1m
+      - alert: DiskHangs
+        expr: kafka_log_logmanager_diskhangs > 0
       - alert: ClockIsWrong
         expr: kafka_server_kafkaserver_untrustedclock > 0
         for: 5m

@@ -45,8 +45,12 @@ def handle(
 ) -> MetadataResponse | Coroutine[Any, Any, MetadataResponse] | None:
     """Return brokers, topics and leaders, at once unless topics have to be created first.
 
-    Returns None if the request names too many topics; the connection is then closed.
+    Returns None and closes the connection if the request names too many topics, or if the client
+    should ask another broker because this one cannot learn of new leaders.
     """
+    if context.replicas.faults.has_stale_metadata:
+        exchange.close("the disk hangs, so the metadata of this broker may be out of date")
+        return None
     count = len(request.topics or ())
     if count > MAX_NAMED:
         exchange.close(

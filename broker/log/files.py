@@ -25,6 +25,7 @@ The node creates one `Files` object, and all parts of the broker use it:
     await flush(files)            fdatasync of many files in worker threads; files and directories
                                   may also be given by their paths
     flush_now(files)              the same, blocking: for start and stop
+    running_flushes               what the worker threads wait for, to detect a disk that hangs
 
 Invariants:
 - An append writes everything or nothing. A partial write is truncated before DiskFull is raised, so
@@ -261,6 +262,15 @@ class File:
         self.close()
 
 
+class RunningFlush:
+    """The flush of one file, while a worker thread waits for it. It equals no other flush."""
+
+    __slots__ = ("has_records",)
+
+    def __init__(self, has_records: bool) -> None:
+        self.has_records = has_records
+
+
 class _FlushThreads:
     """FLUSH_THREADS threads that run jobs, until `close` or the end of this object.
 
@@ -325,6 +335,7 @@ class Files:
         self._calls = calls
         self._threads: dict[bool, _FlushThreads] = {}
         """The threads for records (True), and those for all other files."""
+        self._running: set[RunningFlush] = set()
         self._background = Lock()
         self._failure: str | None = None
 
@@ -479,10 +490,24 @@ class Files:
         if (threads := self._threads.get(has_records)) is None:
             threads = self._threads[has_records] = _FlushThreads()
         count = max(1, min(len(files), FLUSH_THREADS))
-        shares = [files[first::count] for first in range(count)]
-        for ended in [threads.start(partial(self.flush_now, share)) for share in shares]:
+        jobs = [partial(self._flush_watched, files[i::count], has_records) for i in range(count)]
+        for ended in [threads.start(job) for job in jobs]:
             if (failure := await ended) is not None:
                 raise failure
+
+    def _flush_watched(self, files: Sequence[File | str], has_records: bool) -> None:
+        if not files:
+            self.flush_now(files)  # This raises an earlier failure.
+        for file in files:
+            self._running.add(flush := RunningFlush(has_records))
+            try:
+                self.flush_now([file])
+            finally:
+                self._running.remove(flush)
+
+    def running_flushes(self) -> set[RunningFlush]:
+        """Return the flushes for which worker threads are waiting now."""
+        return self._running.copy()
 
     def in_background(self, job: Callable[[], None]) -> None:
         """Run `job` in a thread, one job at a time. The process can exit before it is finished."""

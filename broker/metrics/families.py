@@ -155,6 +155,10 @@ DISK_FULL: Final = _gauge(
     "log_logmanager_diskfull",
     "1 while this node gives up replicated partitions because its disk is full; not in Kafka",
 )
+DISK_HANGS: Final = _gauge(
+    "log_logmanager_diskhangs",
+    "1 if a current or recent flush has exceeded replica.lag.time.max.ms; not in Kafka",
+)
 
 ACTIVE_CONTROLLER: Final = _gauge(
     "controller_kafkacontroller_activecontrollercount", "1 if this node is the active controller"

@@ -153,6 +153,7 @@ def _add_storage(page: Page, replicas: ReplicaManager, store: PartitionStore) ->
     page.add(families.VERIFIED_BYTES, faults.verified_bytes)
     page.add(families.VERIFICATION_PASSES, faults.passes)
     page.add(families.DISK_FULL, int(faults.is_full))
+    page.add(families.DISK_HANGS, int(faults.disk.is_suspect))
 
 
 def _log(partition: Partition) -> dict[Family, float]:

@@ -7,7 +7,7 @@
     IsrChanges             asks the controller for the ISRs that the leaders on this node propose
     LeaderlessPartitions   reports the ends of the logs that have no leader
     FaultyReplicas         gives up replicas that are damaged or have no room
-    timer                  removes slow followers from ISRs, twice in `replica.lag.time.max.ms`
+    timers                 remove slow followers from ISRs, and check whether the disk hangs
 
 The start waits until there is a quorum, and logs every few seconds what it is waiting for.
 
@@ -43,6 +43,7 @@ from ..metadata.live_config import LiveConfig
 from ..metadata.records import BrokerState
 from ..raft.messages import NO_NODE
 from ..raft.peers import CannotJoinCluster
+from ..replica import disk_watch
 from ..replica.fetcher import ReplicaFetcher
 from ..replica.isr_changes import IsrChanges
 from ..replica.manager import ReplicaManager
@@ -105,6 +106,8 @@ class BrokerSession:
         self._is_free_to_stop = False
         self.lease_end_ms = 0
         """Monotonic time until which the controller does not fence this broker for its silence."""
+        self.is_paused = False
+        """Whether to send no heartbeats, so that the controller fences this broker."""
         self._on_lease = on_lease
         """Called when the controller has extended this broker's lease."""
         self._is_answered = False
@@ -189,7 +192,7 @@ class BrokerSession:
     async def _send_heartbeats(self) -> None:
         try:
             while True:
-                if self._is_leaving.is_set() or not self._is_silent():
+                if self._is_leaving.is_set() or not (self.is_paused or self._is_silent()):
                     await self._send_heartbeat()
                 await self._wait_for_next_heartbeat()
         except BrokerIdTaken as taken:
@@ -421,12 +424,13 @@ class ClusterMember:
             config.node_id, lambda: session.epoch, self._ask, replicas, self._loop
         )
         replicas.on_isr_proposal = self._changes.propose
-        replicas.lacks_metadata = lambda: self._controller.may_lack_metadata
+        replicas.lacks_metadata = self._may_lack_metadata
         await session.register()
         self._start_fetching(session)
         self._controller.listeners.append(lambda _record, _index: self._update_lease(session))
         self._update_lease(session)
         self._shrink_isrs_regularly()
+        self._watch_disk(session)
         leaderless = LeaderlessPartitions(
             config.node_id, lambda: session.epoch, self._controller, replicas
         )
@@ -480,7 +484,36 @@ class ClusterMember:
 
     def _update_lease(self, session: BrokerSession) -> None:
         """Let this broker lead until its lease ends; a fenced broker may not lead at all."""
-        self._replicas.lead_until(0 if session.is_fenced else session.lease_end_ms)
+        may_lead = not (session.is_fenced or session.is_paused)
+        self._replicas.lead_until(session.lease_end_ms if may_lead else 0)
+
+    def _may_lack_metadata(self) -> bool:
+        """Return whether the disk may keep this node from learning that it has handed over."""
+        replicas = self._replicas
+        flushes = replicas.files.running_flushes() if replicas.faults.disk.hangs else ()
+        return self._controller.may_lack_metadata or any(not each.has_records for each in flushes)
+
+    def _watch_disk(self, session: BrokerSession) -> None:
+        """Check regularly whether the disk hangs, and give way to other brokers while it does."""
+        faults, limit_s = self._replicas.faults, self._config.replica_lag_time_max_ms / 1000
+        disk, did_hang = faults.disk, faults.disk.hangs
+        disk.check(self._replicas.files.running_flushes())
+        if disk.hangs and not did_hang:
+            log.error(
+                "the disk hangs: a flush has not finished in %g s; other replicas take over where "
+                "they can. Check the disk and the kernel's log",
+                limit_s,
+            )
+            faults.has_news.set()
+        elif did_hang and not disk.hangs:
+            log.info("the disk finishes its flushes again")
+        # The only voter cannot miss a change, and no other node could fence it.
+        is_out = disk.blocks_metadata and not self._controller.quorum.is_only_voter
+        if is_out != session.is_paused:
+            session.is_paused = faults.has_stale_metadata = is_out
+            self._update_lease(session)
+        pause_s = limit_s / disk_watch.CHECKS
+        self._timers["watch disk"] = self._loop.call_later(pause_s, self._watch_disk, session)
 
     def _shrink_isrs_regularly(self) -> None:
         self._replicas.shrink_isrs()

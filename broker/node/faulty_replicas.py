@@ -6,7 +6,8 @@
                                (see `controller/faults.py`); until then the report is repeated
     the metadata arrives       a damaged replica is set aside, and an empty one fetches the records
 
-The broker counts as full from a failed write until a larger trial write succeeds.
+The broker counts as full from a failed write until a larger trial write succeeds. A disk that
+hangs counts as full too (see `replica/disk_watch.py`).
 """
 
 import asyncio
@@ -76,17 +77,24 @@ class FaultyReplicas:
         damaged = self._replicas.damaged()
         faulty = dict.fromkeys(self._unwritable(), False) | dict.fromkeys(damaged, True)
         reported = {name: each for name in faulty if (each := self._describe(name, faulty[name]))}
-        if reported or faults.is_full or self._counts_as_full:
+        if reported or self._is_unfit or self._counts_as_full:
             names = list(reported)[:MAX_ELEMENTS]
             if await self._send(tuple(reported[name] for name in names)):
                 self._host.replace_damaged([name for name in names if faulty[name]])
         return bool(faulty) or self._counts_as_full
+
+    @property
+    def _is_unfit(self) -> bool:
+        """Whether the controller should move no partitions to this broker."""
+        return self._replicas.faults.is_full or self._replicas.faults.disk.is_suspect
 
     def _unwritable(self) -> list[TopicPartition]:
         """Return the replicas that could not be opened, or written in their present role."""
         replicas = self._replicas
         partitions = replicas.partitions.items() if replicas.faults.is_full else ()
         failed = [name for name, each in partitions if each.full_in_epoch == each.leader_epoch]
+        if replicas.faults.disk.hangs:  # Followers leave the ISR because they fall behind.
+            failed += [name for name, each in replicas.partitions.items() if each.is_led_here]
         return [*replicas.unserved, *failed]
 
     def _describe(self, name: TopicPartition, is_damaged: bool) -> FaultyReplica | None:
@@ -104,7 +112,7 @@ class FaultyReplicas:
 
     async def _send(self, replicas: tuple[FaultyReplica, ...]) -> bool:
         """Send a report; return whether the decision is in this node's metadata."""
-        is_full = self._replicas.faults.is_full
+        is_full = self._is_unfit
         self._counts_as_full |= is_full
         request = ReportFaults(self._node_id, self._broker_epoch(), is_full, replicas)
         with suppress(ControllerUnavailable, TimeoutError):

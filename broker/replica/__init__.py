@@ -23,5 +23,6 @@ follower_sessions
 housekeeping     deletes old segments, executes DeleteRecords, schedules compaction
 compactor        compacts the logs of a node, one at a time
 verifier         the background pass, which looks for damage
-problems         damage, repairs and a full disk, for `cluster-info`
+disk_watch       detects a disk that hangs
+problems         damage, repairs and a faulty disk, for `cluster-info`
 """

@@ -32,6 +32,7 @@ from ..runtime.process import stopwatch_s
 from ..runtime.refusal_log import RefusalLog
 from . import appending, leading
 from .counters import PartitionCounters, add_up
+from .disk_watch import DiskWatch
 from .follower_sessions import FollowerSessions
 from .in_sync import IsrProposal
 from .partition import AppendResult, Partition
@@ -70,6 +71,9 @@ class Faults:
         """Set when a replica becomes faulty."""
         self.is_full = False
         """Whether a replicated partition has found no room; see `node/faulty_replicas.py`."""
+        self.disk = DiskWatch()
+        self.has_stale_metadata = False
+        """Whether the disk hangs, and the cluster may change without this node's knowledge."""
         self.replaced_replicas = 0
         """How many damaged replicas were set aside, to be copied again."""
         self.verified_bytes = self.passes = 0

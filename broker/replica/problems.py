@@ -26,6 +26,11 @@ def _warnings(replicas: ReplicaManager, store: PartitionStore) -> Iterator[str]:
         yield f"{len(problems) - MAX_LISTED} more replicas are damaged or unavailable"
     if replicas.faults.is_full:
         yield f"the disk of {store.data_dir} is full"
+    if replicas.faults.disk.is_suspect:
+        yield (
+            f"the disk of {store.data_dir} hangs: a flush has taken longer than "
+            "replica.lag.time.max.ms; check the disk and the kernel's log"
+        )
     if names := store.damaged_directories():
         yield (
             f"damaged files were set aside in {store.data_dir}: {_listed(names)}; check the disk, "

@@ -1171,6 +1171,20 @@ MUTATIONS = (
         "tests/sim/test_log_start.py",
     ),
     _mutation(
+        "hanging disk: the leader keeps its partitions",
+        "broker/node/faulty_replicas.py",
+        "if replicas.faults.disk.hangs:",
+        "if False:",
+        "tests/broker/replica/test_disk_watch.py::test_a_leader_whose_disk_hangs_hands_over",
+    ),
+    _mutation(
+        "hanging disk: the end of leading waits for the disk",
+        "broker/node/cluster_member.py",
+        "if is_out != session.is_paused:",
+        "if False:",
+        "tests/broker/replica/test_disk_watch.py::test_a_leader_whose_disk_hangs_hands_over",
+    ),
+    _mutation(
         "clock: a node deletes by a clock that is far from the others",
         "broker/runtime/process.py",
         "        if not self.wall.is_trusted():",

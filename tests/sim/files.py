@@ -2,20 +2,22 @@
 
 A flush takes time for each file. The order of the files is random, because the real worker threads
 have no order either. After `hold()`, flushes wait until `release()` is called for them. With
-`is_instant`, a flush needs no event loop.
+`is_instant`, a flush needs no event loop. While the disk hangs, flushes do not end.
 """
 
 import asyncio
 from collections.abc import Callable, Sequence
 from random import Random
 
-from minikafka.broker.log.files import File, Files
+from minikafka.broker.log.files import File, Files, RunningFlush
 from minikafka.broker.runtime.process import WallClock
 
 from .disk import SimulatedDisk
 
 FLUSH_S = 0.001
 """The simulated time to flush one file."""
+HANG_S = 0.1
+"""The interval at which an endless flush checks whether the disk still hangs."""
 
 
 class SimulatedFiles(Files):
@@ -31,6 +33,9 @@ class SimulatedFiles(Files):
     ) -> None:
         self._calls = disk  # type: ignore[assignment] # it has the methods of SystemCalls
         self._failure = None
+        self._running = set()
+        self.hangs: Callable[[bool], bool] = lambda has_records: False
+        """Returns whether flushes of records, or of other files, are endless at the moment."""
         self.disk = disk
         if disk.capacity_bytes is None:  # Copying the reserve would slow down each crash.
             self.reserve_bytes = 0
@@ -64,9 +69,18 @@ class SimulatedFiles(Files):
             await self.held[-1]
         for file in self.shuffled(files):
             if not self._is_instant:
-                await asyncio.sleep(self.flush_s)
+                await self._wait_for_disk(RunningFlush(has_records))
             self.flush_now([file])
         self.flush_now([])
+
+    async def _wait_for_disk(self, flush: RunningFlush) -> None:
+        self._running.add(flush)
+        try:
+            await asyncio.sleep(self.flush_s)
+            while self.hangs(flush.has_records):
+                await asyncio.sleep(HANG_S)
+        finally:
+            self._running.remove(flush)
 
     def in_background(self, job: Callable[[], None]) -> None:
         """Run the job immediately, so that crashes are tested between all its operations."""

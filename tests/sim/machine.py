@@ -62,6 +62,8 @@ class Machine:
         self.clock = HostClock(loop)
         self.flush_s = 0.001
         """The time to flush one file."""
+        self._hanging: set[bool] = set()
+        """The values of `has_records` with which a flush does not end."""
         self.lives = 0
         self.node: Any = None
         """The node while it runs."""
@@ -93,6 +95,7 @@ class Machine:
         self.process = self._loop.new_process(self.host, f"{self.name}.{self.lives}")
         self._files = SimulatedFiles(self.disk, Random(self._random.random()), clock=self.clock)
         self._files.flush_s = self.flush_s
+        self._files.hangs = lambda has_records: has_records in self._hanging
         self.node = self._program(
             self.config, files=self._files, clock=self.clock, random=Random(self._random.random())
         )
@@ -183,6 +186,15 @@ class Machine:
             self._may_end = True
         full = Fault("write", 1, ENOSPC, stays=True, min_bytes=min_bytes)
         self.disk.fault = full if is_full else NO_FAULT
+
+    def hang_disk(self, *, only_records: bool = False) -> None:
+        """Let no flush in a worker thread end. `pause` simulates a flush that blocks the loop."""
+        self._trace(f"flushes of {'records' if only_records else 'all files'} hang")
+        self._hanging = {True} if only_records else {True, False}
+
+    def release_disk(self) -> None:
+        """Let the flushes of a disk that hangs end."""
+        self._hanging = set()
 
     def set_flush_s(self, flush_s: float) -> None:
         """Set the time to flush one file."""

@@ -41,6 +41,8 @@ STOP_TIMEOUT_S = 15.0
 """Time for a clean shutdown, after which the node is killed."""
 AWAY_S = (8.0, 16.0)
 """Time for which a node is away: enough to compact tombstones and markers away without it."""
+HANG_S = (4.0, 14.0)
+"""Time for which a disk hangs: long enough for its node to notice, and often to be fenced."""
 MAX_CHURN_PAUSE_S = 8.0
 MIN_NEW_DISKS = 3
 MAX_OVERTIME_S = 60.0
@@ -71,6 +73,7 @@ class Nemesis:
         self._random = random
         self._watch = watch
         self._away: Machine | None = None
+        self._is_a_disk_hanging = False
         self._recovering = list(machines)
         """The machines that have not been in sync with a vote since they got their disks."""
         self._wrong_day: Machine | None = None
@@ -121,6 +124,7 @@ class Nemesis:
         for machine in self._machines:
             machine.clock.ahead_ms = 0
             machine.set_flush_s(0.001)
+            machine.release_disk()
             machine.fill_disk(is_full=False)
             machine.resume()
             self._slow(machine, 0.0)
@@ -155,6 +159,7 @@ class Nemesis:
             "refuse": self._refuse,
             "slow-link": self._slow_link,
             "slow-disk": self._slow_disk,
+            "hung-disk": self._hang_disk,
             "bad-disk": self._fail_disk,
             "full-disk": self._fill_disk,
             "clock": self._jump,
@@ -225,6 +230,15 @@ class Nemesis:
         machine.set_flush_s(self._random.choice((0.02, 0.2, 1.0)))
         await self._wait_up_to(8)
         machine.set_flush_s(0.001)
+
+    async def _hang_disk(self) -> None:
+        if not self._is_a_disk_hanging:
+            self._is_a_disk_hanging = True
+            machine = self._victim("hung-disk")
+            machine.hang_disk(only_records=self._random.random() < 0.3)
+            await asyncio.sleep(self._random.uniform(*HANG_S))
+            machine.release_disk()
+            self._is_a_disk_hanging = False
 
     async def _fail_disk(self) -> None:
         while self._is_a_node_wrong:

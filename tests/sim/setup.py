@@ -26,10 +26,10 @@ FAULTS = (
     "clock",
     "client",
 )
-RARE_FAULTS = ("first-batch", "away", "new-disk", "blackout", "damage", "wrong-day")
+RARE_FAULTS = ("first-batch", "away", "new-disk", "blackout", "damage", "wrong-day", "hung-disk")
 """Faults that need special clients or a cluster that can survive them; see `_can_have`."""
 OLDER_SEEDS = (18, 302, 1316, 2007, 3013, 20057)
-"""Stored seeds that are older than the last two rare faults, which would displace their own."""
+"""Stored seeds that predate "damage" and the later rare faults, which would displace their own."""
 OPERATIONS = ("elect", "reassign", "min-isr", "topic")
 """The operations of the operator, see `operator`."""
 FAULTS_OF_ONE_NODE = tuple(each for each in FAULTS if each != "pair")
@@ -137,7 +137,7 @@ def _with_new_groups(setup: Setup) -> Setup:
 
 def _can_have(setup: Setup, fault: str) -> bool:
     match fault:
-        case "away":
+        case "away" | "hung-disk":
             return setup.nodes >= CLUSTER_FAULTS_NEED
         case "new-disk":
             return setup.nodes >= CLUSTER_FAULTS_NEED and setup.replication_factor > 1

@@ -210,6 +210,8 @@ class World(SimulatedCluster):
             options["log_roll_ms"] = 2**62
         if "damage" in setup.faults:
             options["log_verify_interval_ms"] = 2000
+        if "hung-disk" in setup.faults:
+            options["replica_lag_time_max_ms"] = 3000
         if "wrong-day" in setup.faults:  # No record is older than the default retention time.
             options["log_retention_check_interval_ms"] = 500
         for kind in ("group_consumer", "group_share"):
