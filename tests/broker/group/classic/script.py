@@ -152,6 +152,10 @@ class Player:
     def outsider_txn_commit(self, now_ms, flags, options):
         return [self.group.check_transactional_commit(Identity(""), ()).name]
 
+    def disconnected(self, now_ms, flags, options):
+        self.group.disconnected(self.ids[flags[0]], now_ms)
+        return []
+
     def lost(self, now_ms, flags, options):
         self.group.connection_lost(flags[0], now_ms)
         return []
