@@ -20,6 +20,7 @@ from ..client.administration.durability import keep_all, make_durable
 from ..client.administration.side_topics import ensure_topic
 from ..client.administration.topics import delete_records_once
 from ..client.group.coordinator import Coordinator
+from ..client.lifecycle.tasks import all_of
 from ..client.network.metadata import NO_LEADER
 from ..client.work.progress import Progress, group_kind, progress_of
 from ..client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
@@ -87,6 +88,7 @@ class Upkeep(AdminClient):
         [before] = await self.describe_topics([self._topic])
         epochs = await self._state_epochs() if needs_leaders else {}
         progress = await self.progress(is_share)
+        checked_ms = network.now_ms()
         [after] = await self.describe_topics([self._topic])
         offsets = {name: each.start for name, each in progress.items() if each.start > each.first}
         if offsets and before.id == after.id:  # In a new topic, these would be other jobs.
@@ -95,8 +97,10 @@ class Upkeep(AdminClient):
                 now = after.partitions[name.partition]
                 if now.leader != NO_LEADER and epochs.get(name) in (None, now.leader_epoch):
                     by_leader.setdefault(now.leader, {})[name] = offset
-            for leader, led in by_leader.items():
-                await delete_records_once(network, leader, led, outage_count, self._timeout_ms)
+            await all_of(
+                delete_records_once(network, *each, outage_count, checked_ms, self._timeout_ms)
+                for each in by_leader.items()
+            )
         return progress
 
     async def _state_epochs(self) -> dict[TopicPartition, int]:

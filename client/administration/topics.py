@@ -62,6 +62,7 @@ from ...protocol.errors import ErrorCode
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ...transport.errors import NetworkException
+from ..errors import KafkaTimeout
 from ..network import requests
 from ..network.metadata import by_topic
 from ..network.network import CONNECT_MS, CONTROLLER, Network
@@ -82,6 +83,9 @@ _ChangeTopics = Callable[[Connection, int, Set[str | None]], Awaitable[tuple[int
 
 HIGH_WATERMARK: Final = -1
 """The offset that deletes all records."""
+
+MAX_CHECK_AGE_MS: Final = 1000
+"""How long the id of a topic counts as known, for a request that can only name the topic."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -393,16 +397,21 @@ async def delete_records_once(
     leader: int,
     offsets: Mapping[TopicPartition, int],
     outage_count: int,
+    checked_ms: int,
     timeout_ms: int,
 ) -> None:
     """Delete finished records with one request, which is never repeated; raises KafkaError.
 
     The request names topics without their ids, and a later one could hit other records at the same
     offsets. So could one after an outage: `outage_count` is that from before the offsets were read.
+    `checked_ms` is the network's time from before the last check of the topic's id. The request has
+    to follow within MAX_CHECK_AGE_MS, because this process may have been suspended since.
     """
     connection = await network.connection(leader, CONNECT_MS)
     if network.outage_count != outage_count:
         raise NetworkException("the connections were lost after the offsets had been read")
+    if (age_ms := network.now_ms() - checked_ms) > MAX_CHECK_AGE_MS:
+        raise KafkaTimeout(f"the topic was checked {age_ms} ms ago, and may be another one now")
     request = delete_records_request(offsets, timeout_ms)
     with network.watch(connection, offsets):
         response = await connection.request(request, DeleteRecordsResponse, timeout_ms)

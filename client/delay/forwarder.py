@@ -24,7 +24,7 @@ import contextlib
 import logging
 import time
 from collections import deque
-from collections.abc import AsyncGenerator, Collection, Coroutine, Iterable
+from collections.abc import AsyncGenerator, Collection, Coroutine
 from random import Random
 from typing import Final, NamedTuple
 
@@ -37,6 +37,7 @@ from ..consume.session import RebalanceListener
 from ..consumer import Consumer
 from ..copies import Copier, CopyProducer, is_refusal
 from ..feed import Feed
+from ..lifecycle.tasks import all_of
 from ..network.network import Network, NetworkSettings
 from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import EARLIEST, list_offsets
@@ -345,7 +346,7 @@ class Forwarder(RebalanceListener):
         count = await self._partition_count(network, highest)
         if len(self._remembered) > MAX_REMEMBERED:
             self._remembered.clear()
-        await _all_of(self._move_one(*each, count) for each in zip(records, jobs, strict=True))
+        await all_of(self._move_one(*each, count) for each in zip(records, jobs, strict=True))
 
     async def _not_purged(
         self, network: Network, records: list[ConsumerRecord]
@@ -417,6 +418,7 @@ class Forwarder(RebalanceListener):
 
     async def _delete_moved(self, network: Network) -> bool:
         """Try to delete the records that were moved; return False if the delay topic is gone."""
+        checked_ms = network.now_ms()
         try:
             if not await self._check_topic(network):
                 return False
@@ -424,7 +426,7 @@ class Forwarder(RebalanceListener):
             for step, end in self._moved.items() - self._deleted.items():
                 if end and (leader := self._leaders[step.partition]) >= 0:
                     by_leader.setdefault(leader, {})[step] = end
-            await _all_of(self._delete(network, *each) for each in by_leader.items())
+            await all_of(self._delete(network, *each, checked_ms) for each in by_leader.items())
         except KafkaError as error:
             if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
                 raise
@@ -433,8 +435,10 @@ class Forwarder(RebalanceListener):
             self._supervisor.failed(task, error)
         return True
 
-    async def _delete(self, network: Network, leader: int, ends: dict[TopicPartition, int]) -> None:
-        await delete_records_once(network, leader, ends, self._outage_count, TIMEOUT_MS)
+    async def _delete(
+        self, network: Network, leader: int, ends: dict[TopicPartition, int], checked_ms: int
+    ) -> None:
+        await delete_records_once(network, leader, ends, self._outage_count, checked_ms, TIMEOUT_MS)
         self._deleted |= ends
         below = {step.partition: end for step, end in ends.items()}
         self._remembered -= {e for e in self._remembered if e.offset < below.get(e.step, 0)}
@@ -489,13 +493,6 @@ async def _connect(feed: Feed) -> AsyncGenerator[Network]:
         yield network
     finally:
         await network.close()
-
-
-async def _all_of(works: Iterable[Coroutine[None, None, None]]) -> None:
-    """Run coroutines at the same time; when all have ended, raise the first error."""
-    for error in await asyncio.gather(*works, return_exceptions=True):
-        if error is not None:
-            raise error
 
 
 async def _until_one_ends(*works: Coroutine[None, None, None]) -> None:

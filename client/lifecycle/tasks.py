@@ -6,7 +6,7 @@ cancelled by anything but its client starts again. Its work must allow that at e
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Final
 
 from ..errors import ClientNotRunning, KafkaError
@@ -86,3 +86,10 @@ def require_loop(loop: asyncio.AbstractEventLoop) -> None:
             "this client was started in another event loop, or before the process forked: create "
             "a client in each loop, or use minikafka.sync, which works in all threads and loops"
         )
+
+
+async def all_of(works: Iterable[Coroutine[None, None, None]]) -> None:
+    """Run coroutines at the same time; when all have ended, raise the first error."""
+    for error in await asyncio.gather(*works, return_exceptions=True):
+        if error is not None:
+            raise error
