@@ -90,6 +90,17 @@ def test_a_missing_jmeter_is_reported_before_the_run(minikafka: Command, tmp_pat
     assert (outcome.status, outcome.out) == (2, "")
 
 
+def test_a_burst_loses_no_job_although_a_worker_is_killed(
+    minikafka: Command, tmp_path: Path
+) -> None:
+    load = ("--rate", "400", "--seconds", "1")
+    outcome = minikafka("lab", "burst", *load, "--results", str(tmp_path))
+    assert outcome.status == 0, outcome.err
+    assert "kill -9" in outcome.out
+    account = json.loads((tmp_path / "burst.json").read_text())["account"]
+    assert (account["enqueued"], account["ran"], account["lost"]) == (400, 400, 0)
+
+
 def test_the_cluster_lab_draws_each_step_and_loses_no_record(
     minikafka: Command, tmp_path: Path
 ) -> None:

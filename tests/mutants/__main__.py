@@ -5,10 +5,13 @@ mistake.
 
     python -m tests.mutants [words of the names of those wanted]
     python -m tests.mutants --sim transactions
+    python -m tests.mutants --sim-queue store first retry
 
 With --sim, simulated clusters with transactions search for the mistakes, in place of the tests that
 each mutation names. Two of those about transactions are beyond their clients: a response before the
 markers is allowed, and in version 2 of the protocol, epochs also refuse late markers.
+
+With --sim-queue, the seeds of the simulated task queue search for them.
 """
 
 import os
@@ -36,6 +39,7 @@ COPIED = (
     "monitoring",
     "broker",
     "client",
+    "tasks",
     "cli",
     "history",
     "testing",
@@ -48,7 +52,10 @@ PLUGINS = ("--disable-plugin-autoload", "-p", "asyncio", "-p", "hypothesispytest
 DEADLINE_S = 600
 PATIENCE = {"TESTS_DEADLINE_S": "20"}
 """Some mistakes let a test wait until its deadline. The control has the usual one."""
-SIMULATION = "tests/sim/test_world.py::test_no_seed_finds_a_violation_of_transactions"
+SIMULATIONS = {
+    "--sim": "tests/sim/test_world.py::test_no_seed_finds_a_violation_of_transactions",
+    "--sim-queue": "tests/queue_sim/test_seeds.py::test_no_seed_finds_a_violation",
+}
 SIMULATION_SEEDS = 30
 PASSED, FAILED = 0, 1
 """Exit statuses of pytest; with any other it could not run the tests."""
@@ -93,6 +100,7 @@ def run(mutation: Mutation) -> Outcome:
                 "PYTHONPATH": parent,
                 "MINIKAFKA_CRASH_STATES": str(STATES),
                 "MINIKAFKA_SIM_SEEDS": str(SIMULATION_SEEDS),
+                "MINIKAFKA_QUEUE_SEEDS": str(SIMULATION_SEEDS),
                 "MINIKAFKA_SIM_SECONDS": str(DEADLINE_S // 2),
             },
             capture_output=True,
@@ -106,16 +114,16 @@ def run(mutation: Mutation) -> Outcome:
 
 def main(words: list[str]) -> int:
     """Run those whose names have all the words."""
-    is_simulated = "--sim" in words
-    words = [word for word in words if word != "--sim"]
+    simulations = tuple(SIMULATIONS[word] for word in words if word in SIMULATIONS)
+    words = [word for word in words if word not in SIMULATIONS]
     wanted = [one for one in MUTATIONS if all(word in one.name for word in words)]
     if not wanted:
         print("no mutation has these words in its name")
         return 1
     tests = tuple(dict.fromkeys(test for one in wanted for test in one.tests))
     tried = [Mutation(CONTROL, "broker/node/node.py", (), tests), *wanted]
-    if is_simulated:
-        tried = [replace(one, tests=(SIMULATION,)) for one in tried]
+    if simulations:
+        tried = [replace(one, tests=simulations) for one in tried]
     started, found, is_control_sound = time.perf_counter(), 0, False
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for outcome in pool.map(run, tried):

@@ -53,6 +53,10 @@ SIMULATED_GROUPS = (
     "tests/sim/test_scenarios.py"
     "::test_the_new_groups_keep_their_invariants_while_a_node_loses_its_power"
 )
+STORE_FIRST = "tests/queue_sim/test_store_first.py"
+FAILED_JOB = f"{STORE_FIRST}::test_a_failed_job_is_finished_only_when_its_copy_is_stored"
+RUNNING_JOB = f"{STORE_FIRST}::test_a_running_job_is_neither_acknowledged_nor_deleted"
+NEW_TOPIC = f"{STORE_FIRST}::test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one"
 SASL = "tests/broker/security/test_authentication.py"
 SHARE_CONSUMER = "tests/client/test_share_consumer_sessions.py"
 TLS = "tests/broker/security/test_tls.py"
@@ -1197,6 +1201,106 @@ MUTATIONS = (
         " if each in self.initialized]",
         "]",
         "tests/broker/group/share/test_group.py",
+    ),
+    _mutation(
+        "store first: enqueue returns before its job is stored",
+        "tasks/sending.py",
+        "        turn = self._turn\n",
+        "        turn, deliveries = self._turn, []\n",
+        f"{STORE_FIRST}::test_enqueue_returns_only_when_its_job_is_stored[0]",
+    ),
+    _mutation(
+        "store first: a job is finished before its retry is stored",
+        "client/work/delayed_retries.py",
+        "            await delivery\n",
+        "",
+        f"{FAILED_JOB}[retry-share]",
+    ),
+    _mutation(
+        "store first: a job is given back before its copy is stored",
+        "client/work/shares/job_source.py",
+        "            dispatcher.finish_after(",
+        "            super()._accept(work)\n            dispatcher.finish_after(",
+        f"{STORE_FIRST}::test_a_worker_gives_a_job_back_only_when_its_copy_is_stored",
+    ),
+    _mutation(
+        "store first: a job is finished before its dead letter is stored",
+        "client/work/dead_letters/writing.py",
+        "await self._copier.write(form)",
+        "await producer.send(*form)",
+        f"{FAILED_JOB}[letter-share]",
+    ),
+    _mutation(
+        "store first: a delayed job leaves its step before its next place has it",
+        "client/delay/forwarder.py",
+        "await self._copier.write(moved)",
+        "await (await self._copier.producer()).send(*moved)",
+        f"{STORE_FIRST}::test_a_delayed_job_leaves_its_step_only_when_its_next_place_has_it",
+    ),
+    _mutation(
+        "store first: a delayed job is deleted while a worker holds it",
+        "client/delay/forwarder.py",
+        "step: held[0].offset if (held := self._held.get(step)) else position",
+        "step: position",
+        f"{STORE_FIRST}::test_a_delayed_job_stays_in_its_step_while_a_worker_holds_it",
+    ),
+    _mutation(
+        "store first: a commit includes a job that still runs",
+        "client/work/partitions/ledger.py",
+        "return min(self.next_offset, min(self.unfinished, default=self.next_offset))",
+        "return self.next_offset",
+        f"{RUNNING_JOB}[consumer]",
+    ),
+    _mutation(
+        "store first: the sweep deletes jobs that are not finished",
+        "tasks/upkeep.py",
+        "{name: each.start for name,",
+        "{name: each.end for name,",
+        f"{RUNNING_JOB}[share]",
+    ),
+    _mutation(
+        "store first: the sweep deletes in a topic that was created again",
+        "tasks/upkeep.py",
+        " and before.id == after.id",
+        "",
+        f"{NEW_TOPIC}[asks-share]",
+    ),
+    _mutation(
+        "store first: a worker that was suspended trusts its last check of the topic",
+        "client/administration/topics.py",
+        "> MAX_CHECK_AGE_MS:",
+        "< 0:",
+        f"{NEW_TOPIC}[checks-share]",
+    ),
+    _mutation(
+        "store first: a record is deleted from its step before it is parked",
+        "client/delay/forwarder.py",
+        "await self._copier.write(delay_steps.parked(record))",
+        "await (await self._copier.producer()).send(*delay_steps.parked(record))",
+        f"{STORE_FIRST}::test_a_record_that_is_no_job_leaves_its_step_only_when_it_is_parked",
+    ),
+    _mutation(
+        "store first: the broker archives a record whose dead letter has failed",
+        "broker/share/dead_letters.py",
+        "return self._failed(key, source, name, topic)",
+        "return self._failed(key, source, name, topic) or Written(runs[-1].end_offset, 0)",
+        f"{STORE_FIRST}::test_the_broker_gives_a_job_up_only_when_its_dead_letter_is_stored",
+    ),
+    _mutation(
+        "store first: a refused dead letter counts as resent",
+        "client/work/dead_letters/resending.py",
+        "letter.offset for letter, error in results if error is None",
+        "letter.offset for letter, error in results",
+        "tests/client/work/dead_letters/test_topic.py"
+        "::test_a_refused_letter_holds_up_only_those_with_its_key",
+    ),
+    _mutation(
+        "store first: a transaction commits a record whose dead letter has failed",
+        "client/work/partitions/transactions.py",
+        "        for work in (letter.work for letter in reversed(letters)):\n",
+        "        parts[:] = [[]]\n        for work in ():\n",
+        "tests/client/test_worker_failures.py"
+        "::test_a_dead_letter_that_cannot_be_written_holds_back_the_commit",
     ),
     _mutation(
         "worker: a stop accepts the records that it has not finished",

@@ -7,8 +7,9 @@ environment   gives the clients the simulated time and seeded random numbers
 history       what has happened to each job, and the promises about it
 stage         the brokers, and the record of jobs and violations
 programs      the processes of senders and workers, and the task that they run
-waits         checks that no due job waits beside an idle worker
 world         runs a story with these, and checks the promises at its end
+waits         checks that no due job waits beside an idle worker
+ticks         decides which ticks of a schedule must become jobs
 faults        what can go wrong: with workers, with brokers, and with topics
 seeds         draws a story from a seed
 """

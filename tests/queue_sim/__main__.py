@@ -16,6 +16,7 @@ from collections import Counter
 
 from ..sim.machine import EPOCH_MS
 from ..sim.process import PROCESS
+from .history import Kind
 from .seeds import draw_setup, random_story
 from .world import QueueWorld
 
@@ -38,6 +39,7 @@ def run_seed(seed: int, totals: Counter[str]) -> bool:
         "done": sum(job.successes > 0 for job in world.jobs),
         "repeated": sum(job.successes > 1 for job in world.jobs),
         "dead": sum(job.is_dead_letter for job in world.jobs),
+        "owed ticks": sum(job.kind is Kind.TICK and job.is_acknowledged for job in world.jobs),
         **world.faults,
     }
     totals.update(counts)
@@ -65,6 +67,7 @@ def main() -> int:
     options = parser.parse_args()
     handler = logging.StreamHandler(sys.stdout)
     handler.setFormatter(SimulatedLog())
+    handler.addFilter(lambda _: PROCESS.get() is not None)  # Not the disposal of killed tasks.
     logging.basicConfig(
         level=logging.INFO if options.seed else logging.CRITICAL, handlers=[handler]
     )

@@ -6,8 +6,7 @@ simulation replaces their sources in this process while it runs.
 
 import gc
 import random
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from inspect import unwrap
 from unittest.mock import patch
@@ -38,7 +37,7 @@ def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
             patch.dict(unwrap(client.__init__).__kwdefaults__, wall_clock=wall_clock)
             for client in (Producer, Consumer)
         ),
-        *(patch.object(*each, loop.time) for each in _globals(lambda it: it is monotonic_s)),
+        patch("minikafka.tasks.job._ids_of", lambda process_id: source),
         patch("os.urandom", source.randbytes),
         patch("random._urandom", source.randbytes),
         patch.object(random.Random, "seed", seeded),
@@ -48,24 +47,14 @@ def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
         # The order of a set would otherwise depend on addresses in memory.
         patch.object(Work, "__hash__", lambda work: hash(work.record[1:3])),
     ]
-    generators = [getattr(*each) for each in _globals(lambda it: type(it) is random.Random)]
     with ExitStack() as stack:
-        for generator in (random, *generators):
-            stack.callback(generator.setstate, generator.getstate())
-            generator.seed(seed)
+        stack.callback(random.setstate, random.getstate())
+        random.seed(seed)
+        # Many modules import this `partial` object, so it is changed in place.
+        stack.callback(monotonic_s.__setstate__, monotonic_s.__reduce__()[2])
+        monotonic_s.__setstate__((loop.time, (), None, None))
         for change in changes:
             stack.enter_context(change)
         gc.disable()  # It would close unreferenced coroutines at any time.
         stack.callback(gc.enable)
         yield
-
-
-def _globals(is_wanted: Callable[[object], bool]) -> list[tuple[object, str]]:
-    """Return the module and the name of each wanted global variable of the clients."""
-    return [
-        (module, name)
-        for module_name, module in sys.modules.items()
-        if module_name.startswith(("minikafka.client", "minikafka.tasks"))
-        for name, value in vars(module).items()
-        if is_wanted(value)
-    ]

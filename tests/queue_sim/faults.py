@@ -5,7 +5,7 @@ faults widen such gaps: `lose_writes` and `replace_topic_in_sweep`.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from random import Random
 
 from minikafka.protocol.api import ApiKey
@@ -15,7 +15,15 @@ from .programs import Program, SenderProgram, WorkerProgram
 from .stage import LOCK_S, log
 from .world import QueueWorld
 
-PROGRESS_REQUESTS = (ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, ApiKey.OFFSET_FETCH)
+Moment = Sequence[set[ApiKey]]
+"""The moment at which a program has sent a request of each set, in this order."""
+
+ASKS_FOR_PROGRESS: Moment = (
+    {ApiKey.LIST_OFFSETS},
+    {ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, ApiKey.OFFSET_FETCH},
+)
+CHECKS_THE_TOPIC: Moment = (*ASKS_FOR_PROGRESS, {ApiKey.METADATA})
+FROZEN_S = 3.0
 
 # Faults of one worker
 
@@ -91,26 +99,39 @@ async def empty_cluster(world: QueueWorld, random: Random) -> None:
 
 async def delete_topic(world: QueueWorld, random: Random) -> None:
     """Delete one of the queue's topics, which its clients then create again."""
-    await _delete(world, random.choice(list(_contents(world))))
+    await delete(world, random.choice(list(_contents(world))))
 
 
 async def replace_topic_in_sweep(world: QueueWorld, random: Random) -> None:
-    """Suspend a worker that asks which jobs are finished, and put new jobs at their offsets."""
+    """Suspend the workers before they delete finished jobs, and put new jobs at these offsets."""
+    await replace_topic_at(world, random.choice((ASKS_FOR_PROGRESS, CHECKS_THE_TOPIC)))
+
+
+async def replace_topic_at(world: QueueWorld, moment: Moment) -> None:
+    """Do so at a given moment of their sweep."""
     for worker in (workers := [each for each in world.workers if each.is_working]):
-        worker.on_request = _pausing_in_sweep(worker)
-    await asyncio.sleep(world.setup.sweep_every_s + 0.5)
-    await _delete(world, world.names.topic)
-    count = len(world.jobs) + 20 * world.setup.partitions
+        pause_at(worker, moment)
+    await asyncio.sleep(world.setup.sweep_every_s + FROZEN_S)
+    await delete(world, world.names.topic)
     sender = SenderProgram(world)
-    await sender.send(*(world.job(duration_s=0.02) for _ in range(min(count, 300))))
+    await sender.send(*(world.job(duration_s=0.02) for _ in range(min(len(world.jobs) + 20, 300))))
     sender.kill()
     for worker in workers:
         worker.on_request = lambda api: None
         worker.process.resume()
 
 
-def _pausing_in_sweep(worker: WorkerProgram) -> Callable[[ApiKey], object]:
-    return lambda api: api in PROGRESS_REQUESTS and worker.process.pause()
+def pause_at(program: Program, moment: Moment) -> None:
+    """Suspend a program at a later moment; its last request still gets a response."""
+    left = list(moment)
+
+    def on_request(api: ApiKey) -> None:
+        if left and api in left[0]:
+            del left[0]
+            if not left:
+                program.process.pause()
+
+    program.on_request = on_request
 
 
 def _contents(world: QueueWorld) -> dict[str, Callable[[JobHistory], bool]]:
@@ -122,7 +143,8 @@ def _contents(world: QueueWorld) -> dict[str, Callable[[JobHistory], bool]]:
     }
 
 
-async def _delete(world: QueueWorld, topic: str) -> None:
+async def delete(world: QueueWorld, topic: str) -> None:
+    """Delete a topic if it exists; the queue no longer owes the jobs that may be in it."""
     if not (old := world.topic_ids(topic)):
         return
     log.info("deleting %s", topic)

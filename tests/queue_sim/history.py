@@ -1,9 +1,11 @@
 """What has happened to each job, and the promises about its end.
 
 1. A job that the cluster has acknowledged is done or a dead letter, unless its topic was deleted.
+   If it is due only after the run, it is still stored.
 2. Only a job that cannot succeed becomes a dead letter.
 3. No job starts before its time.
 4. Without a fault, no job succeeds twice.
+5. No tick of a schedule is sent twice.
 """
 
 from collections.abc import Iterator
@@ -12,6 +14,10 @@ from enum import Enum
 
 MAX_ATTEMPTS = 3
 BACKOFF_S = 1.0
+AFTER_THE_RUN_S = 3600
+"""A delay that no run outlasts."""
+FIRST_SUSPECT_DELIVERY = 6
+TICK_EVERY_S = 2
 CLOCK_ERROR_S = 0.002
 """Due times are stored in whole milliseconds."""
 
@@ -21,13 +27,15 @@ class Kind(Enum):
 
     GOOD = "returns"
     FLAKY = "fails in all attempts but the last"
+    TICK = "returns; the workers send it"
+    BROKEN = "fails with a very long backoff, until the application is fixed"
     HOPELESS = "fails in all attempts"
     REJECTED = "raises Reject"
     KILLER = "kills its worker"
 
 
 GUILTY = (Kind.HOPELESS, Kind.REJECTED, Kind.KILLER)
-RETRIED = (Kind.FLAKY, Kind.HOPELESS)
+RETRIED = (Kind.FLAKY, Kind.BROKEN, Kind.HOPELESS)
 
 
 @dataclass(eq=False)
@@ -49,9 +57,16 @@ class JobHistory:
     """When its next call is due; None while it runs, and if it needs no further call."""
     delivery_count: int = 0
     holder: str | None = None
-    """The host to which a broker has delivered it last."""
+    """The host to which a broker has delivered it last, until its call there has ended."""
+    sleeps: bool = False
+    """Whether its next call is due only after the run."""
+    long_backoffs: int = 0
+    originals: set[object] = field(default_factory=set)
+    """For a tick: its records that workers have got, without the copies that they gave back."""
 
     def __str__(self) -> str:
+        if self.kind is Kind.TICK:
+            return f"the tick at {self.created_s} s"
         return f"job {self.number} ({self.kind.name}, {self.duration_s} s, delay {self.delay_s} s)"
 
     @property
@@ -65,22 +80,35 @@ class JobHistory:
         return self.successes > 0 or self.is_dead_letter
 
     @property
-    def is_owed(self) -> bool:
+    def is_pending(self) -> bool:
         """Whether the queue still has to bring this job to an end."""
         return self.is_acknowledged and not self.has_ended and not self.may_be_deleted
 
     @property
-    def uses_delay_topic(self) -> bool:
-        """Whether the job is delayed, or may have been retried."""
-        return self.delay_s > 0 or (self.kind in RETRIED and bool(self.starts_s))
+    def is_owed(self) -> bool:
+        """Whether it has to do so in this run."""
+        return self.is_pending and not self.sleeps
 
-    def violations(self, may_repeat: bool) -> Iterator[str]:
+    @property
+    def uses_delay_topic(self) -> bool:
+        """Whether the job is delayed, or may have been retried or given back with a delay."""
+        is_retried = self.kind in RETRIED and bool(self.starts_s)
+        return self.delay_s > 0 or is_retried or self.is_suspect
+
+    @property
+    def is_suspect(self) -> bool:
+        """Whether the job has been delivered so often that it has to run alone."""
+        return self.delivery_count >= FIRST_SUSPECT_DELIVERY
+
+    def violations(self, may_repeat: bool, is_stored: bool) -> Iterator[str]:
         """Return the promises that are broken at the end of a run."""
-        if self.is_owed:
+        if self.is_owed or (self.is_pending and not is_stored):
             yield f"lost: {self} is neither done nor a dead letter"
         if self.is_dead_letter and self.kind not in GUILTY:
             yield f"innocent: {self} is a dead letter after {self.delivery_count} deliveries"
         if self.starts_s and self.starts_s[0] < self.planned_s - CLOCK_ERROR_S:
             yield f"early: {self} started {self.planned_s - self.starts_s[0]:.3f} s too soon"
+        if len(self.originals) > 1 and not self.may_be_deleted:
+            yield f"doubled: {self} was sent {len(self.originals)} times"
         if self.successes > 1 and not may_repeat:
             yield f"repeated: {self} succeeded {self.successes} times without a fault"

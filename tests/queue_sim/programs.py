@@ -8,11 +8,18 @@ from datetime import timedelta
 from minikafka.client.errors import KafkaError
 from minikafka.client.work.runners import Tasks
 from minikafka.protocol.api import ApiKey
-from minikafka.tasks import Queue, QueueWorker, Reject, current_attempt
+from minikafka.tasks import Queue, QueueWorker, Reject, Retry, current_attempt, current_job
 from minikafka.tasks.sending import Sender
 
 from ..sim.transport import Transport
-from .history import BACKOFF_S, MAX_ATTEMPTS, RETRIED, JobHistory, Kind
+from .history import (
+    AFTER_THE_RUN_S,
+    BACKOFF_S,
+    MAX_ATTEMPTS,
+    TICK_EVERY_S,
+    JobHistory,
+    Kind,
+)
 from .stage import QUEUE, Stage, log
 
 ENQUEUE_TIMEOUT_S = 5.0
@@ -67,7 +74,9 @@ class SenderProgram(Program):
     def __init__(self, stage: Stage) -> None:
         super().__init__(stage, "sender")
         self._task = self.queue.task(name="work")(lambda number: None)
-        self._sender = Sender(self.queue.cluster, self.queue.topic, ENQUEUE_TIMEOUT_S)
+        self._sender = Sender(
+            self.queue.cluster, self.queue.topic, ENQUEUE_TIMEOUT_S, is_share=self.queue.share
+        )
 
     def send(self, *jobs: JobHistory) -> "asyncio.Task[None]":
         """Begin one call that enqueues these jobs."""
@@ -98,7 +107,9 @@ class WorkerProgram(Program):
 
     def __init__(self, stage: Stage) -> None:
         super().__init__(stage, "worker")
-        self.queue.task(name="work")(self._work)
+        task = self.queue.task(name="work")(self._work)
+        if stage.setup.has_schedule:
+            task.schedule(every=timedelta(seconds=TICK_EVERY_S))
         self.running: list[JobHistory] = []
         self.is_stopping = False
         self.has_vanished = False
@@ -136,15 +147,19 @@ class WorkerProgram(Program):
                 log.info("has started")
                 self.started_s = stage.loop.now_s
                 await self._worker.run()
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - any error ends the process
             log.exception("has failed")
             may_fail = self.started_s == math.inf and stage.calm_from_s > began_s
             if not (may_fail and isinstance(error, KafkaError)):
                 stage.violation(f"exited: {self} with {error!r}")
         super().kill()
 
-    async def _work(self, number: int) -> None:
-        job, attempt, loop = self.stage.jobs[number], current_attempt(), self.stage.loop
+    async def _work(self, number: int | None = None) -> None:
+        job, attempt, loop = (
+            self.stage.history_of(current_job()),
+            current_attempt(),
+            self.stage.loop,
+        )
         log.info("%s starts attempt %d", job, attempt)
         job.starts_s.append(loop.now_s)
         job.due_s = None
@@ -155,9 +170,15 @@ class WorkerProgram(Program):
             self.kill()
             await loop.create_future()
         self.running.remove(job)
+        if job.holder == self.host:
+            job.holder = None
         if job.kind is Kind.REJECTED:
             raise Reject("this job is invalid")
-        if job.kind in RETRIED and attempt < MAX_ATTEMPTS:
+        if job.kind is Kind.BROKEN and not self.stage.is_fixed:
+            job.sleeps = True
+            job.long_backoffs += 1
+            raise Retry(after_s=AFTER_THE_RUN_S)
+        if job.kind in (Kind.FLAKY, Kind.HOPELESS) and attempt < MAX_ATTEMPTS:
             job.due_s = loop.now_s + BACKOFF_S
             raise ConnectionError("this attempt fails")
         if job.kind is Kind.HOPELESS:

@@ -10,10 +10,14 @@ from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 from typing import TypeVar
 
+from minikafka.client.errors import KafkaError
+from minikafka.client.queues.admin import QueueAdmin
+
 from .faults import CLUSTER_FAULTS, WORKER_FAULTS, lose_writes, stop
-from .history import JobHistory, Kind
+from .history import AFTER_THE_RUN_S, RETRIED, JobHistory, Kind
 from .programs import SenderProgram, WorkerProgram
 from .stage import LOCK_S, Setup, log
+from .ticks import expect_ticks
 from .waits import WaitCheck
 from .world import QueueWorld
 
@@ -21,7 +25,6 @@ T = TypeVar("T")
 
 LOAD_S = 12.0
 """The simulated time in which jobs are sent and faults begin."""
-CHECKS_WAITS = False
 
 
 def draw_setup(seed: int) -> Setup:
@@ -35,6 +38,7 @@ def draw_setup(seed: int) -> Setup:
         slots=random.choice((2, 4, 10)),
         sweep_every_s=random.choice((2, 5)),
         jitter_s=random.choice((0, 0.002, 0.01)),
+        has_schedule=random.random() < 0.5,
     )
 
 
@@ -50,29 +54,33 @@ class _Story:
         self._worker_count = random.choice((1, 2, 2, 2, 3))
         self._worker_faults = self._some(WORKER_FAULTS, 0.4)
         self._cluster_faults = self._some(CLUSTER_FAULTS, random.choice((0, 0.3, 0.3)))
-        self._kinds = [Kind.GOOD] * 8 + self._some((Kind.FLAKY, Kind.HOPELESS, Kind.REJECTED), 0.6)
+        self._kinds = [Kind.GOOD] * 8 + self._some((*RETRIED, Kind.REJECTED), 0.5)
         self._durations_s = [0, 0, 0.001, 0.05] * 8 + self._some((1, 1, 4, LOCK_S + 1), 0.5)
-        self._delays_s = [0] * 10 + self._some((0.3, 2, 7), 0.5)
+        self._delays_s = [0] * 10 + self._some((0.3, 2, 7, AFTER_THE_RUN_S), 0.5)
         # In a consumer group, such a job blocks its partition for good.
         self._killer_count = random.choice((0, 0, 0, 1, 2)) if world.setup.share else 0
         self._senders = [SenderProgram(world), SenderProgram(world)]
+        self._made_due: list[JobHistory] = []
         self._end_s = world.loop.now_s + LOAD_S
 
     async def run(self) -> None:
         world = self._world
         background = [asyncio.create_task(self._keep_worker()) for _ in range(self._worker_count)]
-        if world.setup.share and CHECKS_WAITS:
+        if world.setup.share:
             background.append(asyncio.create_task(WaitCheck(world).run()))
         await asyncio.gather(
             self._repeat(self._send, 0.3),
             self._repeat(self._harm_sender, 15),
             self._repeat(self._harm_worker, 3),
             self._repeat(self._harm_cluster, 5),
+            self._fix_application(),
+            expect_ticks(world, self._end_s if world.setup.has_schedule else 0),
             *(self._send_killer() for _ in range(self._killer_count)),
         )
         # Whatever has happened, each sender's next jobs have to run.
         await asyncio.gather(*(each.send(world.job(), self._job()) for each in self._senders))
         await world.finish_jobs()
+        await world.until(self._have_retries_left, lambda: "a retry still waits for its old time")
         for task in background:
             task.cancel()
 
@@ -115,6 +123,31 @@ class _Story:
         jobs += [world.job() for _ in range(random.choice((2, 30)))]
         random.shuffle(jobs)
         random.choice(self._senders).send(*jobs)
+
+    async def _fix_application(self) -> None:
+        """Let the broken jobs succeed, and make their retries due, as an operator would."""
+        world = self._world
+        if Kind.BROKEN not in self._kinds:
+            return
+        await asyncio.sleep(self._random.uniform(0.5, 1) * LOAD_S)
+        world.is_fixed, began_s = True, world.loop.now_s
+        retries = [job for job in world.stored(world.names.delay_topic) if job.long_backoffs]
+        self._note(QueueAdmin.retry_now, f"{len(retries)} jobs")
+        try:
+            async with world.admin() as admin:
+                await admin.retry_now(await admin.describe_queue(world.names.group, world.now_ms))
+        except KafkaError:
+            if world.calm_from_s < began_s:
+                raise
+        else:
+            self._made_due = retries
+            for job in retries:
+                job.sleeps = False
+
+    def _have_retries_left(self) -> bool:
+        """A job that has failed twice may have stored its second retry after the request."""
+        delayed = self._world.stored(self._world.names.delay_topic)
+        return not any(job.long_backoffs == 1 and job in delayed for job in self._made_due)
 
     async def _harm_sender(self) -> None:
         self._note(lose_writes, self._senders[0])

@@ -9,13 +9,14 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
-from minikafka.client.admin import AdminClient
-from minikafka.tasks import Queue
+from minikafka.client.queues.admin import QueueAdmin
+from minikafka.tasks import Job, Queue
 
 from ..parts import parts_of
 from ..sim.cluster import SimulatedCluster, voters
+from ..sim.machine import EPOCH_MS
 from ..sim.world import read_log
-from .history import JobHistory, Kind
+from .history import AFTER_THE_RUN_S, JobHistory, Kind
 
 log = logging.getLogger("minikafka.simulation")
 
@@ -38,8 +39,14 @@ class Setup:
     slots: int = 4
     sweep_every_s: float = 2.0
     jitter_s: float = 0.0
+    has_schedule: bool = False
     patience_s: float = 70.0
     """At the end, the jobs that are left count as lost if none has started for so long."""
+
+
+def is_envelope(value: bytes | None) -> bool:
+    """Return False for the marker of a transaction, and for a request in the delay topic."""
+    return b'"task"' in (value or b"")
 
 
 class Stage(SimulatedCluster):
@@ -55,6 +62,9 @@ class Stage(SimulatedCluster):
         self.violations: list[str] = []
         self.faults = Counter[str]()
         self.may_repeat = False
+        self.is_fixed = False
+        """Whether jobs of the kind BROKEN succeed."""
+        self._ticks: dict[int, JobHistory] = {}
         self.calm_from_s = 0.0
         """When the clients must have recovered from the last fault of the cluster."""
         self.loop.max_turns = MAX_TURNS
@@ -80,12 +90,28 @@ class Stage(SimulatedCluster):
 
     def job(self, kind: Kind = Kind.GOOD, duration_s: float = 0, delay_s: float = 0) -> JobHistory:
         """Return a new job for a sender."""
-        self.jobs.append(JobHistory(len(self.jobs), kind, duration_s, delay_s, self.loop.now_s))
-        return self.jobs[-1]
+        job = JobHistory(len(self.jobs), kind, duration_s, delay_s, self.loop.now_s)
+        job.sleeps = delay_s == AFTER_THE_RUN_S
+        self.jobs.append(job)
+        return job
 
-    def admin(self) -> AdminClient:
+    def tick(self, tick_s: int) -> JobHistory:
+        """Return the job of the tick at this time."""
+        if tick_s not in self._ticks:
+            self._ticks[tick_s] = JobHistory(len(self.jobs), Kind.TICK, 0, 0, tick_s)
+            self.jobs.append(self._ticks[tick_s])
+        return self._ticks[tick_s]
+
+    def history_of(self, job: Job) -> JobHistory:
+        """Return the history of a job; its argument is its number, and a tick has none."""
+        if job.args:
+            return self.jobs[job.args[0]]
+        return self.tick(round(job.run_after.timestamp() - EPOCH_MS / 1000))
+
+    def admin(self) -> QueueAdmin:
         """Return a client for `async with`."""
-        return AdminClient(bootstrap_servers=self.bootstrap)
+        cluster = Queue(QUEUE, bootstrap_servers=self.bootstrap).cluster
+        return QueueAdmin(**cluster.options, request_timeout_ms=10_000)
 
     @contextmanager
     def disturbed(self) -> Iterator[None]:
@@ -106,16 +132,16 @@ class Stage(SimulatedCluster):
         images = (parts_of(each.node).controller.image for each in self.machines if each.is_ready)
         return {image.topics[name].topic_id for image in images if name in image.topics}
 
-    def stored(self, topic: str) -> list[bytes]:
-        """Return the values of the committed records that a topic has now."""
+    def stored(self, topic: str) -> list[JobHistory]:
+        """Return the jobs that a topic has now."""
         return [
-            value
+            self.history_of(Job.parse(value))
             for machine in self.machines
             if machine.is_ready
             for (name, _), partition in parts_of(machine.node).replicas.partitions.items()
             if name == topic and partition.is_leader
             for offset, value in read_log(partition.log, partition.high_watermark)
-            if offset >= partition.log.log_start_offset
+            if offset >= partition.log.log_start_offset and is_envelope(value)
         ]
 
     def _is_healthy(self) -> bool:

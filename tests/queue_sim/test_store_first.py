@@ -10,19 +10,34 @@ from random import Random
 
 import pytest
 
-from .faults import lose_writes, replace_topic_in_sweep
-from .history import Kind
+from minikafka import Producer, ShareConsumer
+from minikafka.protocol.api import ApiKey
+from minikafka.tasks import Job
+
+from .faults import (
+    ASKS_FOR_PROGRESS,
+    CHECKS_THE_TOPIC,
+    FROZEN_S,
+    delete,
+    lose_writes,
+    pause_at,
+    replace_topic_at,
+)
+from .history import AFTER_THE_RUN_S, FIRST_SUSPECT_DELIVERY, JobHistory, Kind
 from .programs import SenderProgram, WorkerProgram
 from .stage import Setup
 from .world import QueueWorld
 
-PATIENCE_S = 50
+PATIENCE_S = 15
 
 both_groups = pytest.mark.parametrize("share", [True, False], ids=["share", "consumer"])
 
 
-def play(story: Callable[[QueueWorld], Awaitable[None]], share: bool = True) -> None:
-    world = QueueWorld(Setup(share=share, partitions=1, sweep_every_s=1, patience_s=PATIENCE_S))
+def play(
+    story: Callable[[QueueWorld], Awaitable[None]], share: bool = True, sweep_every_s: float = 1
+) -> None:
+    setup = Setup(share=share, partitions=1, sweep_every_s=sweep_every_s, patience_s=PATIENCE_S)
+    world = QueueWorld(setup)
     assert world.play(story) == []
 
 
@@ -31,6 +46,13 @@ async def warm_worker(world: QueueWorld) -> WorkerProgram:
     worker = WorkerProgram(world)
     await SenderProgram(world).send(world.job())
     await world.finish_jobs()
+    return worker
+
+
+async def new_holder(world: QueueWorld, job: JobHistory) -> WorkerProgram:
+    """Return a new worker when it runs this job."""
+    worker = WorkerProgram(world)
+    await world.until(lambda: job in worker.running)
     return worker
 
 
@@ -69,6 +91,22 @@ def test_a_delayed_job_leaves_its_step_only_when_its_next_place_has_it():
     play(story)
 
 
+def test_a_record_that_is_no_job_leaves_its_step_only_when_it_is_parked():
+    async def story(world: QueueWorld) -> None:
+        worker, topic = await warm_worker(world), world.names.delay_topic
+        await SenderProgram(world).send(world.job(delay_s=AFTER_THE_RUN_S))
+        without_ticket = world.job()
+        worker.loses_writes = True
+        async with Producer(bootstrap_servers=world.bootstrap) as producer:
+            envelope = Job.create("work", [without_ticket.number]).envelope
+            await producer.send_and_wait(topic, envelope, partition=0)
+        await world.until(lambda: worker.hanging)
+        await lose_writes(worker, Random(0))
+        assert without_ticket in world.stored(topic)
+
+    play(story)
+
+
 def test_a_delayed_job_stays_in_its_step_while_a_worker_holds_it():
     async def story(world: QueueWorld) -> None:
         worker = await warm_worker(world)
@@ -79,8 +117,21 @@ def test_a_delayed_job_stays_in_its_step_while_a_worker_holds_it():
     play(story)
 
 
+def test_the_broker_gives_a_job_up_only_when_its_dead_letter_is_stored():
+    async def story(world: QueueWorld) -> None:
+        (await warm_worker(world)).kill()
+        await delete(world, world.names.dead_letter_topic)
+        await SenderProgram(world).send(world.job(Kind.REJECTED))
+        options = {"bootstrap_servers": world.bootstrap, "acknowledgement_mode": "explicit"}
+        async with ShareConsumer(world.names.topic, group_id=world.names.group, **options) as other:
+            await other.acknowledge(await other.getone(), "reject")
+        await asyncio.sleep(1)  # The next worker creates the topic again.
+
+    play(story)
+
+
 @both_groups
-def test_a_running_job_is_neither_acknowledged_nor_deleted_with_those_behind_it(share):
+def test_a_running_job_is_neither_acknowledged_nor_deleted(share):
     async def story(world: QueueWorld) -> None:
         worker = await warm_worker(world)
         long, quick = world.job(duration_s=3), world.job()
@@ -93,12 +144,48 @@ def test_a_running_job_is_neither_acknowledged_nor_deleted_with_those_behind_it(
     play(story, share)
 
 
+def test_a_worker_gives_a_job_back_only_when_its_copy_is_stored():
+    async def story(world: QueueWorld) -> None:
+        sender, suspect = SenderProgram(world), world.job(duration_s=2)
+        await sender.send(suspect)
+        for _ in range(FIRST_SUSPECT_DELIVERY - 2):
+            (await new_holder(world, suspect)).kill()
+        last = await new_holder(world, suspect)
+        last.stop()
+        await asyncio.sleep(0.5)
+        await sender.send(other := world.job(duration_s=2))
+        worker = await new_holder(world, other)
+        last.kill()
+        await world.until(lambda: suspect.holder == worker.host)
+        worker.stop()  # The suspect waits for the other job, and cannot afford a release.
+        await lose_writes(worker, Random(0))
+        assert worker.hanging
+
+    play(story)
+
+
 @both_groups
-def test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one(share):
+@pytest.mark.parametrize("moment", [ASKS_FOR_PROGRESS, CHECKS_THE_TOPIC], ids=["asks", "checks"])
+def test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one(moment, share):
     async def story(world: QueueWorld) -> None:
         await warm_worker(world)
         await SenderProgram(world).send(*(world.job() for _ in range(30)))
         with world.disturbed():
-            await replace_topic_in_sweep(world, Random(0))
+            await replace_topic_at(world, moment)
 
     play(story, share)
+
+
+def test_the_progress_in_a_deleted_delay_topic_deletes_no_job_of_the_new_one():
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        pause_at(worker, [{ApiKey.PRODUCE}, {ApiKey.OFFSET_COMMIT}, {ApiKey.METADATA}])
+        await SenderProgram(world).send(world.job(delay_s=0.2))
+        await world.until(lambda: worker.process.is_paused)
+        with world.disturbed():
+            await asyncio.sleep(FROZEN_S)
+            await delete(world, world.names.delay_topic)
+            await SenderProgram(world).send(world.job(delay_s=0.2))
+            worker.process.resume()
+
+    play(story, sweep_every_s=60)

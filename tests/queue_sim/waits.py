@@ -22,7 +22,6 @@ MAX_WAIT_S = 1.5
 AFTER_KILL_S = 5.0
 AFTER_SILENCE_S = 20.0
 """Longer than a lock, and than a session with the rebalance after it."""
-FIRST_SUSPECT_DELIVERY = 8
 CHECK_EVERY_S = 0.1
 
 
@@ -55,9 +54,7 @@ class WaitCheck:
     def _look_at_workers(self, now_s: float) -> None:
         world = self._world
         with_suspects = {
-            job.holder
-            for job in world.jobs
-            if job.delivery_count >= FIRST_SUSPECT_DELIVERY and not job.has_ended
+            job.holder for job in world.jobs if job.is_suspect and not job.is_dead_letter
         }
         for worker in world.all_workers:
             has_slot = len(worker.running) < world.setup.slots and worker.host not in with_suspects
@@ -76,4 +73,4 @@ class WaitCheck:
             max(holds.values(), default=0) if job.uses_delay_topic else holds.get(job.holder, 0)
         )
         self._excused_until_s[job] = max(self._excused_until_s.get(job, 0), until_s)
-        return now_s < self._excused_until_s[job] or job.delivery_count >= FIRST_SUSPECT_DELIVERY
+        return now_s < self._excused_until_s[job] or job.is_suspect

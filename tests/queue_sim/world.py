@@ -9,21 +9,26 @@ After the story, healthy workers get time to finish all jobs and are stopped. Th
 
 import asyncio
 import traceback
+import warnings
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from itertools import chain
 from typing import Any
 from unittest.mock import patch
 
 from minikafka.broker.handlers import share_fetch
 from minikafka.client.errors import KafkaError
+from minikafka.client.queues.attempts import earlier_deliveries_of
+from minikafka.client.record import ConsumerRecord
+from minikafka.client.work.queue import Work
 from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.tasks import Job, upkeep
 
 from ..sim.transport import Transport
 from .environment import simulated_environment
-from .history import JobHistory
+from .history import Kind
 from .programs import WorkerProgram
-from .stage import Stage, log
+from .stage import Stage, is_envelope, log
 
 
 class QueueWorld(Stage):
@@ -32,7 +37,12 @@ class QueueWorld(Stage):
     def play(self, story: Callable[["QueueWorld"], Awaitable[None]]) -> list[str]:
         """Run a story, and return the violations; each begins with one word for its kind."""
         with simulated_environment(self.loop, self.setup.seed), self._observed():
-            return self.run_client(self._main(story))
+            violations = self.run_client(self._main(story))
+        # Closing a killed task does not reach the coroutine for which its async generator waits.
+        for generator in self._generators:
+            with warnings.catch_warnings(action="ignore"), suppress(Exception):
+                generator.ag_await.close()
+        return violations
 
     @property
     def all_workers(self) -> list[WorkerProgram]:
@@ -46,15 +56,16 @@ class QueueWorld(Stage):
 
     def note_dead_letters(self) -> None:
         """Add the dead letters that are stored to the history."""
-        for value in self.stored(self.names.dead_letter_topic):
-            self._job_in(value).is_dead_letter = True
+        for job in self.stored(self.names.dead_letter_topic):
+            job.is_dead_letter = True
 
     async def finish_jobs(self) -> None:
         """Keep a worker running until no job is owed, or until none has started for a long time."""
         began_s = self.loop.now_s
         while True:
             self.note_dead_letters()
-            last_s = max([began_s, *(job.starts_s[-1] for job in self.jobs if job.starts_s)])
+            started = [job for job in self.jobs if job.starts_s and job.is_acknowledged]
+            last_s = max([began_s, *(job.starts_s[-1] for job in started)])
             is_stuck = self.loop.now_s > last_s + self.setup.patience_s
             if is_stuck or not any(job.is_owed for job in self.jobs):
                 return
@@ -73,30 +84,39 @@ class QueueWorld(Stage):
         except (AssertionError, KafkaError):
             self.violation(f"stuck: {traceback.format_exc()}")
         self.note_dead_letters()
-        at_the_end = [each for job in self.jobs for each in job.violations(self.may_repeat)]
-        return at_the_end + self.violations
-
-    def _job_in(self, envelope: bytes | None) -> JobHistory:
-        return self.jobs[Job.parse(envelope).args[0]]
+        self._generators = list(self.loop._asyncgens)
+        stored = {*self.stored(self.names.topic), *self.stored(self.names.delay_topic)}
+        found = (job.violations(self.may_repeat, job in stored) for job in self.jobs)
+        return [*chain(*found), *self.violations]
 
     def _note_delivery(self, host: str, delivery: Any) -> None:
         batches = iterate_batches(delivery.records.read())
-        values = {record.offset: record.value for batch in batches for record in iterate(batch)}
+        records = {e.offset: e for batch in batches for e in iterate(batch) if is_envelope(e.value)}
         for run in delivery.acquired:
-            for offset in values.keys() & range(run.first_offset, run.end_offset):
-                job = self._job_in(values[offset])
-                job.holder, job.delivery_count = host, run.status.delivery_count
-                log.info("%s goes to %s, delivery %d", job, self.programs[host], job.delivery_count)
+            for offset in sorted(records.keys() & range(run.first_offset, run.end_offset)):
+                job = self.history_of(Job.parse(records[offset].value))
+                count = earlier_deliveries_of(records[offset]) + run.status.delivery_count
+                job.holder, job.delivery_count = host, count
+                log.info("%s goes to %s, delivery %d", job, self.programs.get(host), count)
+
+    def _note_admission(self, record: ConsumerRecord) -> None:
+        job = self.history_of(Job.parse(record.value))
+        if job.kind is Kind.TICK and not record.headers:
+            job.originals.add((record.partition, record.offset))
 
     @contextmanager
     def _observed(self) -> Iterator[None]:
         """Show each request to its program, and each delivery to the history."""
-        write, world = Transport.write, self
+        write, admit, world = Transport.write, Work.__init__, self
 
         def observed_write(transport: Transport, data: bytes) -> None:
             program = self.programs.get(transport.address[0])
             if program is None or program.lets_through(transport, data):
                 write(transport, data)
+
+        def observed_admit(work: Work, record: ConsumerRecord, now_s: float) -> None:
+            admit(work, record, now_s)
+            self._note_admission(record)
 
         class ObservedFetch(share_fetch.ShareFetch):
             def _add(self, key: Any, delivery: Any) -> None:
@@ -105,6 +125,7 @@ class QueueWorld(Stage):
 
         with (
             patch.object(Transport, "write", observed_write),
+            patch.object(Work, "__init__", observed_admit),
             patch.object(share_fetch, "ShareFetch", ObservedFetch),
             patch.object(upkeep, "SWEEP_EVERY_S", self.setup.sweep_every_s),
         ):
