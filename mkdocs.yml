@@ -82,6 +82,7 @@ nav:
       - Operations: operations.md
       - Security: security.md
       - Tasks and queues: tasks.md
+      - Periodic jobs: schedules.md
       - How jobs reach workers: task-delivery.md
       - Django: django.md
       - The worker: worker.md

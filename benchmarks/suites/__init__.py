@@ -9,6 +9,7 @@ from typing import Final
 from . import (
     burst,
     clients,
+    following,
     groups,
     one_node,
     queues,
@@ -39,6 +40,7 @@ SUITES: Final = (
     queues.SUITE,
     burst.ONE_NODE,
     burst.THREE_NODES,
+    following.SUITE,
     throwaway.SUITE,
     ui.SUITE,
     registry.SUITE,

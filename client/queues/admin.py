@@ -185,9 +185,13 @@ class QueueAdmin(AdminClient):
         self, state: QueueState, search: Search, progress: ScanProgress | None = None
     ) -> None:
         """Let a search look at all jobs of a queue; raises KafkaError if some cannot be read."""
+        before = await self._kept(await self._by_name(state.topics), state.topics)
         topics, queue = await self._find_one(state.group_id)
         dead = [each for each in state.dead_letter_topics if each in topics]
         starts = queue.starts_in(_partitions(topics, [*queue.delay_topics, *queue.topics, *dead]))
+        for name in before.keys() & starts.keys():
+            if queue.position_in(name).share_lag == 0:  # Kafka moves the start offset only later.
+                starts[name] = before[name].stop
         resent = {
             name: await DeadLetterTopic(name, **self._options()).resent_offsets()
             for name in dead

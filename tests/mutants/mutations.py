@@ -1323,4 +1323,25 @@ MUTATIONS = (
         "reversed(suspects)",
         "tests/client/work/shares/test_queue.py",
     ),
+    _mutation(
+        "schedules: a worker that takes over does not read the last tick",
+        "tasks/scheduler.py",
+        "stored = await self._read(barrier.offset)",
+        "stored = {}",
+        "tests/tasks/test_scheduler.py::test_a_sender_that_freezes_at_its_commit_doubles_no_tick",
+    ),
+    _mutation(
+        "schedules: old and new workers both send a tick",
+        "tasks/schedule.py",
+        "max(since_ms, last_ms or 0)",
+        "since_ms",
+        "tests/tasks/test_schedule.py",
+    ),
+    _mutation(
+        "retry now: planned jobs run too",
+        "client/delay/forwarder.py",
+        "self._request.covers(record) and is_retry(record)",
+        "self._request.covers(record)",
+        "tests/client/delay/test_retry_now.py",
+    ),
 )

@@ -2,9 +2,7 @@
 
 import asyncio
 import re
-import subprocess
-import sys
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
@@ -29,14 +27,9 @@ def test_the_test(app, kafka_queues, kafka_broker):
     app["test_a_welcome_waits_for_a_day"](kafka_queues, kafka_broker)
 
 
-def test_cron_and_another_language_enqueue(app, kafka_queues, kafka_broker, tmp_path: Path):
-    (tmp_path / "app.py").write_text(PROGRAMS[0])
-    line = re.search(r"0 6 \* \* \* (.*)", GUIDE)[1].replace("/srv/app", str(tmp_path))
-    line = line.replace(".venv/bin/python", sys.executable)
-    line = line.replace("127.0.0.1:9092", kafka_broker.bootstrap_servers)
-    subprocess.run(["sh", "-c", line], check=True)
+def test_another_language_enqueues(app, kafka_queues, kafka_broker):
     kafka_broker.produce(app["mail"].names.topic, re.search(r"```json\n(.*)", GUIDE)[1].encode())
-    assert kafka_queues.run(app["mail"]) == (2, 0, 0)
+    assert kafka_queues.run(app["mail"]) == (1, 0, 0)
 
 
 def test_only_a_wanted_reminder_is_sent(app, kafka_queues, kafka_broker):
@@ -77,3 +70,13 @@ def test_a_retry_stays_in_its_trace(app, kafka_queues, kafka_broker):
     kafka_broker.clock.advance(seconds=2)
     kafka_queues.run(app["mail"])
     assert parents == [request.get_span_context().span_id] * 2
+
+
+def test_the_programs_about_schedules(kafka_queues, kafka_broker):
+    page = (Path(__file__).parents[2] / "docs/schedules.md").read_text()
+    app = {"__name__": "app", "fetch_prices": Mock()}
+    exec("\n".join(re.findall(r"(?s)```py\n(.*?)```", page)), app)  # noqa: S102
+    app["test_the_chores_run_within_two_days"](kafka_queues, kafka_broker)
+    times = (datetime.now(UTC) - timedelta(minutes=each) for each in (0, 6))
+    app["chores"].enqueue_many(app["refresh"].job().repeated(str(each), each) for each in times)
+    assert (kafka_queues.run(app["chores"]).done, app["fetch_prices"].call_count) == (2, 1)
