@@ -6,7 +6,9 @@ from minikafka.tasks import Queue, QueueWorker
 from minikafka.tasks.sending import close_senders
 
 from ..tasks.conftest import name  # noqa: F401
-from ..tasks.test_delivery import test_no_job_waits_for_a_busy_stopping_or_killed_worker  # noqa: F401
+from ..tasks.test_delivery import (  # noqa: F401
+    test_no_job_waits_for_a_busy_stopping_or_killed_worker,
+)
 from ..waiting import DEADLINE_S
 
 
