@@ -85,6 +85,8 @@ nav:
       - Periodic jobs: schedules.md
       - How jobs reach workers: task-delivery.md
       - Django: django.md
+      - FastAPI and SQLAlchemy: fastapi.md
+      - The outbox: outbox.md
       - The worker: worker.md
       - Metrics: metrics.md
       - Upgrading: upgrading.md

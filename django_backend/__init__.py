@@ -7,11 +7,13 @@
 
 docs/django.md is its guide.
 
-backend     what Django calls: enqueue, flags and checks
-queue       the Queue that finds Django's tasks and runs them
-outbox      stores a job in the transaction, and sends it after the commit
-models      the table of the outbox
-framework   `django.tasks` or its backport
-workers     finds the queues and tasks for a worker
-apps        the application, with its migrations and the command in management/
+backend        what Django calls: enqueue, flags and checks
+queue          the Queue that finds Django's tasks and runs them
+event_loop     the one loop of their async code
+task_modules   the modules that a worker imports
+outbox         stores a job in the transaction, for the relay in tasks/outbox
+models         the table of the outbox
+framework      `django.tasks` or its backport
+workers        finds the queues for a worker
+apps           the application, with its migrations and the command in management/
 """

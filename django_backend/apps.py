@@ -1,5 +1,7 @@
 """The Django application that has the outbox and the command."""
 
+from importlib import import_module
+
 from django.apps import AppConfig
 
 
@@ -8,3 +10,9 @@ class MinikafkaConfig(AppConfig):
 
     name = "minikafka.django_backend"
     label = "minikafka"
+
+    def ready(self) -> None:
+        """Register the checks of the setting TASKS, also if nothing has imported a task yet."""
+        from .framework import base
+
+        import_module(".checks", base.__package__)

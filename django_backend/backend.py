@@ -10,6 +10,7 @@ from django.core.exceptions import ImproperlyConfigured
 from .apps import MinikafkaConfig
 from .framework import BaseTaskBackend, base
 from .queue import DjangoQueue, own_limits
+from .task_modules import note_definition
 
 _queues: Final[dict[tuple[str, str], tuple[dict[str, Any], DjangoQueue]]] = {}
 """Options and queue, by alias and name. Django makes a backend for each thread or request."""
@@ -30,8 +31,11 @@ class KafkaBackend(BaseTaskBackend):
 
     OPTIONS has the keyword arguments of `minikafka.tasks.Queue`, and:
 
-    database   the alias of the database with the outbox; "default" by default
-    queues     for the name of a queue, options that differ
+    database        the alias of the database with the outbox; "default" by default
+    imports         further modules with tasks, which workers import
+    lifespan        as for `Queue`, or the dotted path of that function
+    queues          for the name of a queue, options that differ
+    send_in_tests   whether Django's tests may send jobs to a cluster that is not the test kit's
     """
 
     queues: set[str]
@@ -61,6 +65,7 @@ class KafkaBackend(BaseTaskBackend):
     def validate_task(self, task: "base.Task[..., Any]") -> None:
         """Raise Django's errors for an invalid task, or ValueError for invalid limits."""
         super().validate_task(task)  # pyright: ignore[reportUnknownMemberType]
+        note_definition(task.func.__module__, self.options.get("imports", ()))
         if limits := own_limits(task):
             self.queue(task.queue_name).task(**limits)  # Without a function, this only checks.
 

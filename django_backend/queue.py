@@ -4,23 +4,33 @@ import inspect
 import sys
 import traceback
 from collections.abc import Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from datetime import datetime
-from functools import partial
+from functools import cache, partial
 from typing import Any, cast
 
-from asgiref.sync import async_to_sync
+from asgiref.sync import async_to_sync, sync_to_async
 from django.db import DEFAULT_DB_ALIAS, connections
 from django.utils import timezone
+from django.utils.module_loading import import_string
 
+from ..client.options.config import parse_servers
+from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
-from ..client.work.handler import current_attempt
+from ..client.work.handler import Pause, Postpone, Retry, current_attempt, decision_of
 from ..client.work.service import default_client_id
+from ..tasks.cluster import Overrides
 from ..tasks.job import Job
+from ..tasks.kit_brokers import are_kit_brokers
+from ..tasks.lifespan import Lifespan, living
+from ..tasks.outbox.relay import Relay
 from ..tasks.queue import Queue, UnknownTask
 from ..tasks.task import Task
+from .event_loop import shared_loop, using_shared_loop
 from .framework import BaseTaskBackend, base, signals
-from .outbox import Outbox
+from .outbox import DjangoStore
+from .task_modules import warn_if_not_imported
 
 Status = base.TaskResultStatus
 
@@ -29,14 +39,28 @@ class DjangoQueue(Queue):
     """A queue whose tasks are declared with Django's `@task`, and named by their paths."""
 
     def __init__(
-        self, name: str, backend: BaseTaskBackend, database: str = DEFAULT_DB_ALIAS, **options: Any
+        self,
+        name: str,
+        backend: BaseTaskBackend,
+        database: str = DEFAULT_DB_ALIAS,
+        *,
+        imports: Sequence[str] = (),
+        lifespan: Lifespan | str | None = None,
+        send_in_tests: bool = False,
+        **options: Any,
     ) -> None:
-        """`options` are those of `Queue`; raises ValueError or TypeError."""
-        super().__init__(name, **options)
+        """The options are those of `KafkaBackend`; raises ValueError or TypeError."""
+        lifespan = _by_path(lifespan) if isinstance(lifespan, str) else lifespan
+        super().__init__(name, lifespan=lifespan, outbox=None, **options)
         if database not in connections:
             raise ValueError(f"the setting DATABASES has no {database!r}")
-        self.outbox = Outbox(self, backend.alias, database)
+        if isinstance(imports, str):
+            raise TypeError(f"imports must be a list of modules, such as {[imports]}")
+        self.imports = list(imports)
         self._backend = backend
+        self._send_in_tests = send_in_tests
+        self._store = DjangoStore(name, backend.alias, database, self._may_send)
+        self.relay = self._relay = Relay(name, self._store, self._sender)
 
     def submit(
         self, task: "base.Task[..., Any]", args: Sequence[Any], kwargs: Mapping[str, Any]
@@ -46,10 +70,11 @@ class DjangoQueue(Queue):
         if _declared(path) is None:
             raise ValueError(f"workers cannot find the task {path}: use @task as its decorator")
         if due is not None and timezone.is_naive(due):  # with USE_TZ = False
-            due = timezone.make_aware(due)
+            due = timezone.make_aware(due, timezone.get_default_timezone())
         function = partial(task.func, None) if task.takes_context else task.func
         job = Task(self, function, path, self.limits).using(run_after=due).job(*args, **kwargs)
-        self.outbox.add(job)
+        warn_if_not_imported(task.func.__module__, self.imports)
+        self._store.add(job, self._relay.hand_over)
         result = self._result(task, job, attempts=0)
         signals.task_enqueued.send(type(self._backend), task_result=result)
         return result
@@ -57,18 +82,44 @@ class DjangoQueue(Queue):
     def call(self, job: Job) -> None:
         """Run a job, and close the database connections around it as around a request."""
         if (task := _declared(job.task)) is None:
-            raise UnknownTask(f"this worker has not imported a task {job.task!r:.200}")
+            raise UnknownTask(
+                f"this worker has not imported a task {job.task!r:.200}: if it exists, add its "
+                'module to the list "imports" in the OPTIONS of the setting TASKS'
+            )
+        run_after = _like(timezone.now(), job.run_after)
+        task = task.using(backend=self._backend.alias, queue_name=self.name, run_after=run_after)
         # Only a TestCase is in a transaction here, and needs to keep it.
         kept = [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
         _close_old_connections(kept)
         try:
-            self._attempt(task, job)
+            with using_shared_loop():
+                self._attempt(task, job)
         finally:
             _close_old_connections(kept)
+
+    async def ahandle(self, record: ConsumerRecord) -> object:
+        """Run a job with its async code in the running loop, and its queries in a thread."""
+        return await sync_to_async(self.handle)(record)
+
+    def living(self) -> AbstractAsyncContextManager[None]:
+        """Return the lifespan, in the event loop that Django's tasks share."""
+        return living(self.lifespan, shared_loop())
 
     def limits_of(self, task: str) -> Limits:
         """Return the limits of the queue, changed by those in the task's decorator."""
         return self.limits._replace(**own_limits(_declared(task)))
+
+    def _may_send(self) -> bool:
+        """Keep the jobs of tests from real workers, as Django does with their mails."""
+        if self._send_in_tests or Overrides.for_all is not None or not _is_testing():
+            return True
+        return are_kit_brokers(parse_servers(self.cluster.servers))
+
+    def _asks_for_later(self, error: BaseException, job: Job) -> bool:
+        """Return whether the task has asked for another call, and gets one."""
+        if isinstance(decision := decision_of(error), Retry):
+            return current_attempt() < self.limits_of(job.task).max_attempts
+        return isinstance(decision, Pause | Postpone)
 
     def _attempt(self, task: "base.Task[..., Any]", job: Job) -> None:
         result = self._result(task, job, current_attempt())
@@ -79,6 +130,9 @@ class DjangoQueue(Queue):
             if is_unfinished(value):  # This way, its queries use the connections of this thread.
                 value = async_to_sync(finish)(value, self.limits_of(job.task).timeout_s)
         except BaseException as error:
+            if self._asks_for_later(error, job):  # Django would mail FAILED to the admins.
+                self._finish(result, status=Status.READY, finished_at=None)
+                raise
             path = f"{type(error).__module__}.{type(error).__qualname__}"
             failure = base.TaskError(exception_class_path=path, traceback=traceback.format_exc())
             self._finish(result, status=Status.FAILED, errors=[failure])
@@ -86,7 +140,7 @@ class DjangoQueue(Queue):
         self._finish(result, status=Status.SUCCESSFUL, _return_value=value)
 
     def _finish(self, result: "base.TaskResult[Any]", **fields: object) -> None:
-        for name, value in {**fields, "finished_at": timezone.now()}.items():
+        for name, value in {"finished_at": timezone.now(), **fields}.items():
             object.__setattr__(result, name, value)  # Django's own backends do the same.
         signals.task_finished.send_robust(type(self._backend), task_result=result)
 
@@ -125,6 +179,17 @@ def _declared(path: str) -> "base.Task[..., Any] | None":
     return found if is_task else None
 
 
+@cache
+def _by_path(path: str) -> Lifespan:
+    """Import a lifespan only when it is needed, because its module may define tasks."""
+    return lambda: import_string(path)()
+
+
+def _is_testing() -> bool:
+    """Return whether a test runner has called `setup_test_environment`, as pytest-django does."""
+    return hasattr(getattr(sys.modules.get("django.test.utils"), "_TestState", None), "saved_data")
+
+
 def _close_old_connections(kept: Sequence[object]) -> None:
     for connection in connections.all(initialized_only=True):
         if connection not in kept:
@@ -133,4 +198,5 @@ def _close_old_connections(kept: Sequence[object]) -> None:
 
 def _like(now: datetime, time: datetime | None) -> datetime | None:
     """Return a time without its zone if the project uses none."""
-    return timezone.make_naive(time) if time and timezone.is_naive(now) else time
+    is_naive = timezone.is_naive(now)
+    return timezone.make_naive(time, timezone.get_default_timezone()) if time and is_naive else time

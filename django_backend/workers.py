@@ -1,16 +1,13 @@
 """Finds the queues and tasks of a project, for a worker and for each of its child processes."""
 
-from importlib import import_module
-
 import django
 from django.apps import apps
-from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.utils.module_loading import autodiscover_modules
 
 from .backend import KafkaBackend
 from .framework import task_backends
 from .queue import DjangoQueue
+from .task_modules import import_tasks
 
 
 def backend_of(alias: str) -> KafkaBackend:
@@ -20,16 +17,10 @@ def backend_of(alias: str) -> KafkaBackend:
     return found
 
 
-def import_tasks() -> None:
-    """Import the module `tasks` of each application, and the URLconf."""
-    autodiscover_modules("tasks")
-    if urls := getattr(settings, "ROOT_URLCONF", None):
-        import_module(urls)  # The views import the tasks that are elsewhere.
-
-
 def load_queue(alias: str, name: str) -> DjangoQueue:
-    """In a child process, set up Django and return a queue."""
+    """Return a queue, and import its tasks; in a child process, set up Django first."""
     if not apps.ready:
         django.setup()
-    import_tasks()
-    return backend_of(alias).queue(name)
+    queue = backend_of(alias).queue(name)
+    import_tasks(queue.imports)
+    return queue

@@ -24,6 +24,10 @@ schedule    which of its ticks are due
 scheduler   sends them, in each worker
 working     the Worker of a queue
 upkeep      what that does for topic and group: configs, and deleting finished jobs
+lifespan    opens and closes what tasks need
+kit_brokers tells the brokers of the test kit from real ones
+outbox/     sends the jobs that a database transaction has committed
+sqlalchemy/ the outbox for SQLAlchemy
 service/    runs workers as a service, for both commands
 
 The names are loaded on first use, so a program that only enqueues does not load the worker.

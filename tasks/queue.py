@@ -3,6 +3,7 @@
 import functools
 import logging
 from collections.abc import Callable, Iterable
+from contextlib import AbstractAsyncContextManager
 from contextvars import ContextVar
 from typing import (
     Any,
@@ -24,6 +25,8 @@ from .cluster import Overrides, QueueCluster, find_cluster
 from .functions import are_siblings, have_same_source
 from .job import Job
 from .job_record import job_in
+from .lifespan import Lifespan, living, require_lifespan
+from .outbox.relay import SessionOutbox
 from .schedule import Schedule
 from .sending import Sender, queue_topic, sender_of
 from .task import Task
@@ -76,6 +79,8 @@ class Queue:
         retry_backoff_max_s: float = DEFAULT_LIMITS.retry_backoff_max_s,
         timeout_s: float | None = None,
         enqueue_timeout_s: float = 5.0,
+        outbox: SessionOutbox | None = None,
+        lifespan: Lifespan | None = None,
         bootstrap_servers: str | list[str] | None = None,
         **security: Unpack[SecurityOptions],
     ) -> None:
@@ -83,12 +88,18 @@ class Queue:
 
         The workers form a share group, or a consumer group if `share` is False. `partitions`
         applies when the topic is created. The next four options are the defaults for `task`.
+        With an `outbox` from `minikafka.tasks.sqlalchemy`, jobs can be part of a transaction. A
+        worker runs its jobs within `lifespan()`, a context manager that may be async.
         Address and credentials default to MINIKAFKA_BOOTSTRAP and MINIKAFKA_CLIENT_CONFIG.
         """
         _require_count("partitions", partitions)
         _require_seconds("enqueue_timeout_s", enqueue_timeout_s)
         if bootstrap_servers is not None:
             parse_servers(bootstrap_servers)
+        if lifespan is not None:
+            require_lifespan(lifespan)
+        if outbox is not None and not hasattr(outbox, "attach"):
+            raise TypeError(f"outbox must be Outbox(engine, metadata), not {type(outbox).__name__}")
         self.name = name
         self.names = QueueNames(name)
         self.share = share
@@ -102,6 +113,9 @@ class Queue:
         self._security = security
         self._enqueue_timeout_s = enqueue_timeout_s
         self._own_cluster: QueueCluster | None = None
+        self.lifespan = lifespan
+        self.outbox = outbox
+        self.relay = None if outbox is None else outbox.attach(name, self._sender)
 
     def __repr__(self) -> str:
         return f"Queue({self.name!r})"
@@ -178,6 +192,10 @@ class Queue:
             _warn_of_other_origin(task.name, job.origin[:200], task.origin)
         return task.func(*job.args, **job.kwargs)
 
+    def living(self) -> AbstractAsyncContextManager[None]:
+        """Return the lifespan as a worker enters it, in the event loop of the async tasks."""
+        return living(self.lifespan)
+
     def limits_of(self, task: str) -> Limits:
         """Return the attempts, backoff and time limit of a task, also of an unknown one."""
         return self.tasks[task].limits if task in self.tasks else self.limits
@@ -207,8 +225,8 @@ class Queue:
             self._own_cluster = find_cluster(self.bootstrap_servers, self._security)
         return self._own_cluster
 
-    def _sender(self) -> Sender:
-        return sender_of(self.cluster, self.topic, self._enqueue_timeout_s, self.share)
+    def _sender(self, timeout_s: float | None = None) -> Sender:
+        return sender_of(self.cluster, self.topic, timeout_s or self._enqueue_timeout_s, self.share)
 
     def _free_name(self, earlier: Task[..., Any], function: object) -> None:
         """Let another function have the name of a task; raises ValueError."""

@@ -78,13 +78,28 @@ class Sender:
     async def send_from_any_loop(self, jobs: Sequence[Job]) -> None:
         """Do the same for a task of another event loop."""
         job = jobs[0]
-        # These can fail or wait before they are in the buffer, which must affect no other call.
-        if len(jobs) > 1 or job.run_after is not None or len(job.envelope) > MAX_ENVELOPE_BYTES:
+        if len(jobs) > 1 or _goes_alone(job):
             return await self.background.arun(self.send(jobs))
         loop = asyncio.get_running_loop()
         if loop not in self._rounds:
             self._rounds[loop] = Rounds(self._store_round, partial(self._rounds.pop, loop))
         await self._rounds[loop].add(job)
+
+    async def send_each(self, jobs: Sequence[Job]) -> list[BaseException | None]:
+        """Send up to MAX_UNCONFIRMED jobs, and return the error of each, or None."""
+        together = [n for n, job in enumerate(jobs) if not _goes_alone(job)]
+        parts = [[n] for n, job in enumerate(jobs) if _goes_alone(job)]
+        errors: dict[int, BaseException | None] = {}
+
+        async def store(part: list[int]) -> None:
+            try:
+                outcomes = await self._store([jobs[n] for n in part], MAX_IN_A_ROW)
+            except (KafkaError, ValueError) as error:
+                outcomes = [error] * len(part)
+            errors.update(zip(part, outcomes, strict=True))
+
+        await asyncio.gather(*map(store, filter(None, [together, *parts])))
+        return [errors[n] for n in range(len(jobs))]
 
     async def close(self) -> None:
         """Close the connections."""
@@ -132,6 +147,11 @@ class Sender:
             delivery_timeout_ms=self._timeout_ms,
             wall_clock=now_s,
         )
+
+
+def _goes_alone(job: Job) -> bool:
+    """These jobs can fail or wait before they are in the buffer, which must affect no other."""
+    return job.run_after is not None or len(job.envelope) > MAX_ENVELOPE_BYTES
 
 
 _Senders = dict[tuple[int, str, float, bool], Sender]

@@ -23,6 +23,7 @@ from zoneinfo import ZoneInfo
 from ..client.work.delayed_retries import Limits
 from .functions import Parameters, module_of, name_of, require_runnable
 from .job import Job
+from .outbox.relay import SessionOutbox
 from .schedule import Schedule
 from .timing import timing_of
 
@@ -41,6 +42,7 @@ class _Owner(Protocol):
 
     name: str
     schedules: dict[str, Schedule]
+    outbox: SessionOutbox | None
 
     def enqueue_many(self, jobs: Iterable[Job]) -> None: ...
 
@@ -66,6 +68,7 @@ class Task(Generic[P, R]):
         self._parameters = Parameters(function)
         self._run_after: datetime | timedelta | None = None
         self._metadata: Mapping[str, object] = {}
+        self._transaction: tuple[SessionOutbox, object] | None = None
 
     def __repr__(self) -> str:
         return f"<task {self.name!r} of {self.queue!r}>"
@@ -87,6 +90,8 @@ class Task(Generic[P, R]):
 
     def __reduce_ex__(self, protocol: SupportsIndex) -> str | tuple[Any, ...]:
         """Pickle a task by its name in its module, as a function is."""
+        if self._transaction is not None:
+            raise TypeError(f"{self!r} cannot be pickled with its session")
         if (path := self.import_path()) is None:
             return super().__reduce_ex__(protocol)
         return _imported, (path, self._run_after, self._metadata)
@@ -115,15 +120,25 @@ class Task(Generic[P, R]):
         *,
         run_after: datetime | timedelta | None = None,
         metadata: Mapping[str, object] | None = None,
+        session: object = None,
     ) -> "Task[P, R]":
         """Return this task with other options for its jobs.
 
         `run_after` is a time with a zone, or a delay from each `enqueue`, within 366 days.
-        `metadata` is JSON that the task finds in `current_job()`.
+        `metadata` is JSON that the task finds in `current_job()`. With `session`, a session or
+        connection of SQLAlchemy, a job runs if and only if its transaction commits; this raises
+        ValueError unless the queue has an outbox.
         """
         task = copy.copy(self)
         if run_after is not None:
             task._run_after = run_after
+        if session is not None:
+            if (outbox := self._owner.outbox) is None:
+                raise ValueError(
+                    f"session= needs an outbox: use Queue({self._owner.name!r}, "
+                    "outbox=Outbox(engine, metadata)), with Outbox from minikafka.tasks.sqlalchemy"
+                )
+            task._transaction = outbox, session
         task._metadata = {**self._metadata, **(metadata or {})}
         return task
 
@@ -133,6 +148,37 @@ class Task(Generic[P, R]):
         Raises TypeError for arguments that do not fit the function or are not JSON, and ValueError
         if they exceed 1 MB or `run_after` is invalid.
         """
+        if self._transaction is not None:
+            raise ValueError(
+                "a job does not keep its session: call enqueue, or pass the session to "
+                "outbox.add(session, jobs)"
+            )
+        return self._job(args, kwargs)
+
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
+        """Return a job when it is stored: in the cluster, or in the session given to `using`.
+
+        Raises as `job` does, and as `Queue.enqueue_many` or `Outbox.add` do.
+        """
+        job = self._job(args, kwargs)
+        if self._transaction is None:
+            self._owner.enqueue_many([job])
+        else:
+            outbox, session = self._transaction
+            outbox.add(session, [job])
+        return job
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
+        """Do the same as `enqueue`, in any event loop."""
+        job = self._job(args, kwargs)
+        if self._transaction is None:
+            await self._owner.aenqueue_many([job])
+        else:
+            outbox, session = self._transaction
+            await outbox.aadd(session, [job])
+        return job
+
+    def _job(self, args: Sequence[object], kwargs: Mapping[str, object]) -> Job:
         self._parameters.check(self.name, args, kwargs)
         job = Job.create(
             self.name,
@@ -144,18 +190,6 @@ class Task(Generic[P, R]):
             origin=self.origin,
         )
         job.queue = self._owner.name
-        return job
-
-    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Send a job, and return it when it is stored; raises as `job` and `enqueue_many` do."""
-        job = self.job(*args, **kwargs)
-        self._owner.enqueue_many([job])
-        return job
-
-    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Do the same as `enqueue`, in any event loop."""
-        job = self.job(*args, **kwargs)
-        await self._owner.aenqueue_many([job])
         return job
 
     def schedule(

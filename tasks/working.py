@@ -1,17 +1,19 @@
 """The worker of a queue: a `Worker` with delayed retries, which also does the queue's upkeep."""
 
 import asyncio
+import contextlib
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
 from ..client.consumer import Consumer, GroupProtocol
 from ..client.share_consumer import ShareConsumer
+from ..client.work.calls import LivingHandler, LoadedByChild
 from ..client.work.delayed_retries import DelayedRetries, Limits
 from ..client.work.dispatcher import Source, WorkSettings
 from ..client.work.handler import Handler, is_async, may_be_async
 from ..client.work.queue import Work
-from ..client.work.runners import Concurrency, Tasks, Threads
+from ..client.work.runners import Concurrency, Processes, Tasks, Threads
 from ..client.work.service import (
     HANDLERS,
     STOP_TIMEOUT_S,
@@ -23,11 +25,14 @@ from ..client.work.shares.job_source import JobSource
 from ..client.worker import Worker
 from .job import InvalidJob, Job
 from .job_record import JobRecord
+from .outbox import sweeper
 from .queue import Queue
 from .scheduler import Scheduler
 from .upkeep import Upkeep
 
 LAST_SWEEP_S: Final = 3.0
+CLOSE_APPLICATION_S: Final = 30.0
+"""The time limit for leaving the lifespan."""
 METADATA_AGE_MS: Final = 5000
 """Short, because the group may assign a new partition only to other workers."""
 
@@ -65,6 +70,10 @@ class QueueWorker(Worker):
         """
         cluster, names = queue.cluster, queue.names
         concurrency = concurrency or default_concurrency(queue)
+        handler = handler or _handler_of(queue, concurrency)
+        self._has_children = isinstance(concurrency, Processes)
+        if self._has_children and not isinstance(handler, LoadedByChild):
+            handler = for_child(queue, handler)
         options: dict[str, Any] = cluster.options | {
             "client_id": default_client_id(),
             "group_id": names.group,
@@ -79,7 +88,7 @@ class QueueWorker(Worker):
         )
         super().__init__(
             consumer,
-            handler or _handler_of(queue, concurrency),
+            handler,
             concurrency=concurrency,
             max_in_flight=max_in_flight or default_max_in_flight(concurrency),
             dead_letter_topic=names.dead_letter_topic,
@@ -91,6 +100,7 @@ class QueueWorker(Worker):
         )
         self.queue = queue
         self.upkeep = Upkeep(queue, self._dispatcher.supervisor)
+        self._application = contextlib.AsyncExitStack()
         self._sends_ticks = sends_ticks
         self._scheduler: Scheduler | None = None
         self._sweeping: asyncio.Task[None] | None = None
@@ -109,9 +119,11 @@ class QueueWorker(Worker):
         try:
             await self.upkeep.start()
             await self.upkeep.prepare()
+            await self._open_application(self._application)
             await super()._start()
         except BaseException:
             await self.upkeep.close()
+            await self._close_application()
             raise
         self._sweeping = asyncio.create_task(self.upkeep.keep_sweeping())
         if self._sends_ticks and self.queue.schedules:
@@ -136,6 +148,19 @@ class QueueWorker(Worker):
                     await self._scheduler.close()
             finally:
                 await self.upkeep.close()
+                await self._close_application()
+
+    async def _open_application(self, stack: contextlib.AsyncExitStack) -> None:
+        """Enter the lifespan, unless the tasks run in children, and sweep the outbox."""
+        if not self._has_children:
+            await stack.enter_async_context(self.queue.living())
+        if self.queue.relay is not None:
+            await stack.enter_async_context(sweeper.sweeping(self.queue.relay))
+
+    async def _close_application(self) -> None:
+        deadline_s = asyncio.get_running_loop().time() + CLOSE_APPLICATION_S
+        async with self._dispatcher.waits.until(deadline_s):
+            await self._application.aclose()
 
     def _read_job(self, work: Work) -> Limits:
         """Parse a job anew for each call, because a task may change its arguments."""
@@ -147,6 +172,11 @@ class QueueWorker(Worker):
         work.task = job.task
         work.job = f"job {job.id!r:.70} of {job.task!r:.200}"
         return self.queue.limits_of(job.task)
+
+
+def for_child(queue: Queue, handler: Handler) -> Handler:
+    """Return a handler with which a child process also enters the lifespan of the queue."""
+    return handler if queue.lifespan is None else LivingHandler(handler, queue.living)
 
 
 def _handler_of(queue: Queue, concurrency: Concurrency) -> Handler:

@@ -11,6 +11,7 @@ pytest_plugin   fixtures with brokers that are empty at the start of each test
 kafka           the methods that Broker and Cluster share: topics and records
 client          the client behind them
 queues          sends the jobs of an application to such a broker, lists them and runs them
+queue_run       one such run: workers that hand each job to the test
 broker          one broker: started, paused, stopped or killed; child is its process
 cluster         several brokers that know each other
 registry        a Schema Registry beside them

@@ -21,6 +21,7 @@ from re import compile
 from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
 from ..client.work.real_time import monotonic_s
+from ..tasks.kit_brokers import note_kit_broker
 from .directories import new_directory
 from .faults import Faults
 from .forked_process import BrokerFailed, ForkedProcess
@@ -230,6 +231,7 @@ class Broker(ControlledKafka):
                 self.kill()
                 raise BrokerFailed(f"node {self.node_id} did not start: {self._log_tail()}")
             self.port = int(ready[1])
+            note_kit_broker(self.port, exists=True)
             self.ready_after_s = monotonic_s() - self._launched_s
             self._is_ready = True
             if self._unreachable:
@@ -302,6 +304,7 @@ class Broker(ControlledKafka):
         """Kill the process, and remove its temporary directory if it has one."""
         self.disconnect()
         self.kill()
+        note_kit_broker(self.port, exists=False)
         if self._temporary:
             shutil.rmtree(self._temporary, ignore_errors=True)
 

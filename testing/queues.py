@@ -11,12 +11,8 @@ that they see its database transaction, and a debugger can stop in them.
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
-from contextvars import copy_context
-from functools import partial
-from queue import Empty, SimpleQueue
-from typing import Final, NamedTuple, Self
+import time
+from typing import Final, Self
 
 from ..client.blocking.background_loop import background_loop
 from ..client.blocking.sync import AdminClient
@@ -24,30 +20,21 @@ from ..client.delay import steps
 from ..client.options.security import connector_of
 from ..client.options.security_options import security_options_of
 from ..client.record import ConsumerRecord
-from ..client.work.calls import finish, is_unfinished
-from ..client.work.clock import REAL_CLOCK
+from ..client.work.clock import REAL_CLOCK, Clock
 from ..client.work.dead_letters.letter import DeadLetter, parse_letter
 from ..client.work.real_time import monotonic_s
-from ..client.work.runners import Threads
-from ..tasks.cluster import Overrides, QueueCluster, now_s
+from ..tasks.cluster import Overrides, QueueCluster
 from ..tasks.job import InvalidJob, Job
-from ..tasks.queue import Queue, current_job
+from ..tasks.lifespan import living
+from ..tasks.queue import Queue
 from ..tasks.scheduler import Scheduler
 from ..tasks.sending import close_senders
-from ..tasks.working import QueueWorker
-from .kafka import WAIT_S, Kafka
+from .kafka import Kafka
+from .queue_run import Run, run_in_kit_loop
+from .queue_run import RunResult as RunResult
 from .state import ControlledKafka
 
-STOP_TIMEOUT_S: Final = 0.1
-"""When a run ends, no task runs, and one that waits for the thread of the test never will."""
-
-
-class RunResult(NamedTuple):
-    """How many calls have succeeded, have failed and will be retried, and have failed for good."""
-
-    done: int
-    retried: int
-    failed: int
+JUMP_S: Final = 1.0
 
 
 class Queues:
@@ -60,6 +47,7 @@ class Queues:
         connector = connector_of(security_options_of(kafka.client_config))
         self._cluster = QueueCluster(kafka.bootstrap_servers, connector, clock)
         self._began_ms, self._began_ahead_s = self._cluster.now_ms(), clock.ahead_s
+        self._clock = _StandingClock(clock)
         self._outer: QueueCluster | None = None
 
     def __enter__(self) -> Self:
@@ -74,6 +62,7 @@ class Queues:
 
     def enqueued(self, queue: Queue) -> list[Job]:
         """Return the jobs that `run` has not finished, oldest first, with delayed ones."""
+        _empty_outbox(queue)
         jobs: dict[str, Job] = {}
         for record in self._records(queue.names.topic) + self._records(queue.names.delay_topic):
             with contextlib.suppress(InvalidJob):
@@ -92,20 +81,48 @@ class Queues:
 
         A task's exception is logged, and not raised. Delayed jobs, retries and ticks wait until the
         clock is advanced. Raises TimeoutError if jobs are still due after `timeout_s`.
+
+        Async tasks share one event loop, in which each run enters and leaves the lifespans.
         """
+        queues, background = self._prepared(queue, *others), background_loop()
+        run = Run(queues, self._clock, self._has_more, timeout_s)
+        with contextlib.ExitStack() as stack:
+            lifespans = contextlib.AsyncExitStack()
+            stack.callback(lambda: run_in_kit_loop(lifespans.aclose()))
+            for each in queues:
+                run_in_kit_loop(lifespans.enter_async_context(each.living()))
+            stack.callback(lambda: background.run(run.close()))
+            background.run(run.start())
+            while not run.is_over:
+                if (call := run.poll()) is not None:
+                    call.run()
+        return run.result()
+
+    async def arun(self, queue: Queue, *others: Queue, timeout_s: float = 60.0) -> RunResult:
+        """Do the same in the running event loop, so that tasks can use the test's connections."""
+        queues = await asyncio.to_thread(self._prepared, queue, *others)
+        run, background = Run(queues, self._clock, self._has_more, timeout_s), background_loop()
+        async with contextlib.AsyncExitStack() as stack:
+            for each in queues:
+                await stack.enter_async_context(living(each.lifespan))
+            stack.push_async_callback(lambda: background.arun(run.close()))
+            await background.arun(run.start())
+            while not run.is_over:
+                if (call := await asyncio.to_thread(run.poll)) is not None:
+                    await call.arun()
+        return run.result()
+
+    def _prepared(self, *queues: Queue) -> list[Queue]:
+        """Check the queues of a run, and send their due ticks."""
         if Overrides.for_all is not self._cluster:
             raise RuntimeError("use Queues in a `with` block")
-        for each in queue, *others:
+        self._clock.follow()
+        for each in queues:
             if not isinstance(each, Queue):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(f"expected a Queue, as from `backend.queue(name)`, not {each!r}")
             if each.schedules:
                 background_loop().run(self._send_ticks(each))
-        run = _Run([queue, *others], self._has_due_delayed_job)
-        try:
-            run.until_idle(monotonic_s() + timeout_s)
-        finally:
-            run.close()
-        return run.result()
+        return list(dict.fromkeys(queues))
 
     async def _send_ticks(self, queue: Queue) -> None:
         """Only an advance of the clock counts, so that no tick falls into a test by chance."""
@@ -117,13 +134,21 @@ class Queues:
         finally:
             await scheduler.close()
 
+    def _has_more(self, queue: Queue) -> bool:
+        return _empty_outbox(queue) or self._has_due_delayed_job(queue)
+
     def _has_due_delayed_job(self, queue: Queue) -> bool:
-        now_ms = now_s() * 1000
-        return any(
-            (job := steps.job_of(record, queue.names.topic)) is not None and job.due_ms <= now_ms
-            for record in self._records(queue.names.delay_topic)
-            if record.partition < steps.PARKED
-        )
+        self._clock.follow()
+        now_ms = int(self._clock.now_s * 1000)
+        waits_ms = dict.fromkeys(range(steps.STEP_COUNT), 0)
+        for record in self._records(queue.names.delay_topic):
+            if (step := record.partition) not in waits_ms:
+                continue
+            if (job := steps.job_of(record, queue.names.topic)) and job.due_ms <= now_ms:
+                self._clock.now_s += waits_ms[step] / 1000  # It leaves after the jobs before it.
+                return True
+            waits_ms[step] = max(waits_ms[step], steps.wait_ms(record, now_ms))
+        return False
 
     def _records(self, topic: str) -> list[ConsumerRecord]:
         with AdminClient(**self._cluster.options) as admin:
@@ -131,102 +156,41 @@ class Queues:
         return self._kafka.records(topic, isolation_level="read_committed") if exists else []
 
 
-class _Run:
-    """Workers that hand each call to the thread of the test."""
+class _StandingClock:
+    """The time of the last advance of a broker's clock, however long the test has taken since."""
 
-    def __init__(
-        self, queues: Sequence[Queue], has_due_delayed_job: Callable[[Queue], bool]
-    ) -> None:
-        self._background = background_loop()
-        self._has_due_delayed_job = has_due_delayed_job
-        self._calls: SimpleQueue[tuple[Callable[[], object], Future[object]]] = SimpleQueue()
-        self._workers = [
-            QueueWorker(
-                each,
-                concurrency=Threads(1),
-                handler=partial(self._hand_over, each),
-                stop_timeout_s=STOP_TIMEOUT_S,
-                commit_interval_ms=1,
-                sends_ticks=False,
-            )
-            for each in dict.fromkeys(queues)
-        ]
-        self._running: list[asyncio.Task[None]] = []
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._catch_up()
 
-    def until_idle(self, deadline_s: float) -> None:
-        self._background.run(self._start())
-        while True:
-            with contextlib.suppress(Empty):
-                self._call(*self._calls.get(timeout=WAIT_S))
-            if self._calls.empty() and self._is_idle():
-                return
-            if monotonic_s() > deadline_s:
-                raise TimeoutError(f"jobs are still due after timeout_s, with {self.result()}")
+    @property
+    def ahead_s(self) -> float:
+        return self.now_s - time.time()
 
-    def close(self) -> None:
-        self._background.run(self._close())
+    def keep_sessions(self, group_id: str | None) -> contextlib.AbstractContextManager[object]:
+        return self._clock.keep_sessions(group_id)
 
-    def result(self) -> RunResult:
-        counts = (each.statistics for each in self._workers)
-        return RunResult(
-            *map(sum, zip(*((e.done, e.retried, e.failed) for e in counts), strict=True))
-        )
+    def follow(self) -> None:
+        """Catch up after an advance, or a jump as with time-machine. A real clock just runs."""
+        has_jumped = time.time() - monotonic_s() > self._offset_s + JUMP_S
+        if has_jumped or self._clock.ahead_s != self._advance_s or self._clock is REAL_CLOCK:
+            self._catch_up()
 
-    def _hand_over(self, queue: Queue, record: ConsumerRecord) -> object:
-        """In the worker's thread: wait for the thread of the test."""
-        context, ended = copy_context(), Future[object]()
-        self._calls.put((lambda: context.run(_run_job, queue, record), ended))
-        return ended.result()
+    def _catch_up(self) -> None:
+        self._advance_s, self._offset_s = self._clock.ahead_s, time.time() - monotonic_s()
+        self.now_s = time.time() + self._advance_s
 
-    def _call(self, call: Callable[[], object], ended: Future[object]) -> None:
+
+def _empty_outbox(queue: Queue) -> bool:
+    """Send the committed jobs of SQLAlchemy; return whether there were any.
+
+    Django's commit hooks have sent theirs already.
+    """
+    if queue.outbox is None or (relay := queue.relay) is None:
+        return False
+    with contextlib.closing(relay.store):
         try:
-            ended.set_result(call())
-        except BaseException as error:
-            ended.set_exception(error)
-            if not isinstance(error, Exception | SystemExit | asyncio.CancelledError):
-                raise  # Ctrl-C, or `pytest.fail`
-
-    def _is_idle(self) -> bool:
-        """Look twice: a job may move from a delay topic or another queue in between."""
-        before = self._background.run(self._ends_if_finished())
-        return (
-            before is not None
-            and not any(self._has_due_delayed_job(each.queue) for each in self._workers)
-            and before == self._background.run(self._ends_if_finished())
-        )
-
-    async def _ends_if_finished(self) -> list[int] | None:
-        """Return the end offsets of all partitions, or None if a job is unfinished."""
-        for task in self._running:
-            if task.done():
-                task.result()
-        if any(each.statistics.in_flight for each in self._workers):
-            return None
-        found = [
-            progress
-            for worker in self._workers
-            for progress in (await worker.upkeep.progress(worker.queue.share)).values()
-        ]
-        return [each.end for each in found] if all(e.start == e.end for e in found) else None
-
-    async def _start(self) -> None:
-        for worker in self._workers:
-            await worker.start()
-            self._running.append(asyncio.create_task(worker.run()))
-
-    async def _close(self) -> None:
-        await asyncio.gather(*(worker.close() for worker in self._workers))
-        await asyncio.gather(*self._running, return_exceptions=True)
-
-
-def _run_job(queue: Queue, record: ConsumerRecord) -> object:
-    result = queue.handle(record)
-    if not is_unfinished(result):
-        return result
-    finishing = finish(result, queue.limits_of(current_job().task).timeout_s)
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        return asyncio.run(finishing)
-    with ThreadPoolExecutor(1) as thread:  # An async test blocks its own loop.
-        return thread.submit(copy_context().run, asyncio.run, finishing).result()
+            return any(list(iter(relay.sweep, False)))
+        except Exception as error:  # noqa: BLE001 - a test may do without its database
+            relay.report("the test kit cannot empty the outbox", error)
+            return False

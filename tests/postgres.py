@@ -54,6 +54,16 @@ class Postgres:
         self._server.send_signal(signal.SIGQUIT)
         self._server.wait(DEADLINE_S)
 
+    def kill(self) -> None:
+        """Send SIGKILL to the server and to its children, which have sessions of their own."""
+        self._server.send_signal(signal.SIGSTOP)  # It starts no further child.
+        listing = subprocess.check_output(["ps", "-A", "-o", "ppid=,pid="], text=True)
+        for parent, child in (map(int, line.split()) for line in listing.splitlines()):
+            if parent == self._server.pid:
+                os.kill(child, signal.SIGKILL)
+        self._server.kill()
+        self._server.wait(DEADLINE_S)
+
     def rows(self, query: str) -> list[tuple]:
         with psycopg.connect(host=HOST, port=self.port, user=NAME, dbname=NAME) as connection:
             return connection.execute(query).fetchall()

@@ -9,7 +9,6 @@ tasks/service runs the workers, and client/work/service has their defaults.
 import contextlib
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Literal, cast
 
 import click
@@ -42,7 +41,7 @@ from ...tasks.service.options import (
 )
 from ...tasks.service.reloading import continue_in_child
 from ...tasks.service.serving import Service, serve
-from ...tasks.service.starting import LoadedByChild, importing, serve_queues, using_cluster
+from ...tasks.service.starting import importing, loaded_by_child, serve_queues, using_cluster
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
@@ -263,7 +262,7 @@ class _FunctionOptions:
         if isinstance(concurrency, Tasks) and not may_be_async(handler):
             raise click.UsageError(f"--tasks needs an async function; for {name}, use --threads")
         if isinstance(concurrency, Processes):
-            handler = LoadedByChild(handler, partial(import_handler, name), options)
+            handler = loaded_by_child(handler, import_handler, name, options)
         letters = self.dead_letter_topic or (
             default_dead_letter_topic(group) if self.share else None
         )

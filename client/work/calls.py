@@ -16,11 +16,11 @@ import inspect
 import os
 import sys
 import traceback
-from collections.abc import Awaitable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from contextvars import Context, copy_context
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from ..record import ConsumerRecord
 from .handler import ATTEMPT, Handler, HandlerTimeout
@@ -163,14 +163,42 @@ class ThreadCall:
             return None, error
 
 
+class LoadedByChild(NamedTuple):
+    """A handler that each child process loads for itself, so it need not be picklable."""
+
+    handler: Handler
+    load: Callable[[], Handler]
+
+    def __call__(self, record: ConsumerRecord) -> object:
+        """Call the handler."""
+        return self.handler(record)
+
+    def __reduce__(self) -> tuple[Callable[[], Handler], tuple[()]]:
+        return self.load, ()
+
+
+class LivingHandler(NamedTuple):
+    """A handler for child processes, each of which calls it within one `lifespan()`."""
+
+    handler: Handler
+    lifespan: Callable[[], contextlib.AbstractAsyncContextManager[None]]
+
+    def __call__(self, record: ConsumerRecord) -> object:
+        """Call the handler."""
+        return self.handler(record)
+
+
 class HandlerCall:
     """Calls a handler in a process without an event loop."""
 
     def __init__(self, handler: Handler) -> None:
-        """Start an event loop only if the handler turns out to be async."""
+        """Start an event loop only for a lifespan, or if the handler turns out to be async."""
         self._handler = handler
         self._context = worker_context()
         self._runner = asyncio.Runner()
+        self._lifespan = handler.lifespan() if isinstance(handler, LivingHandler) else None
+        if self._lifespan is not None:
+            self._runner.run(self._lifespan.__aenter__())
 
     def __call__(self, record: ConsumerRecord, attempt: int = 1) -> object:
         """Call the handler, and return its result when it is done; raises its exception."""
@@ -181,5 +209,7 @@ class HandlerCall:
         return self._runner.run(finish(result), context=context)
 
     def close(self) -> None:
-        """Close the event loop, if there is one."""
-        self._runner.close()
+        """Leave the lifespan and close the event loop, if there are any."""
+        with contextlib.closing(self._runner):
+            if self._lifespan is not None:
+                self._runner.run(self._lifespan.__aexit__(None, None, None))

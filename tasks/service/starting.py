@@ -5,17 +5,16 @@ import io
 import logging
 import sys
 from collections.abc import Callable, Generator, Mapping
-from dataclasses import dataclass
 from functools import partial
 from typing import cast
 
 from ...client.options.config_file import group_protocol_in
-from ...client.record import ConsumerRecord
+from ...client.work.calls import LoadedByChild
 from ...client.work.handler import Handler, may_be_async
 from ...client.work.runners import Concurrency, Processes
 from ..cluster import Overrides
 from ..queue import Queue
-from ..working import QueueWorker, default_concurrency
+from ..working import QueueWorker, default_concurrency, for_child
 from .logs import logging_around_import
 from .options import ServiceOptions, WrongUsage
 from .serving import Service, serve
@@ -56,27 +55,16 @@ async def serve_queues(queues: Mapping[str, Queue], load: Loader, options: Servi
     await serve(services, options.metrics)
 
 
-@dataclass(frozen=True, slots=True)
-class LoadedByChild:
-    """A handler that each child process loads as its parent did, so it need not be picklable."""
-
-    handler: Handler
-    load: Callable[[], Queue | Handler]
-    options: ServiceOptions
-
-    def __call__(self, record: ConsumerRecord) -> object:
-        """Call the handler."""
-        return self.handler(record)
-
-    def __reduce__(self) -> tuple[Callable[..., Handler], tuple[object, ...]]:
-        return _load_in_child, (self.load, self.options)
+def loaded_by_child(handler: Handler, load: Loader, name: str, options: ServiceOptions) -> Handler:
+    """Return a handler for --processes, whose children start as this process has."""
+    return LoadedByChild(handler, partial(_load_in_child, load, name, options))
 
 
-def _load_in_child(load: Callable[[], Queue | Handler], options: ServiceOptions) -> Handler:
+def _load_in_child(load: Loader, name: str, options: ServiceOptions) -> Handler:
     Overrides.of_command = options.cluster
     with importing(options):
-        found = load()
-    return found.handle if isinstance(found, Queue) else found
+        found = load(name)
+    return for_child(found, found.handle) if isinstance(found, Queue) else found
 
 
 def _service_of(name: str, queue: Queue, load: Loader, options: ServiceOptions) -> Service:
@@ -84,7 +72,7 @@ def _service_of(name: str, queue: Queue, load: Loader, options: ServiceOptions) 
     protocol = options.group_protocol or group_protocol_in(options.cluster.settings())
     options.check_session_timeout(protocol)
     concurrency = options.concurrency_or(default_concurrency(queue))
-    in_child = LoadedByChild(queue.handle, partial(load, name), options)
+    in_child = loaded_by_child(queue.handle, load, name, options)
     worker = QueueWorker(
         queue,
         concurrency=concurrency,

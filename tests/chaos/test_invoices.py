@@ -36,19 +36,19 @@ UNFINISHED = (
 )
 SHORT_TIMES = """
 from settings import *
-from minikafka.django_backend import outbox
+from minikafka.tasks.outbox import relay
 
-outbox.HOLD_S = 2
+relay.HOLD_S, relay.RENEW_S = 2, 0.5
 TASKS["default"]["OPTIONS"] = dict(retry_backoff_s=0.1, retry_backoff_max_s=1, max_attempts=500)
 """
 
 
 class Partner(BaseHTTPRequestHandler):
-    """Fails the first call for each invoice."""
+    """Fails the first call for each number."""
 
     def do_PUT(self):
         self.rfile.read(int(self.headers["Content-Length"]))
-        number = int(self.path.removeprefix("/invoices/"))
+        number = int(self.path.rpartition("/")[2])
         self.server.calls[number] += 1
         self.send_response_only(200 if self.server.calls[number] > 1 else 503)
         self.end_headers()

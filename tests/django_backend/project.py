@@ -1,11 +1,13 @@
-"""The tasks of the project in conftest.py."""
+"""The tasks of the project in settings.py."""
 
 import asyncio
+import contextlib
 
 from django.db import connections
 
 from minikafka.django_backend.framework import base
 from minikafka.django_backend.models import OutboxJob
+from minikafka.tasks import Retry
 
 calls = []
 
@@ -36,6 +38,24 @@ async def aquery(database):
 @base.task(timeout_s=0.01, max_attempts=1)
 async def hang():
     await asyncio.Event().wait()
+
+
+@base.task(max_attempts=2)
+def wait():
+    raise Retry(after_s=0)
+
+
+@base.task
+async def note_loop():
+    await OutboxJob.objects.acount()
+    calls.append(asyncio.get_running_loop())
+
+
+@contextlib.asynccontextmanager
+async def lifespan():
+    calls.append(asyncio.get_running_loop())
+    yield
+    calls.append(asyncio.get_running_loop())
 
 
 def plain():

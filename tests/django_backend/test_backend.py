@@ -1,31 +1,40 @@
 """The backend in this process, with SQLite and PostgreSQL."""
 
+import asyncio
 import sys
 import threading
 import uuid
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from datetime import datetime, timedelta
 from unittest import mock
 
 import pytest
 from asgiref.sync import async_to_sync
+from django.core import checks
 from django.core.management import CommandError, call_command
 from django.db import connections, transaction
-from django.test import override_settings
+from django.test import override_settings, utils
 from django.utils import timezone
 
-from minikafka import KafkaTimeout
-from minikafka.django_backend import outbox
 from minikafka.django_backend.backend import KafkaBackend
 from minikafka.django_backend.framework import base, signals, task_backends
 from minikafka.django_backend.models import OutboxJob
-from minikafka.tasks import Job, UnknownTask
+from minikafka.django_backend.task_modules import import_tasks
+from minikafka.tasks import Job, UnknownTask, kit_brokers
+from minikafka.tasks.outbox.sweeper import keep_sweeping
+from minikafka.tasks.sending import close_senders
 from minikafka.testing import Queues
 
 from ..postgres import running_postgres
 from ..waiting import block_until
 from . import project
 from .project import calls, note
+from .settings import BACKEND
+
+WRONG_OPTIONS = [
+    f"--queue a -b 127.0.0.1:1 {each}"
+    for each in ("--threads 0", "--stop-timeout nan", "--session-timeout 5", "--client-config none")
+]
 
 both_databases = pytest.mark.parametrize("database", ["default", "postgres"], indirect=True)
 
@@ -85,10 +94,6 @@ def sent(queues, queue):
     return [Job.parse(each.value).args[0] for each in queues._records(queue.names.topic)]
 
 
-def failing(queue):
-    return mock.patch.object(queue, "enqueue_many", side_effect=KafkaTimeout())
-
-
 @both_databases
 def test_only_committed_jobs_are_sent(database, queues, queue, here, rows):
     with transaction.atomic(database):
@@ -105,78 +110,14 @@ def test_only_committed_jobs_are_sent(database, queues, queue, here, rows):
     assert not rows.exists()
 
 
-@both_databases
-def test_after_a_failure_jobs_are_left_to_the_sweep(shared_broker, queues, queue, here, rows):
-    with failing(queue) as send:
-        here(note).enqueue(1)
-        here(note).enqueue(2)
-    assert send.call_count == 1
-    assert queue.outbox.sweep()
-    assert sent(queues, queue) == [2]  # The first is still held.
-    shared_broker.clock.advance(seconds=outbox.REST_S)
-    assert queue.outbox.sweep()
-    assert not queue.outbox.sweep()
-    here(note).enqueue(3)
-    assert sent(queues, queue) == [2, 1, 3]
-    assert not rows.exists()
-
-
-@both_databases
-@pytest.mark.parametrize("is_swept", [False, True])
-def test_a_long_transaction_sends_once(database, shared_broker, queues, queue, here, is_swept):
-    with transaction.atomic(database):
-        if is_swept:
-            transaction.on_commit(queue.outbox.sweep, database)
-        here(note).enqueue(1)
-        shared_broker.clock.advance(seconds=outbox.HOLD_S)
-    assert sent(queues, queue) == [1]
-
-
-@both_databases
-def test_several_sweeps_send_each_job_once(database, queues, queue, rows):
-    rows.bulk_create(
-        OutboxJob(
-            backend=database,
-            queue=queue.name,
-            envelope=Job.create("t", [number]).envelope,
-            held_until_us=0,
-        )
-        for number in range(450)
-    )
-    stop = threading.Event()
-    threads = [threading.Thread(target=queue.outbox.keep_sweeping, args=[stop]) for _ in range(3)]
-    with mock.patch.object(outbox, "HOLD_S", 3600):
-        for thread in threads:
-            thread.start()
-        try:
-            block_until(lambda: not rows.exists())
-        finally:
-            stop.set()
-            for thread in threads:
-                thread.join()
-    assert sorted(sent(queues, queue)) == list(range(450))
-
-
-def test_a_job_that_the_cluster_refuses_holds_up_no_other(shared_broker, queues, queue, here, rows):
-    shared_broker.create_topic(queue.names.topic, 1, configs={"max.message.bytes": "2000"})
-    with failing(queue):
-        for value in ("a", "x" * 5000, "b"):
-            here(note).enqueue(value)
-    shared_broker.clock.advance(seconds=outbox.HOLD_S)
-    queue.outbox.sweep()
-    assert set(sent(queues, queue)) == {"a", "b"}
-    assert rows.count() == 1
-
-
-def test_a_manual_transaction_is_left_to_the_sweep(shared_broker, queues, queue, here):
+def test_a_manual_transaction_is_left_to_the_sweep(queues, queue, here):
     transaction.set_autocommit(False)
     try:
         here(note).enqueue(1)
         transaction.commit()
     finally:
         transaction.set_autocommit(True)
-    shared_broker.clock.advance(seconds=outbox.HOLD_S)
-    queue.outbox.sweep()
+    queue.relay.sweep()
     assert sent(queues, queue) == [1]
 
 
@@ -217,10 +158,107 @@ def test_signals_context_and_limits_follow_each_attempt(shared_broker, queues, q
 def test_run_after_reaches_the_job(shared_broker, queues, queue, here, has_zones):
     with override_settings(USE_TZ=has_zones):
         due = timezone.now() + timedelta(days=14)
-        result = here(note, run_after=due).enqueue(1)
+        with timezone.override("Asia/Seoul"):
+            result = here(note, run_after=due).enqueue(1)
         assert timezone.is_aware(result.enqueued_at) == has_zones
         [job] = queues.enqueued(queue)
         assert job.run_after == (due if has_zones else timezone.make_aware(due))
+
+
+def test_a_task_that_asks_for_a_later_attempt_has_not_failed(queues, queue, here, database):
+    results = []
+
+    def receive(task_result, **_):
+        results.append(task_result)
+
+    signals.task_finished.connect(receive)
+    here(project.wait).enqueue()
+    assert queues.run(queue) == (0, 1, 1)
+    assert [each.status for each in results] == ["READY", "FAILED"]
+    assert {each.task for each in results} == {here(project.wait)}
+
+
+def configured(**options):
+    """Return the settings for a backend with these options."""
+    backend = {"BACKEND": BACKEND, "QUEUES": [], "OPTIONS": {"partitions": 1, **options}}
+    return override_settings(TASKS={"default": backend})
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_async_tasks_and_the_lifespan_share_a_loop(queues, queue, here, is_async):
+    async def arun(queue):
+        await queues.arun(queue)
+        assert calls[0] is asyncio.get_running_loop()
+
+    with configured(lifespan=f"{project.__name__}.lifespan"):
+        here(project.note_loop).enqueue(), here(project.note_loop).enqueue()
+        run = async_to_sync(arun) if is_async else queues.run
+        run(task_backends["default"].queue(queue.name))
+    assert calls == [calls[0]] * 4
+
+
+@pytest.mark.parametrize(
+    ("is_of_kit", "is_asked", "kept"), [(False, False, 1), (False, True, 0), (True, False, 0)]
+)
+def test_tests_send_nothing_to_a_real_cluster(
+    database, shared_broker, monkeypatch, is_of_kit, is_asked, kept
+):
+    if not is_of_kit:
+        monkeypatch.delenv(kit_brokers.VARIABLE)
+    with configured(bootstrap_servers=shared_broker.bootstrap_servers, send_in_tests=is_asked):
+        queue = task_backends["default"].queue(uuid.uuid4().hex)
+        utils.setup_test_environment()
+        try:
+            note.using(queue_name=queue.name).enqueue(1)
+            queue.relay.sweep()
+        finally:
+            utils.teardown_test_environment()
+            close_senders(queue.cluster)
+    assert OutboxJob.objects.filter(queue=queue.name).count() == kept
+
+
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_a_sender_warns_of_a_module_that_workers_may_lack(
+    here, tmp_path, monkeypatch, caplog, is_listed
+):
+    name = f"module_{uuid.uuid4().hex}"
+    (tmp_path / f"{name}.py").write_text(
+        f"from {base.__name__} import task\n@task\ndef mail(): ..."
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    with configured(imports=[name] * is_listed):
+        import_tasks([name])
+        task = here(sys.modules[name].mail)
+        task.enqueue(), task.enqueue()
+    assert caplog.text.count(name) == (not is_listed)
+
+
+@pytest.mark.parametrize("database", ["postgres"], indirect=True)
+@pytest.mark.parametrize("setting", [{"AUTOCOMMIT": False}, {"OPTIONS": {"pool": {"min_size": 1}}}])
+def test_an_idle_sweeper_keeps_no_transaction_or_pooled_connection(database, queue, rows, setting):
+    envelope, connection = Job.create("task").envelope, connections[database]
+    rows.create(backend=database, queue=queue.name, envelope=envelope, held_until_us=0)
+    connection.close()
+    stop = threading.Event()
+    thread = threading.Thread(target=keep_sweeping, args=[queue.relay, stop])
+
+    def is_empty():
+        with closing(connection):
+            return not rows.exists()
+
+    with mock.patch.dict(connections.settings[database], setting):
+        thread.start()
+        try:
+            block_until(is_empty)
+        finally:
+            stop.set()
+            thread.join()
+            connection.close_pool()
+
+
+def test_django_runs_the_checks_of_the_backend():
+    with configured(queues={"mail": {"max_atempts": 3}}):
+        assert "minikafka.E002" in [each.id for each in checks.run_checks()]
 
 
 def test_aenqueue_sends_a_job(queues, queue, here):
@@ -272,8 +310,11 @@ def test_the_check_names_a_wrong_setting(settings, word):
     assert word in error.msg
 
 
-@pytest.mark.parametrize("options", [[], ["--backend", "other"], ["--queue", "a.b"]])
-def test_the_command_refuses_a_wrong_choice_of_queues(options):
+@pytest.mark.parametrize(
+    "options",
+    [[], ["--backend", "other"], ["--queue", "a.b"], *(each.split() for each in WRONG_OPTIONS)],
+)
+def test_the_command_refuses_wrong_options(options):
     with pytest.raises(CommandError) as raised:
         call_command("minikafka_worker", *options)
     assert raised.value.returncode == 2

@@ -25,7 +25,7 @@ from minikafka.ui.process import UiProcess
 from ..certificates import identity
 from ..cli import conftest as commands
 from ..transport.test_connector import FOR_EVER_MS, error_of
-from ..tutorials.test_shop import SHOP
+from ..tutorials.test_topic_shop import SHOP
 from ..waiting import DEADLINE_S, block_until, with_deadline
 from .secure_listeners import PASSWORDS, STRANGER, USER, SecureListeners, add_scram_users, token
 

@@ -1,16 +1,15 @@
-"""The example of docs/worker.md, with Apache Kafka in place of our broker."""
+"""The shop of tutorials/demos, with Apache Kafka in place of our broker."""
 
 from pathlib import Path
 
 import pytest
 
-from minikafka.testing.pytest_plugin import EXTERNAL
-
-from ..tutorials.test_shop import run_its_tests
+from ..chaos.test_shop import check_the_shop
 from .apache_kafka import ApacheKafka
 
 
 @pytest.mark.long
-def test_the_shop_survives_an_outage(tmp_path: Path, empty_kafka: ApacheKafka):
-    output = run_its_tests(tmp_path, "-k", "outage", **{EXTERNAL: empty_kafka.bootstrap_servers})
-    assert "= 1 passed, 3 deselected in" in output, output
+def test_exactly_the_committed_orders_are_charged(tmp_path: Path, empty_kafka: ApacheKafka):
+    empty_kafka.set_feature("share.version", 2)
+    servers = empty_kafka.bootstrap_servers
+    check_the_shop(tmp_path, servers, empty_kafka.stop, empty_kafka.start)

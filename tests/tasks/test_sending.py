@@ -54,7 +54,7 @@ def test_enqueue_fails_while_the_cluster_is_down_and_works_afterwards(broker: Br
     for task in tasks:
         with pytest.raises(KafkaError) as raised:
             task.enqueue("down")
-        assert isinstance(raised.value, OSError)  # Django's outbox tells an outage by this.
+        assert isinstance(raised.value, OSError)  # The outbox tells an outage by this.
     broker.recover()
     block_until(lambda: all(is_stored(task, "after") for task in tasks))
     assert stored(broker, used) - {"down"} == {"before", "after"}

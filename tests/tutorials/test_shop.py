@@ -1,26 +1,54 @@
-"""The example of docs/worker.md. OUTAGE_S=60 in the environment prolongs its outage."""
+"""The shop, and the guide to FastAPI; tests/chaos/test_shop.py kills the shop's processes."""
 
-import shutil
+import importlib.util
+import re
+import subprocess
+import sys
+from functools import partial
 from pathlib import Path
 
-from ..testing.test_pytest_plugin import run_pytest
+import httpx
+import pytest
+
+from minikafka.testing import Broker, Queues
+
+from ..waiting import DEADLINE_S
 
 ROOT = Path(__file__).parents[2]
 SHOP = ROOT / "tutorials/demos/shop"
+GUIDE = (ROOT / "docs/fastapi.md").read_text()
 
 
-def run_its_tests(directory: Path, *options: str, **environment: str) -> str:
-    """Run the shop's tests in a project of its own, and return pytest's output."""
-    shutil.copy(SHOP / "shop.py", directory)
-    return run_pytest(directory, (SHOP / "test_shop.py").read_text(), *options, **environment)
+def write_the_guide(directory: Path) -> None:
+    """Save each program of the guide under the name in its first line."""
+    for source, name in re.findall(r"(?s)```py\n(# (\w+\.py)\n.*?)```", GUIDE):
+        (directory / name).write_text(source)
 
 
-def test_its_tests_pass(tmp_path: Path):
-    output = run_its_tests(tmp_path)
-    assert "= 4 passed in" in output, output
+def test_the_tests_of_the_guide_pass(tmp_path: Path):
+    write_the_guide(tmp_path)
+    command = [sys.executable, "-m", "pytest"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=DEADLINE_S)
+    assert (done.returncode, "2 passed" in done.stdout) == (0, True), done.stdout
 
 
-def test_the_guide_shows_the_whole_shop_in_30_lines():
-    source = (SHOP / "shop.py").read_text()
-    assert len(source.splitlines()) <= 30
-    assert source in (ROOT / "docs/worker.md").read_text()
+@pytest.fixture
+async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setenv("DATABASE_URL", f"sqlite+aiosqlite:///{tmp_path}/db")
+    monkeypatch.setenv("PAYMENTS_URL", "http://127.0.0.1")
+    payments = httpx.MockTransport(lambda request: httpx.Response(200))
+    monkeypatch.setattr(httpx, "AsyncClient", partial(httpx.AsyncClient, transport=payments))
+    spec = importlib.util.spec_from_file_location("shop", SHOP / "shop.py")
+    spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
+    await module.create_tables()
+    yield module
+    await module.engine.dispose()
+
+
+async def test_only_an_accepted_order_is_charged_and_confirmed(shop, broker: Broker, capsys):
+    web = httpx.AsyncClient(transport=httpx.ASGITransport(shop.app), base_url="http://127.0.0.1")
+    with Queues(broker) as queues:
+        for number, cents, status in (1, 1250, 202), (1, 1250, 409), (2, 100_001, 402):
+            assert (await web.put(f"/orders/{number}?cents={cents}")).status_code == status
+        assert await queues.arun(shop.billing, shop.mail) == (2, 0, 0)
+    assert capsys.readouterr().out.count("12.50") == 1

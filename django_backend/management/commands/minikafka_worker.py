@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import os
 import sys
-import threading
 from functools import partial
 from typing import Any, Final
 
@@ -31,6 +30,7 @@ from ....tasks.service.reloading import continue_in_child
 from ....tasks.service.starting import importing, serve_queues, using_cluster
 from ... import workers
 from ...queue import DjangoQueue
+from ...task_modules import import_tasks
 
 STATUSES: Final[dict[type[Exception], int]] = {
     WrongUsage: 2,
@@ -93,10 +93,8 @@ class Command(BaseCommand):
             fork_and_serve_as_init()
         with using_cluster(options):
             with importing(options):
-                workers.import_tasks()
-            for each in queues.values():
-                sweep = each.outbox.keep_sweeping
-                threading.Thread(target=sweep, args=[threading.Event()], daemon=True).start()
+                for queue in queues.values():
+                    import_tasks(queue.imports)
             with asyncio.Runner(loop_factory=new_loop) as runner:
                 runner.run(serve_queues(queues, partial(workers.load_queue, alias), options))
 

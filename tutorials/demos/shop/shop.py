@@ -1,30 +1,97 @@
-"""A shop that accepts orders at once, and charges them in a worker."""
+"""A shop that commits each order together with its job; workers charge it and mail a receipt.
+
+Set DATABASE_URL and PAYMENTS_URL, start a broker, and then run:
+
+    python shop.py                  # creates the tables
+    uvicorn shop:app
+    minikafka worker shop:billing shop:mail
+"""
 
 import asyncio
 import os
+from contextlib import asynccontextmanager
 
 import httpx
-from fastapi import FastAPI, Request, Response
+from fastapi import FastAPI, HTTPException
+from sqlalchemy.exc import IntegrityError
+from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-from minikafka import Pause, Producer, Reject
+from minikafka.tasks import Queue
+from minikafka.tasks.sqlalchemy import Outbox
 
-producer = Producer(bootstrap_servers=os.environ["MINIKAFKA_BOOTSTRAP"])
-payments = httpx.AsyncClient(base_url=os.environ["PAYMENTS_URL"])
-# TimeoutError and CannotConnect are OSErrors: the broker is down.
-app = FastAPI(exception_handlers={OSError: lambda request, error: Response(status_code=503)})
+MAX_CENTS = 100_000
+
+engine = create_async_engine(os.environ["DATABASE_URL"], pool_pre_ping=True)
+Session = async_sessionmaker(engine)
+payments: httpx.AsyncClient
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class Order(Base):
+    __tablename__ = "orders"
+
+    number: Mapped[int] = mapped_column(primary_key=True)
+    cents: Mapped[int]
+    state: Mapped[str] = mapped_column(default="accepted")
+
+
+@asynccontextmanager
+async def lifespan():
+    global payments
+    async with httpx.AsyncClient(base_url=os.environ["PAYMENTS_URL"]) as payments:
+        yield
+    await engine.dispose()
+
+
+outbox = Outbox(engine, Base.metadata)
+billing = Queue("billing", outbox=outbox, lifespan=lifespan)
+mail = Queue("mail", outbox=outbox, lifespan=lifespan)
+app = FastAPI(lifespan=lambda app: lifespan())
 
 
 @app.put("/orders/{number}", status_code=202)
-async def accept(number: int, request: Request):
-    async with asyncio.timeout(1.5):
-        await producer.start()  # Connects once in each process.
-        await producer.send_and_wait("orders", await request.body(), key=b"%d" % number)
-
-
-async def charge(record):
+async def accept(number: int, cents: int):
+    """The order and its job are committed together, also while the broker is down."""
     try:
-        reply = await payments.put(f"/charges/{int(record.key)}", content=record.value)
-    except httpx.TransportError as error:
-        raise Pause(repr(error)) from error
-    if not reply.is_success:
-        raise Pause(reply.text) if reply.is_server_error else Reject(reply.text)
+        async with Session.begin() as session:
+            session.add(Order(number=number, cents=cents))
+            await charge.using(session=session).aenqueue(number)
+            if cents > MAX_CENTS:
+                raise HTTPException(402, "over the limit")  # This rolls the job back too.
+    except IntegrityError:
+        raise HTTPException(409, "the order exists") from None
+
+
+@billing.task
+async def charge(number: int):
+    """A job may run twice, so the payment service has to ignore a repeated number."""
+    async with Session.begin() as session:
+        order = await session.get_one(Order, number, with_for_update=True)
+        if order.state == "accepted":
+            reply = await payments.put(f"/charges/{number}", json={"cents": order.cents})
+            reply.raise_for_status()  # An exception causes a retry.
+            order.state = "charged"
+            await confirm.using(session=session).aenqueue(number)
+
+
+@mail.task
+async def confirm(number: int):
+    async with Session.begin() as session:
+        order = await session.get_one(Order, number, with_for_update=True)
+        if order.state == "charged":
+            print(f"Receipt for order {number}: {order.cents / 100:.2f} EUR")
+            order.state = "confirmed"
+
+
+async def create_tables():
+    async with engine.begin() as connection:
+        await connection.run_sync(Base.metadata.create_all)
+    await engine.dispose()
+
+
+if __name__ == "__main__":
+    asyncio.run(create_tables())

@@ -1,0 +1,33 @@
+"""Tells the brokers of the test kit from real ones, to which Django's tests must send nothing.
+
+Their ports are in a variable, so child processes know them too, as under `minikafka run`.
+"""
+
+import os
+import threading
+from collections.abc import Iterable
+from typing import Final
+
+from ..transport.addresses import Address, is_loopback
+
+VARIABLE: Final = "_MINIKAFKA_KIT_PORTS"
+
+_LOCK: Final = threading.Lock()
+
+
+def note_kit_broker(port: int, exists: bool) -> None:
+    """Add the port of a broker on this machine, or remove it."""
+    with _LOCK:
+        if ports := _ports() | {str(port)} if exists else _ports() - {str(port)}:
+            os.environ[VARIABLE] = " ".join(ports)
+        else:
+            os.environ.pop(VARIABLE, None)
+
+
+def are_kit_brokers(addresses: Iterable[Address]) -> bool:
+    """Return whether the test kit has started all of these brokers."""
+    return all(is_loopback(host) and str(port) in _ports() for host, port in addresses)
+
+
+def _ports() -> set[str]:
+    return set(os.environ.get(VARIABLE, "").split())

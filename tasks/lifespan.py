@@ -1,0 +1,83 @@
+"""Opens what the tasks of a queue need before the first job, and closes it after the last."""
+
+import asyncio
+import contextlib
+import inspect
+from collections.abc import AsyncGenerator, Callable
+from concurrent.futures import Future
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from typing import Final
+
+from ..client.work.handler import is_async, is_generator
+
+Lifespan = Callable[[], AbstractAsyncContextManager[object] | AbstractContextManager[object]]
+
+
+def require_lifespan(lifespan: object) -> None:
+    """Raise TypeError for what a worker could not enter."""
+    with contextlib.suppress(TypeError, ValueError):
+        if callable(lifespan) and not (is_generator(lifespan) or is_async(lifespan)):
+            inspect.signature(lifespan).bind()
+            return
+    raise TypeError(
+        "lifespan must be a function without parameters that returns a context manager, as with "
+        f"@contextlib.asynccontextmanager, not {lifespan!r}"
+    )
+
+
+@contextlib.asynccontextmanager
+async def living(
+    lifespan: Lifespan | None, loop: asyncio.AbstractEventLoop | None = None
+) -> AsyncGenerator[None]:
+    """Keep a lifespan open during the block, in this event loop or in that of another thread.
+
+    Queues with the same lifespan share it: the first one opens it, and the last one closes it.
+    """
+    if lifespan is None:
+        yield
+        return
+    key = lifespan, loop or asyncio.get_running_loop()
+    life = _lives[key] = _lives.get(key) or _Life(*key)
+    life.user_count += 1
+    try:
+        await life.opened()
+        yield
+    finally:
+        life.user_count -= 1
+        if not life.user_count:
+            await _lives.pop(key).close()
+
+
+class _Life:
+    """A task that enters and leaves a lifespan; task groups need both to happen in one task."""
+
+    def __init__(self, lifespan: Lifespan, loop: asyncio.AbstractEventLoop) -> None:
+        self.user_count = 0
+        self._opened, self._closing = Future[None](), Future[None]()
+        self._running = asyncio.run_coroutine_threadsafe(self._run(lifespan), loop)
+
+    async def opened(self) -> None:
+        await asyncio.shield(asyncio.wrap_future(self._opened))
+
+    async def close(self) -> None:
+        if not self._opened.done():  # The start of the worker was cancelled.
+            self._running.cancel()
+            return
+        self._closing.set_result(None)
+        await asyncio.wrap_future(self._running)
+
+    async def _run(self, lifespan: Lifespan) -> None:
+        async with contextlib.AsyncExitStack() as stack:
+            try:
+                if isinstance(manager := lifespan(), AbstractAsyncContextManager):
+                    await stack.enter_async_context(manager)
+                else:
+                    stack.enter_context(manager)
+            except (Exception, SystemExit) as error:  # noqa: BLE001 - `opened` raises it
+                self._opened.set_exception(error)
+                return
+            self._opened.set_result(None)
+            await asyncio.shield(asyncio.wrap_future(self._closing))
+
+
+_lives: Final[dict[tuple[Lifespan, asyncio.AbstractEventLoop], _Life]] = {}

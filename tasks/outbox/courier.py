@@ -1,0 +1,70 @@
+"""The thread in which a process sends its own rows after a commit, without waiting for a sweep.
+
+It is only a shortcut: workers send whatever it drops.
+"""
+
+import atexit
+import contextlib
+import os
+import threading
+from queue import Empty, SimpleQueue
+from typing import Final
+
+from ...client.blocking.background_loop import background_loop
+from ...client.lifecycle.process_end import at_end_of_child
+from .relay import BATCH_ROWS, Relay
+from .store import Entry
+
+MAX_WAITING: Final = 10_000
+IDLE_S: Final = 30.0
+"""After this time without a row, the thread closes its connection to the database."""
+STOP_TIMEOUT_S: Final = 3.0
+
+
+class Courier:
+    """Hands the rows of finished transactions to one relay."""
+
+    def __init__(self, relay: Relay) -> None:
+        """Nothing runs before `start`."""
+        self._relay = relay
+        self._inboxes: dict[int, SimpleQueue[Entry | None]] = {}
+        """By process, because a fork copies no thread. None ends the thread."""
+
+    def start(self) -> None:
+        """Start the thread of this process, unless it runs."""
+        inbox, process_id = SimpleQueue[Entry | None](), os.getpid()
+        if self._inboxes.setdefault(process_id, inbox) is not inbox:
+            return
+        thread = threading.Thread(
+            target=self._deliver, args=[inbox], name="minikafka courier", daemon=True
+        )
+
+        def stop() -> None:
+            """An exit between sending and deleting would repeat the jobs."""
+            if os.getpid() == process_id:
+                inbox.put(None)
+                thread.join(STOP_TIMEOUT_S)
+
+        with contextlib.suppress(RuntimeError):  # The system has no thread left, or Python exits.
+            thread.start()
+            background_loop()  # Its clients close at exit, after the handlers that come later.
+            atexit.register(stop)
+            at_end_of_child(stop)
+
+    def put(self, entry: Entry) -> None:
+        """Name a row. This never blocks, so an event loop or the garbage collector may call it."""
+        inbox = self._inboxes.get(os.getpid())
+        if inbox is not None and inbox.qsize() < MAX_WAITING:
+            inbox.put(entry)
+
+    def _deliver(self, inbox: SimpleQueue[Entry | None]) -> None:
+        taken: list[Entry | None] = []
+        while None not in taken:
+            try:
+                taken = [inbox.get(timeout=IDLE_S)]
+            except Empty:
+                self._relay.store.close()
+                taken = [inbox.get()]
+            taken += [inbox.get() for _ in range(min(inbox.qsize(), BATCH_ROWS - 1))]
+            self._relay.hand_over([each for each in taken if each is not None])
+        self._relay.store.close()

@@ -1,0 +1,236 @@
+"""Sends the committed rows of an outbox to their queue.
+
+    hold rows ──> send their jobs, and renew the hold meanwhile ──> delete the rows
+
+- Only what `Store.hold` reads back is sent. A commit hook merely names rows to try, because hooks
+  also run after a savepoint or the whole transaction was rolled back.
+- A row is deleted only when the cluster has its job.
+- A row that cannot be deleted is marked as sent. If that fails too, this relay sends nothing more
+  until it succeeds.
+- A row that is no job, or that the cluster refuses, stays, and is tried again when its hold ends.
+
+A hold is a column and no lock: it works in every database, and no transaction waits for a broker.
+If a process dies, or clocks differ, a job may be late or be sent twice, but is never lost.
+"""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import logging
+import threading
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, Protocol
+
+from ...client.work.failure_report import describe
+from ...client.work.real_time import monotonic_s
+from ...protocol.errors import KafkaError
+from ..cluster import now_s
+from ..job import InvalidJob, Job
+from ..sending import Sender
+from .store import Entry, Store, remedy_for
+
+log = logging.getLogger("minikafka.outbox")
+
+HOLD_S: Final = 10
+RENEW_S: Final = 3.0
+SENT_US: Final = 2**63 - 1
+"""A hold without an end, which marks a row as sent."""
+BATCH_ROWS: Final = 1000
+BATCH_BYTES: Final = 1_000_000
+PATIENCE_S: Final = 120.0
+"""How long a sweep waits for the cluster. A job that has timed out may be stored, and repeats."""
+REST_S: Final = 30
+"""After a failure, a sender leaves its rows to the workers, so that requests do not wait."""
+LOG_AGAIN_S: Final = 60.0
+
+Senders = Callable[[float | None], Sender]
+"""Returns the sender of a queue with this time limit in seconds, or with the queue's own."""
+
+
+class SessionOutbox(Protocol):
+    """The option `outbox` of a queue; it exists so that a queue need not import SQLAlchemy."""
+
+    def attach(self, queue: str, senders: Senders) -> "Relay":
+        """Accept the jobs of a queue, and return their relay."""
+        ...
+
+    def add(self, session: Any, jobs: Iterable[Job]) -> None:
+        """Insert jobs in the transaction of a session."""
+        ...
+
+    async def aadd(self, session: Any, jobs: Iterable[Job]) -> None:
+        """Do the same with an async session."""
+        ...
+
+
+@dataclass(slots=True)
+class _Hold:
+    """Rows that this relay holds. The time tells them from rows that have their keys later."""
+
+    keys: Sequence[int]
+    until_us: int
+
+
+def after_us(seconds: float) -> int:
+    """Return the value of `held_until_us` for a hold of this duration."""
+    return round((now_s() + seconds) * 1_000_000)
+
+
+class Relay:
+    """Moves the jobs of one queue from a store to the cluster; any thread may use it."""
+
+    def __init__(self, queue: str, store: Store, senders: Senders) -> None:
+        """Nothing connects before the first call."""
+        self.store = store
+        self._queue = queue
+        self._senders = senders
+        self._undeleted: dict[int, _Hold] = {}
+        """The rows that are sent, but still look unsent in the table; by the `id` of the hold."""
+        self._rest: tuple[Sender | None, float] = (None, 0.0)
+        self._log_at_s: dict[tuple[str, type], float] = {}
+
+    def hand_over(self, entries: Sequence[Entry]) -> None:
+        """After a transaction, send those of its rows that are committed.
+
+        This raises nothing: the caller's data is committed, and its jobs are safe in the table.
+        """
+        sender = None
+        try:
+            sender, (failed, until_s) = self._senders(None), self._rest
+            if sender is not failed or now_s() >= until_s:
+                self._delete_earlier()
+                for keys in _batches(entries):
+                    self._move(keys, sender, None)
+        except Exception as error:  # noqa: BLE001 - drivers raise their own
+            self._rest = sender, now_s() + REST_S
+            self.report("workers will send the new jobs", error)
+
+    def sweep(self, stop: threading.Event | None = None) -> bool:
+        """Send a batch of the rows that no relay holds; return whether there were any.
+
+        Raises the errors of the database, and KafkaError if the cluster is down. `stop` ends the
+        wait for the cluster, with TimeoutError.
+        """
+        self._delete_earlier()
+        if keys := next(_batches(self.store.free(after_us(0), BATCH_ROWS)), None):
+            self._move(keys, self._senders(PATIENCE_S), stop)
+        return bool(keys)
+
+    def purge(self) -> None:
+        """Delete the rows that are marked as sent; raises the errors of the database."""
+        self.store.delete(None, SENT_US)
+
+    def report(self, result: str, cause: Exception | str, level: int = logging.WARNING) -> None:
+        """Log a problem with its remedy, but each kind only once in LOG_AGAIN_S."""
+        kind, store = (result, type(cause)), self.store
+        if monotonic_s() < self._log_at_s.get(kind, 0.0):
+            return
+        self._log_at_s[kind] = monotonic_s() + LOG_AGAIN_S
+        if isinstance(cause, Exception):
+            remedy = remedy_for(cause, store.table, store.how_to_create)
+            level = logging.ERROR if remedy else level
+            cause = remedy or describe(cause).partition("\n")[0]
+        log.log(level, "queue %r in %s: %s: %s", self._queue, store.table, result, cause)
+
+    def _move(self, keys: Sequence[int], sender: Sender, stop: threading.Event | None) -> None:
+        until_us = after_us(HOLD_S)
+        if not (jobs := self._jobs_in(self.store.hold(keys, after_us(0), until_us))):
+            return
+        hold = _Hold(list(jobs), until_us)
+        errors = self._send(jobs, hold, sender, stop)
+        if sent := [key for key in jobs if key not in errors]:
+            self._delete(_Hold(sent, hold.until_us))
+        for key, error in errors.items():
+            if _is_outage(error):
+                raise error
+            self.report("the cluster refuses jobs, which stay", _about(key, error), logging.ERROR)
+
+    def _jobs_in(self, envelopes: Mapping[int, bytes]) -> dict[int, Job]:
+        jobs: dict[int, Job] = {}
+        for key in sorted(envelopes):
+            try:
+                jobs[key] = Job.parse(envelopes[key])
+            except (InvalidJob, TypeError) as error:  # A column of SQLite can have any type.
+                self.report("repair or delete the invalid rows", _about(key, error), logging.ERROR)
+        return jobs
+
+    def _send(
+        self, jobs: Mapping[int, Job], hold: _Hold, sender: Sender, stop: threading.Event | None
+    ) -> dict[int, BaseException]:
+        sending = asyncio.run_coroutine_threadsafe(_errors_of(sender, jobs), sender.background.loop)
+        try:
+            while not concurrent.futures.wait([sending], RENEW_S).done:
+                self.report("jobs are late", "the cluster is slow or down")
+                self._renew(hold)
+                if stop is not None and stop.is_set():
+                    raise TimeoutError("the worker stops, and the cluster has not responded")
+            return sending.result()
+        finally:
+            sending.cancel()
+
+    def _renew(self, hold: _Hold) -> None:
+        with contextlib.suppress(Exception):  # To give up now would repeat the jobs for certain.
+            until_us = after_us(HOLD_S)
+            self.store.extend(hold.keys, hold.until_us, until_us)
+            hold.until_us = until_us
+
+    def _delete_earlier(self) -> None:
+        for hold in self._undeleted.copy().values():
+            self._delete(hold)
+
+    def _delete(self, hold: _Hold) -> None:
+        try:
+            self._delete_or_mark(hold)
+        except BaseException:
+            self._undeleted[id(hold)] = hold
+            raise
+        self._undeleted.pop(id(hold), None)
+
+    def _delete_or_mark(self, hold: _Hold) -> None:
+        cause: Exception | str = "DELETE has no effect; check the table's triggers and policies"
+        try:
+            if self.store.delete(hold.keys, hold.until_us) == len(hold.keys):
+                return
+        except Exception as error:  # noqa: BLE001
+            cause = error
+        if self.store.extend(hold.keys, hold.until_us, SENT_US):
+            self.report("the rows of sent jobs stay", cause, logging.ERROR)
+
+
+async def _errors_of(sender: Sender, jobs: Mapping[int, Job]) -> dict[int, BaseException]:
+    """Send jobs, and return the errors by key.
+
+    A broker refuses a whole batch because of one job, so the refused ones get a second try alone.
+    """
+    outcomes = zip(jobs, await sender.send_each(list(jobs.values())), strict=True)
+    errors = {key: error for key, error in outcomes if error is not None}
+    if len(errors) > 1 and not any(map(_is_outage, errors.values())):
+        for key in list(errors):
+            [error] = await sender.send_each([jobs[key]])
+            if error is None:
+                del errors[key]
+            elif _is_outage(error):
+                break
+    return errors
+
+
+def _is_outage(error: BaseException) -> bool:
+    return isinstance(error, OSError) or (isinstance(error, KafkaError) and error.retriable)
+
+
+def _about(key: int, error: BaseException) -> str:
+    return f"row {key}: {describe(error)}"
+
+
+def _batches(entries: Iterable[Entry]) -> Iterator[list[int]]:
+    """Yield the keys in parts of at most BATCH_ROWS and BATCH_BYTES, or else a single row."""
+    keys, total_bytes = list[int](), 0
+    for key, size_bytes in entries:
+        if keys and (len(keys) == BATCH_ROWS or total_bytes + size_bytes > BATCH_BYTES):
+            yield keys
+            keys, total_bytes = list[int](), 0
+        keys.append(key)
+        total_bytes += size_bytes
+    if keys:
+        yield keys

@@ -1,0 +1,26 @@
+"""An outbox for SQLAlchemy 2: a job runs if and only if the transaction that enqueues it commits.
+
+    mail = Queue("mail", outbox=Outbox(engine, Base.metadata))
+
+    confirm.using(session=session).enqueue(order.id)
+
+docs/fastapi.md is its guide. It needs the extra `sqlalchemy`.
+
+outbox   the table, and how jobs get into it
+store    the relay's statements, on connections of its own
+"""
+
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from .outbox import Outbox
+
+__all__ = ["Outbox"]
+
+
+def __getattr__(name: str) -> Any:
+    """Load the public name on its first use (PEP 562)."""
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(".outbox", __name__), name)

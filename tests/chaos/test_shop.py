@@ -1,0 +1,151 @@
+"""The shop of tutorials/demos takes orders while each of its processes gets SIGKILL."""
+
+import itertools
+import os
+import re
+import shlex
+import socket
+import subprocess
+import sys
+import threading
+from collections import Counter
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from http.server import ThreadingHTTPServer
+from pathlib import Path
+
+import httpx
+import pytest
+
+from minikafka.testing import Broker
+
+from ..postgres import running_postgres
+from ..tutorials.test_shop import GUIDE, SHOP, write_the_guide
+from ..waiting import DEADLINE_S, block_until
+from .test_invoices import Partner, kill
+
+WORKER = "minikafka worker shop:billing shop:mail"
+UNFINISHED = (
+    "SELECT number FROM orders WHERE state <> 'confirmed' UNION SELECT id FROM minikafka_outbox"
+)
+
+
+class Programs:
+    """The processes of a web service, with one log and one port."""
+
+    def __init__(self, stack: ExitStack, directory: Path, log: Path, **variables: str) -> None:
+        self._stack, self._directory, self.log = stack, directory, log
+        self._variables = os.environ | variables | {"PATH": str(Path(sys.executable).parent)}
+        self._listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
+        self.client = stack.enter_context(httpx.Client(base_url=url, timeout=DEADLINE_S))
+
+    def start(self, command: str) -> subprocess.Popen:
+        descriptor = self._listener.fileno()
+        with self.log.open("ab") as log:
+            process = subprocess.Popen(
+                shlex.split(command.replace("uvicorn", f"uvicorn --fd {descriptor}")),
+                cwd=self._directory,
+                env=self._variables,
+                stdout=log,
+                stderr=log,
+                pass_fds=[descriptor],
+                start_new_session=True,
+            )
+        self._stack.callback(kill, process)
+        return process
+
+    def until(self, condition: Callable[[], object]) -> None:
+        block_until(condition, lambda: self.log.read_text()[-3000:])
+
+
+def check_the_shop(
+    directory: Path,
+    servers: str,
+    kill_broker: Callable[[], object],
+    start_broker: Callable[[], object],
+) -> None:
+    statuses, stop = dict[int, int](), threading.Event()
+
+    def keep_ordering() -> None:
+        for number in itertools.count():
+            with suppress(httpx.TransportError):
+                path = f"/orders/{number}?cents={1250 if number % 4 else 100_001}"
+                statuses[number] = shop.client.put(path).status_code
+            if stop.wait(0.05):
+                return
+
+    def wait_for_more(status: int = 202) -> None:
+        wanted = [*statuses.values()].count(status) + 15
+        shop.until(lambda: [*statuses.values()].count(status) >= wanted)
+
+    def wait_for_receipts() -> None:
+        wanted = shop.log.read_text().count("Receipt") + 5
+        shop.until(lambda: shop.log.read_text().count("Receipt") >= wanted)
+
+    with ExitStack() as stack:
+        database = stack.enter_context(running_postgres())
+        payments = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", 0), Partner))
+        payments.calls = Counter()
+        threading.Thread(target=payments.serve_forever, daemon=True).start()
+        stack.callback(payments.shutdown)
+        shop = Programs(
+            stack,
+            SHOP,
+            directory / "log.txt",
+            MINIKAFKA_BOOTSTRAP=servers,
+            DATABASE_URL=f"postgresql+asyncpg://postgres@127.0.0.1:{database.port}/postgres",
+            PAYMENTS_URL=f"http://127.0.0.1:{payments.server_port}",
+        )
+        assert shop.start("python shop.py").wait(DEADLINE_S) == 0
+        web, worker = shop.start("uvicorn shop:app"), shop.start(WORKER)
+        customers = threading.Thread(target=keep_ordering, daemon=True)
+        customers.start()
+        stack.callback(stop.set)
+        wait_for_receipts()
+
+        kill_broker()
+        wait_for_more()
+        kill(web)
+        assert database.rows("SELECT id FROM minikafka_outbox")
+        start_broker()
+        shop.start("uvicorn shop:app")
+        wait_for_more()
+        wait_for_receipts()
+
+        database.kill()
+        kill(worker)
+        worker = shop.start(WORKER)
+        wait_for_more(500)
+        database.start()
+        wait_for_more()
+
+        stop.set()
+        customers.join()
+        shop.until(lambda: not database.rows(UNFINISHED))
+        committed = {number for (number,) in database.rows("SELECT number FROM orders")}
+        worker.terminate()
+        assert worker.wait(DEADLINE_S) == 0
+    assert {number for number, status in statuses.items() if status == 202} <= committed
+    assert set(payments.calls) == committed
+    assert "NoResultFound" not in shop.log.read_text()  # as from the job of a rolled-back order
+
+
+@pytest.mark.long
+def test_exactly_the_committed_orders_are_charged(tmp_path: Path, broker: Broker):
+    check_the_shop(tmp_path, broker.bootstrap_servers, broker.kill, broker.recover)
+
+
+@pytest.mark.long
+def test_the_commands_of_the_guide_run_its_service(tmp_path: Path, broker: Broker):
+    write_the_guide(tmp_path)
+    create, web, work = re.findall(r"(?m)^(?:python app|uvicorn|minikafka worker).*", GUIDE)
+    with ExitStack() as stack:
+        log = tmp_path / "log.txt"
+        app = Programs(stack, tmp_path, log, MINIKAFKA_BOOTSTRAP=broker.bootstrap_servers)
+        assert app.start(create).wait(DEADLINE_S) == 0
+        _, worker = app.start(web), app.start(work)
+        assert app.client.post(re.search(r":8000(\S+)'", GUIDE)[1]).status_code == 201
+        app.until(lambda: "Welcome, ada@example.com" in log.read_text())
+        worker.terminate()
+        assert worker.wait(DEADLINE_S) == 0

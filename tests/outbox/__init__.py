@@ -1,0 +1,1 @@
+"""Tests of the outbox, with the stores of Django and SQLAlchemy."""

@@ -1,0 +1,311 @@
+"""The rules of the relay, for both stores, with real databases and a real broker."""
+
+import itertools
+import logging
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
+from unittest import mock
+
+import pytest
+import sqlalchemy as sa
+from hypothesis import HealthCheck, example, given, settings
+from hypothesis import strategies as st
+
+from minikafka import KafkaTimeout, Threads
+from minikafka.client.blocking.background_loop import background_loop
+from minikafka.tasks import Job, QueueWorker
+from minikafka.tasks.outbox import courier, relay, sweeper
+from minikafka.tasks.outbox.store import Entry
+from minikafka.tasks.sending import Sender, close_senders
+from minikafka.testing import Queues
+
+from ..django_backend.project import calls
+from ..effort import reduced
+from ..postgres import running_postgres
+from ..waiting import block_until
+from .applications import DATABASE_ERRORS, AlchemyApplication, DjangoApplication, RollBack
+
+DRIVERS = ("postgresql+psycopg", "sqlite", "postgresql+asyncpg", "sqlite+aiosqlite")
+KINDS = [
+    *(f"django-{each}" for each in DRIVERS[:2]),
+    *(f"{kind}-{each}" for kind in ("session", "connection") for each in DRIVERS),
+]
+
+both_stores = pytest.mark.long_except("*django-postgres*", "*session-*asyncpg*")
+
+
+@pytest.fixture(scope="module")
+def postgres():
+    with running_postgres() as server:
+        url = sa.make_url(f"postgresql+psycopg://postgres@127.0.0.1:{server.port}/postgres")
+        with sa.create_engine(url, poolclass=sa.NullPool).begin() as connection:
+            connection.exec_driver_sql("CREATE USER shop; GRANT ALL ON SCHEMA public TO shop")
+        yield url.set(username="shop")
+
+
+@pytest.fixture(params=KINDS)
+def app(request, tmp_path, shared_broker, monkeypatch):
+    kind, driver = request.param.split("-")
+    url = sa.make_url(f"{driver}:///{tmp_path}/db")
+    if "postgres" in driver:
+        url = request.getfixturevalue("postgres").set(drivername=driver)
+    monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", shared_broker.bootstrap_servers)
+    monkeypatch.setattr(courier, "IDLE_S", 0.2)
+    monkeypatch.setattr(sweeper, "SWEEP_EVERY_S", 0.05)
+    monkeypatch.setattr(relay, "HOLD_S", 3600)
+    calls.clear()
+    with ExitStack() as stack:
+        if kind == "django":
+            app = DjangoApplication(stack, url)
+        else:
+            app = AlchemyApplication(stack, url, has_session=kind == "session")
+        with app.transaction():
+            app.execute("CREATE TABLE orders (number integer)")
+        shared_broker.create_topic(app.queue.names.topic, 1, configs={"max.message.bytes": "50000"})
+        yield app
+        app.queue.relay.store.close()
+        close_senders(app.queue.cluster)
+        for table in "orders", "minikafka_outbox":
+            app.sql(f"DROP TABLE IF EXISTS {table}")
+
+
+@pytest.fixture
+def sent(app, shared_broker):
+    """Return a function for the argument of each record in a queue, with repeats."""
+    return lambda queue=app.queue: sorted(
+        Job.parse(each.value).args[0] for each in shared_broker.records(queue.names.topic)
+    )
+
+
+def errors(caplog) -> list[str]:
+    return [each.getMessage() for each in caplog.records if each.levelno == logging.ERROR]
+
+
+def in_outage():
+    return mock.patch.object(Sender, "_store", side_effect=KafkaTimeout())
+
+
+@contextmanager
+def without_database(app, *methods: str):
+    failing = dict.fromkeys(methods, mock.Mock(side_effect=ConnectionError))
+    with mock.patch.multiple(app.queue.relay.store, **failing):
+        yield
+
+
+def test_a_sender_sends_each_job_to_its_queue_after_the_commit(app, sent):
+    other = app.new_queue()
+    with app.transaction():
+        app.enqueue(1), app.enqueue(2, other)
+        assert sent() == []
+    block_until(lambda: not app.rows())
+    assert (sent(), sent(other)) == ([1], [2])
+    close_senders(other.cluster)
+
+
+STEPS = st.recursive(
+    st.sampled_from(["order"] * 8 + ["error", "roll back", "roll back", "die"]),
+    lambda steps: st.tuples(
+        st.sampled_from(["savepoint", "savepoint_by_hand"]), st.lists(steps, min_size=1, max_size=4)
+    ),
+    max_leaves=6,
+)
+DEATHS = st.sampled_from([None, None, "after the commit", "before sending", "before deleting"])
+
+
+class Died(Exception):
+    """The process has ended, and the database has noticed."""
+
+
+def play(app, steps, numbers) -> None:
+    for step in steps:
+        match step:
+            case "order":
+                app.order(next(numbers))
+            case "error":
+                with suppress(*DATABASE_ERRORS):
+                    app.execute("SELECT missing FROM orders")
+            case "roll back":
+                raise RollBack
+            case "die":
+                app.disconnect()
+                raise Died
+            case (kind, inner):
+                with suppress(RollBack), getattr(app, kind)():
+                    play(app, inner, numbers)
+
+
+@pytest.mark.long_except("django-*", "session-*asyncpg", "connection-sqlite")
+def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_broker):
+    numbers = itertools.count()
+
+    @settings(max_examples=reduced(60), deadline=None, suppress_health_check=list(HealthCheck))
+    @given(st.lists(STEPS, min_size=1, max_size=5), DEATHS)
+    @example(["order", ("savepoint_by_hand", ["order", "roll back"])], None)
+    @example(["order", ("savepoint", ["order"]), "roll back"], None)
+    @example(["order", "error"], None)
+    def check(steps, death):
+        sender = app.dying_after_commit() if death else nullcontext()
+        with suppress(RollBack, Died, *DATABASE_ERRORS), sender, app.transaction():
+            play(app, steps, numbers)
+        if death in ("before sending", "before deleting"):
+            dying = relay.Relay(app.queue.name, app.queue.relay.store, app.queue._sender)
+            step = "_send" if death == "before sending" else "_delete"
+            with suppress(Died), mock.patch.object(dying, step, side_effect=Died):
+                dying.sweep()
+            app.end_holds()
+        app.drain()
+        block_until(lambda: not app.rows())
+        assert set(sent()) == set(app.sql("SELECT number FROM orders"))
+
+    check()
+    with Queues(shared_broker) as queues:
+        queues.run(app.queue)
+    assert set(calls) == set(app.sql("SELECT number FROM orders"))
+
+
+@both_stores
+def test_any_worker_relays_the_rows_of_its_queue(app):
+    async def work():
+        async with QueueWorker(app.queue, concurrency=Threads(1)) as worker:
+            assert "minikafka sweeper" in [each.name for each in threading.enumerate()]
+            await worker.run(until=lambda statistics: statistics.done == 2)
+
+    with app.dying_after_commit(), app.transaction():
+        app.enqueue(0, app.new_queue()), app.enqueue(1), app.enqueue(2)
+    background_loop().run(work())
+    assert (sorted(calls), len(app.rows())) == ([1, 2], 1)
+
+
+@both_stores
+def test_several_relays_send_each_job_once(app, sent, monkeypatch):
+    def drain(_):
+        with closing(app.queue.relay.store):
+            app.drain()
+
+    monkeypatch.setattr(relay, "BATCH_ROWS", 5)
+    app.leave(*range(60))
+    with ThreadPoolExecutor(3) as threads:
+        list(threads.map(drain, range(3)))
+    assert (sent(), app.rows()) == (list(range(60)), [])
+
+
+@both_stores
+def test_in_an_outage_a_sender_waits_once_and_keeps_its_rows(app, sent):
+    app.leave(1, 2)
+    with in_outage() as send:
+        for key in app.rows():
+            app.queue.relay.hand_over([Entry(key, 1)])
+    assert send.call_count == 1
+    assert app.queue.relay.store.hold(app.rows()[:1], relay.after_us(0), 1) == {}
+    app.drain()
+    assert sent() == [2]
+    app.end_holds()
+    app.drain()
+    assert (sent(), app.rows()) == ([1, 2], [])
+
+
+@both_stores
+def test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold(app, sent, shared_broker, monkeypatch):
+    def sweep():
+        with closing(app.queue.relay.store):
+            app.queue.relay.sweep()
+
+    monkeypatch.setattr(relay, "RENEW_S", 0.02)
+    app.queue._enqueue_timeout_s = 0.01
+    app.leave(1)
+    holds = set()
+    with ThreadPoolExecutor(1) as thread, ExitStack() as stack:
+        shared_broker.pause()
+        stack.callback(shared_broker.resume)
+        with mock.patch.object(app.queue.relay, "report") as report:
+            sweeping = thread.submit(sweep)
+            for _ in range(3):
+                count = report.call_count + 2
+                block_until(lambda count=count: sweeping.done() or report.call_count >= count)
+                holds.update(app.sql("SELECT held_until_us FROM minikafka_outbox"))
+    sweeping.result()
+    assert (len(holds), sent(), app.rows()) == (3, [1], [])
+
+
+@both_stores
+def test_a_batch_is_limited_in_bytes(app, monkeypatch):
+    monkeypatch.setattr(relay, "BATCH_BYTES", 25_000)
+    app.leave("x" * 30_000, *["x" * 10_000] * 3)
+    assert [len(app.rows()) for _ in iter(app.queue.relay.sweep, False)] == [3, 1, 0]
+
+
+@both_stores
+@pytest.mark.parametrize("is_silent", [False, True])
+def test_a_row_that_cannot_be_deleted_is_sent_once(app, sent, caplog, is_silent):
+    if not app.is_postgres:
+        action = "IGNORE" if is_silent else "ABORT, 'no'"
+        forbid = f"CREATE TRIGGER keep BEFORE DELETE ON {{}} BEGIN SELECT RAISE({action}); END"
+        allow = "DROP TRIGGER keep"
+    elif is_silent:
+        forbid = "CREATE RULE keep AS ON DELETE TO {} DO INSTEAD NOTHING"
+        allow = "DROP RULE keep ON {}"
+    else:
+        forbid, allow = "REVOKE DELETE ON {} FROM shop", "GRANT DELETE ON {} TO shop"
+    app.sql(forbid.format("minikafka_outbox"))
+    for number in range(3):
+        app.leave(number)
+        app.end_holds()
+        app.drain()
+    assert (sent(), len(app.rows()), len(errors(caplog))) == ([0, 1, 2], 3, 1)
+    app.sql(allow.format("minikafka_outbox"))
+    app.leave(3)
+    app.queue.relay.purge()
+    assert len(app.rows()) == 1
+
+
+@both_stores
+def test_a_relay_deletes_what_it_has_sent_before_it_sends_more(app, sent):
+    for number in 1, 2:
+        app.leave(number)
+        with without_database(app, "delete", "extend"), pytest.raises(ConnectionError):
+            app.drain()
+    assert sent() == [1]
+    app.drain()
+    assert (sent(), app.rows()) == ([1, 2], [])
+
+
+@both_stores
+def test_a_late_delete_spares_another_job_with_the_same_key(app, sent):
+    app.leave(1)
+    with without_database(app, "delete", "extend"), pytest.raises(ConnectionError):
+        app.drain()
+    [key] = app.rows()
+    app.sql("DELETE FROM minikafka_outbox")  # A replica that lacks the row takes over.
+    app.leave(2)
+    app.sql("UPDATE minikafka_outbox SET id = :key", key=key)
+    app.drain()
+    assert sent() == [1, 2]
+
+
+@both_stores
+def test_invalid_and_refused_rows_stay_and_hold_up_no_other(app, sent, caplog):
+    app.leave("invalid", "too late", "a", "x" * 60_000, "b")
+    keys = app.rows()
+    too_late = b'{"version": 1, "id": "a", "task": "b", "run_after": "2999-01-01T00:00:00Z"}'
+    for key, text in (keys[0], b"\xff"), (keys[1], too_late):
+        app.sql("UPDATE minikafka_outbox SET envelope = :text WHERE id = :key", text=text, key=key)
+    for _ in range(2):
+        app.drain()
+        app.end_holds()
+    assert (sent(), app.rows(), len(errors(caplog))) == (["a", "b"], [*keys[:2], keys[3]], 2)
+
+
+@pytest.mark.long_except("django-*", "session-*")
+def test_a_missing_table_or_permission_names_its_remedy(app, caplog):
+    if app.is_postgres:
+        app.sql("REVOKE INSERT ON minikafka_outbox FROM shop")
+        with pytest.raises(DATABASE_ERRORS, match="SELECT, INSERT, UPDATE"):
+            app.leave(1)
+    app.sql("DROP TABLE minikafka_outbox")
+    remedy = app.queue.relay.store.how_to_create
+    with pytest.raises(DATABASE_ERRORS, match=remedy):
+        app.leave(1)
+    sweeper.keep_sweeping(app.queue.relay, mock.Mock(is_set=iter([False] * 3 + [True]).__next__))
+    [error] = errors(caplog)
+    assert remedy in error

@@ -1,0 +1,143 @@
+"""What only the outbox for SQLAlchemy has: its arguments, its table, and the test kit."""
+
+import subprocess
+import sys
+import uuid
+from contextlib import closing
+
+import pytest
+import sqlalchemy as sa
+from alembic.autogenerate import compare_metadata
+from alembic.migration import MigrationContext
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session, scoped_session, sessionmaker
+
+from minikafka.tasks import Queue
+from minikafka.tasks.sqlalchemy import Outbox
+from minikafka.testing import Queues
+
+from ..waiting import DEADLINE_S
+
+SCRIPT = """
+import asyncio, sys, sqlalchemy
+from sqlalchemy.ext.asyncio import create_async_engine
+from minikafka.tasks import Queue
+from minikafka.tasks.outbox import courier
+from minikafka.tasks.sqlalchemy import Outbox
+
+courier.STOP_TIMEOUT_S = 100
+engine = create_async_engine(f"sqlite+aiosqlite:///{sys.argv[1]}")
+outbox = Outbox(engine, sqlalchemy.MetaData())
+task = Queue(sys.argv[2], bootstrap_servers=sys.argv[3], outbox=outbox).task(print)
+
+async def main():
+    async with engine.begin() as connection:
+        await task.using(session=connection).aenqueue()
+    await engine.dispose()
+
+asyncio.run(main())
+"""
+
+
+@pytest.fixture
+def engine(tmp_path):
+    engine = sa.create_engine(f"sqlite:///{tmp_path}/db", pool_size=1, max_overflow=0)
+    yield engine
+    engine.dispose()
+
+
+@pytest.fixture
+def outbox(engine):
+    outbox = Outbox(engine, sa.MetaData())
+    outbox.table.metadata.create_all(engine)
+    return outbox
+
+
+@pytest.fixture
+def queues(shared_broker):
+    with Queues(shared_broker) as redirected:
+        yield redirected
+
+
+@pytest.fixture
+def count_down(engine, outbox, queues):
+    @Queue(uuid.uuid4().hex, partitions=1, outbox=outbox).task
+    def count_down(number):
+        if number:
+            with engine.begin() as connection:
+                count_down.using(session=connection).enqueue(number - 1)
+
+    return count_down
+
+
+@pytest.mark.parametrize("has_returning", [True, False])
+def test_the_kit_sees_committed_jobs_also_those_of_tasks(engine, queues, count_down, has_returning):
+    engine.dialect.update_returning = has_returning
+    with closing(scoped_session(sessionmaker(engine))) as session:
+        job = count_down.using(session=session).enqueue(2)
+        assert queues.enqueued(count_down.queue) == []
+        session.commit()
+        session.connection()  # The relay does without the pool, which is now empty.
+        assert queues.enqueued(count_down.queue) == [job]
+    assert queues.run(count_down.queue) == (3, 0, 0)
+
+
+def test_many_jobs_go_in_through_any_engine_of_the_database(engine, outbox, queues, count_down):
+    jobs = [count_down.job(number) for number in range(3)]
+    with sa.create_engine(engine.url, poolclass=sa.NullPool).begin() as connection:
+        outbox.add(connection, jobs)
+    assert queues.enqueued(count_down.queue) == jobs
+
+
+def test_a_script_sends_its_job_before_it_exits(engine, outbox, shared_broker):
+    queue = Queue(uuid.uuid4().hex)
+    arguments = engine.url.database, queue.name, shared_broker.bootstrap_servers
+    subprocess.run([sys.executable, "-c", SCRIPT, *arguments], check=True, timeout=DEADLINE_S)
+    with engine.connect() as connection:
+        assert connection.execute(outbox.table.select()).all() == []
+    assert len(shared_broker.records(queue.names.topic)) == 1
+
+
+def test_alembic_sees_the_table_once(engine):
+    metadata = sa.MetaData()
+    assert Outbox(engine, metadata).table is Outbox(engine, metadata).table
+    with engine.begin() as connection:
+        context = MigrationContext.configure(connection)
+        changes = [each[0] for each in compare_metadata(context, metadata)]
+        assert changes == ["add_table", "add_index"]
+        metadata.create_all(connection)
+        assert compare_metadata(context, metadata) == []
+
+
+def test_a_session_whose_rows_no_relay_would_see_is_refused(engine, count_down, tmp_path):
+    for other in (
+        sa.create_engine(f"sqlite:///{tmp_path}/elsewhere", poolclass=sa.NullPool),
+        engine.execution_options(schema_translate_map={None: "elsewhere"}),
+    ):
+        with Session(other) as session, pytest.raises(ValueError, match="elsewhere"):
+            count_down.using(session=session).enqueue(1)
+
+
+async def test_no_mistake_sends_a_job_past_the_transaction(engine, outbox, queues, count_down):
+    session, plain = Session(engine), Queue("plain").task(print)
+    with pytest.raises(ValueError, match="Outbox"):
+        plain.using(session=session)
+    with pytest.raises(ValueError, match="print"):
+        outbox.add(session, [plain.job()])
+    with pytest.raises(ValueError, match="outbox"):
+        count_down.using(session=session).job(1)
+    with pytest.raises(TypeError, match="Session"):
+        await count_down.using(session=session).aenqueue(1)
+    for wrong in AsyncSession(), engine, sessionmaker(engine):
+        with pytest.raises(TypeError, match=type(wrong).__name__):
+            count_down.using(session=wrong).enqueue(1)
+    assert queues.enqueued(count_down.queue) == []
+
+
+def test_an_outbox_needs_an_engine_that_the_relay_can_reach(engine):
+    with pytest.raises(TypeError, match="str"):
+        Outbox("sqlite://", sa.MetaData())
+    with pytest.raises(ValueError, match="memory"):
+        Outbox(sa.create_engine("sqlite://"), sa.MetaData())
+    with pytest.raises(TypeError, match="Engine"):
+        Queue("mail", outbox=engine)
