@@ -1,11 +1,14 @@
 """Reads a known range of offsets with a consumer that has no group."""
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing
 from dataclasses import dataclass
+from functools import partial
+from struct import Struct
 from typing import Any, Final, TypeVar
 
+from ..protocol.batch import HEADER_BYTES, LENGTH_END, LOG_APPEND_TIME_BIT, Buffer, iterate_batches
 from ..protocol.errors import ErrorCode
 from ..protocol.topic_partition import TopicPartition
 from .administration.side_topics import look_up
@@ -16,9 +19,12 @@ from .record import ConsumerRecord
 T = TypeVar("T")
 
 POLL_MS: Final = 20
-POLL_RECORDS: Final = 500
+POLL_RECORDS: Final = 50
+"""Few, because a small batch may decompress to large records."""
 TAIL_OFFSETS: Final = 8
 MAX_PASSES: Final = 3
+
+_LENGTH_AND_ATTRIBUTES: Final = Struct(">8xi9xh")
 
 
 class Reader(Consumer):
@@ -34,10 +40,36 @@ class Reader(Consumer):
             fetch_max_wait_ms=0,  # A request that waits at the end would delay the next one.
         )
 
+    def skip_batches(self, may_be_wanted: Callable[[bytes], bool]) -> None:
+        """Do not decode a batch if this function rules it out from the bytes of its records.
+
+        Records that were sent one by one have a batch each, which is slow to open. Some batches
+        come through without a check, so the caller still has to look at each record.
+        """
+        self._require_running().fetcher.split_batches = partial(_sift, may_be_wanted)
+
     async def is_missing(self, topic: str, timeout_ms: int) -> bool:
         """Return whether a topic does not exist; a read would wait for it."""
         found = await look_up(self._require_running().network, [topic], timeout_ms)
         return found[topic].error_code == int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+
+
+def _sift(may_be_wanted: Callable[[bytes], bool], buffer: Buffer) -> Iterator[memoryview]:
+    """Yield the wanted batches, and the last complete one, which moves the position."""
+    data, start, last = bytes(buffer), 0, 0
+    view, size, unpack = memoryview(data), len(data), _LENGTH_AND_ATTRIBUTES.unpack_from
+    while start + HEADER_BYTES <= size:
+        length, attributes = unpack(data, start)
+        end = start + LENGTH_END + length
+        if not start + HEADER_BYTES <= end <= size:
+            break
+        last = start
+        # With any other attribute, a batch is compressed or belongs to a transaction.
+        if attributes & ~LOG_APPEND_TIME_BIT or may_be_wanted(data[start + HEADER_BYTES : end]):
+            yield view[start:end]
+            last = end
+        start = end
+    yield from iterate_batches(view[last:])
 
 
 async def read_range(
@@ -130,7 +162,7 @@ class Scan:
                 async with aclosing(batches):
                     while self._wants(name) and (records := await anext(batches, None)):
                         yield records
-                        progress.done += len(records)
+                        progress.done = before + records[-1].offset + 1 - offsets.start
                         await asyncio.sleep(0)  # The consumer may have many more at hand.
                 self._positions[name], progress.done = offsets.stop, before + len(offsets)
 

@@ -22,7 +22,7 @@ from ..targets import Target, installed
 
 JOBS: Final = 1_000_000
 BATCH_BYTES: Final = 2048
-"""About ten jobs, as from a busy web server."""
+"""A few jobs, as from a busy web server."""
 TICKS: Final = 5
 
 

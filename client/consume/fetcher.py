@@ -134,6 +134,8 @@ class Fetcher:
         self._network = network
         self._subscription = subscription
         self._settings = settings
+        self.split_batches = iterate_batches
+        """A search replaces this, to skip batches as if compaction had removed them."""
         self._wakeup = Wakeup(network.loop)
         self._busy_leaders: set[int] = set()
         self._turns = count(1)
@@ -534,7 +536,7 @@ class Fetcher:
         records = partition.records or b""
         aborted = AbortedTransactions(partition.aborted_transactions or ())
         taken = False
-        for view in iterate_batches(records):
+        for view in self.split_batches(records):
             header = read_header(view)
             taken = True
             # Also call `hides` for control batches: an abort marker ends its transaction.

@@ -202,6 +202,8 @@ class QueueAdmin(AdminClient):
             return search.wants(name, ["dead"] if name.topic in dead else states_in(name))
 
         async with self._reader(SCAN_FETCH_BYTES) as reader:
+            if state.is_task_queue:  # Other values may begin with a number; see `may_be_in`.
+                reader.skip_batches(search.query.may_be_in)
             scan = Scan(reader, starts, self._timeout_ms, wants, progress)
             async for records in scan.new_records():
                 if (topic := records[0].topic) in dead:

@@ -1,7 +1,7 @@
-"""Finds jobs among the records of a queue's topics. PURE: `admin` reads the records.
+"""Finds jobs among the records of a queue's topics, which `admin` reads.
 
 There is no index, so a search looks at every unfinished job. Parsing takes most of that time. So
-`JobQuery.may_match` first rules out the records that lack a word of the query.
+`JobQuery.may_be_in` first rules out the batches and records that lack a word of the query.
 
 A job that moves is in two places for a moment, and a search takes longer than that. The result has
 each job once, in the place where the job has come furthest.
@@ -26,11 +26,12 @@ STATES: Final[tuple[JobState, ...]] = get_args(JobState)
 """In the order of a result: first the jobs that need attention."""
 MAX_TEXT_CHARACTERS: Final = 10_000
 
-_CALL: Final = re.compile(
-    rb'(?s)\{"version":1,"id":"\w*"(.*),"enqueued_at":"[^"]*"'
-    rb'(?:,"run_after":"[^"]*")?(?:,"metadata":\{[^{}]*\})?(?:,"origin":"[^"]*")?\}'
+_ID: Final = re.compile(rb'\{"version":1,"id":"[0-9a-f]{32}"')
+_TIMES: Final = re.compile(
+    rb',"enqueued_at":"[^"]*+"(?:,"run_after":"[^"]*+")?+(?:,"metadata":\{[^{}]*+\})?+'
+    rb'(?:,"origin":"[^"]*+")?+\}(?![],} ])'
 )
-"""Leaves out id and times of a usual envelope, because their digits contain most short numbers."""
+"""The start and the end of a usual envelope, whose digits contain most short numbers."""
 
 
 class FoundJob(NamedTuple):
@@ -73,31 +74,35 @@ class JobQuery:
             raise ValueError(f"state must be one of {', '.join(STATES)}, not {min(unknown)!r}")
         self.states = frozenset(states or STATES)
         self._task, self._job_id, self._text = task, job_id, text or ""
-        self._pattern = _pattern_of(self._text)
-        self._as_id = f'"{self._text}"'.encode(errors="replace")
-        self._words = [_pattern_of(each) for each in re.findall(r"\w+", self._text)]
+        self._pattern = re.compile(_whole(self._text, re.escape(self._text.lower())))
         self._names = [each.encode() for each in re.findall(r"\w+", f"{task or ''} {job_id or ''}")]
+        self._words = [_in_bytes(each).search for each in re.findall(r"\w+", self._text)]
+        self._may_be_id = re.fullmatch("[0-9a-f]{32}", self._text) is not None
+
+    def may_be_in(self, data: bytes) -> bool:
+        """Return False only if no job in these bytes can match.
+
+        They may have further bytes around each job, but no digit right next to a number.
+        """
+        if data.find(b"\\u") >= 0:  # JSON can write any letter as an escape.
+            return True
+        for name in self._names:
+            if data.find(name) < 0:
+                return False
+        data = data.lower()
+        for word in self._words:
+            if not (word(data) and word(_TIMES.sub(b"", data))):
+                return False
+        data = data if self._may_be_id else _ID.sub(b"", _TIMES.sub(b"", data))
+        return all(word(data) for word in self._words)
 
     def may_match(self, record: ConsumerRecord) -> bool:
         """Return False only if the job in a record cannot match."""
-        value: bytes = record.value or b""
-        if b"\\u" in value:  # JSON can write any letter as an escape.
-            return True
-        for name in self._names:
-            if name not in value:
-                return False
-        if not self._words or self._as_id in value:
-            return True
-        if (call := _CALL.fullmatch(value)) is not None:
-            value = call[1]
+        data: bytes = record.value or b""
         for name, error in record.headers:
             if error and name.endswith(("error", "message")):
-                value += b" " + error
-        text = value.decode(errors="backslashreplace").casefold()
-        for word in self._words:  # noqa: SIM110 - a generator would double the time
-            if not word.search(text):
-                return False
-        return True
+                data += b"\0" + error
+        return self.may_be_in(data)
 
     def matches(self, job: FoundJob) -> bool:
         """Return whether a job meets the conditions other than the state."""
@@ -105,7 +110,7 @@ class JobQuery:
         return (
             self._task in (None, job.task)
             and self._job_id in (None, job.job_id)
-            and (self._text == job.job_id or any(self._pattern.search(e.casefold()) for e in texts))
+            and (self._text == job.job_id or any(self._pattern.search(e.lower()) for e in texts))
         )
 
 
@@ -210,9 +215,16 @@ def _advance(job: FoundJob) -> tuple[bool, int, int]:
     return job.state == "dead", job.attempt, job.time_ms
 
 
-def _pattern_of(text: str) -> re.Pattern[str]:
-    """Return a pattern for a text in lower case. It starts with the text, which makes it fast."""
-    literal = re.escape(text.casefold())
-    before = rf"(?<!\d{literal})" if text[:1].isdecimal() else ""
-    after = r"(?!\d)" if text[-1:].isdecimal() else ""
-    return re.compile(literal + before + after)
+def _whole(text: str, pattern: str) -> str:
+    """Return a pattern that splits no number. It still starts with the text, which is fast."""
+    before = f"(?<![0-9]{pattern})" if re.match("[0-9]", text) else ""
+    after = "(?![0-9])" if re.match("[0-9]", text[-1:]) else ""
+    return pattern + before + after
+
+
+def _in_bytes(word: str) -> re.Pattern[bytes]:
+    """Return the pattern of a word for UTF-8 in which only ASCII is in lower case."""
+    if word.isascii():
+        return re.compile(_whole(word, word.lower()).encode())
+    forms = ("|".join(sorted({each, each.lower(), each.upper()})) for each in word)
+    return re.compile("".join(f"(?:{each})" for each in forms).encode())

@@ -5,7 +5,7 @@ import uuid
 import pytest
 
 from minikafka import Producer, TopicPartition
-from minikafka.client.reading import Reader, Scan, ScanProgress, read_last
+from minikafka.client.reading import Reader, Scan, ScanProgress, read_last, read_range
 
 from ..waiting import DEADLINE_MS
 
@@ -39,3 +39,22 @@ async def test_a_scan_finds_what_arrives_in_a_partition_that_it_has_read(shared_
                 await producer.send_and_wait(topic, b"moved", partition=0)
             seen += [each.value for each in records]
     assert (seen, progress) == ([b"first", b"moved"], ScanProgress(2, 2))
+
+
+async def test_skipped_batches_hide_no_wanted_record_and_show_no_aborted_one(shared_broker, topic):
+    options = shared_broker.client_options
+    for codec, values in ("none", [b"no", b"yes 1"] * 3), ("gzip", [b"yes 2" * 50]):
+        async with Producer(**options, compression_type=codec, linger_ms=0) as producer:
+            for value in values:
+                await producer.send_and_wait(topic, value, partition=0)
+    async with Producer(**options, transactional_id=topic) as producer:
+        for value, end in (b"yes 3", "abort"), (b"yes 4", "commit"):
+            await producer.begin_transaction()
+            await producer.send_and_wait(topic, value, partition=0)
+            await getattr(producer, f"{end}_transaction")()
+    async with Producer(**options) as producer, Reader(**options) as reader:
+        end = (await producer.send_and_wait(topic, b"last", partition=0)).offset + 1
+        reader.skip_batches(lambda data: b"yes" in data)
+        batches = read_range(reader, TopicPartition(topic, 0), range(end), DEADLINE_MS)
+        seen = [each.value[:5] async for records in batches for each in records]
+    assert [each for each in seen if each != b"last"] == [*[b"yes 1"] * 3, b"yes 2", b"yes 4"]

@@ -1,6 +1,7 @@
 """The conditions of a search, and its result."""
 
 import json
+from datetime import timedelta
 
 import pytest
 from hypothesis import given
@@ -12,7 +13,7 @@ from minikafka.client.queues import attempts
 from minikafka.client.queues.envelope import call_in
 from minikafka.client.queues.search import JobQuery, Search
 from minikafka.client.work.dead_letters.letter import Failure, copies_of
-from minikafka.tasks import Job
+from minikafka.tasks import Job, Queue
 
 MAIL = "minikafka-queue.mail"
 DELAY = delay_topic_of(MAIL)
@@ -35,14 +36,14 @@ def find(*records: ConsumerRecord, **conditions) -> list:
 )
 def test_a_text_is_looked_for_in_what_the_user_sees(value):
     retry = record(value, DELAY, headers=FAILED)
-    for text in "17", '17, "GRÜSSE', 'to="김철', "firm", "Server Down", JOB.id:
+    for text in "17", '17, "GRÜßE', 'to="김철', "firm", "Server Down", JOB.id:
         assert find(retry, text=text, task="confirm", job_id=JOB.id), text
     for text in "7", "1", "version", "99", ".*", "\udcff", JOB.id[:20]:
         assert not find(retry, text=text), text
     assert not find(retry, task="firm") + find(retry, job_id="17") + find(retry, states=["delayed"])
 
 
-@given(st.lists(st.text('aBnß17İ김 "\\\n\x01') | st.integers(), min_size=1), st.data())
+@given(st.lists(st.text('aBnß17Ж김 "\\\n\x01') | st.integers(), min_size=1), st.data())
 def test_the_quick_check_rules_out_no_match(args, data):
     job = record(Job.create("a", args).envelope)
     shown = call_in(MAIL, job.value).arguments
@@ -81,3 +82,10 @@ def test_the_result_says_whether_the_limit_has_cut_it(count):
     search.add_jobs(record(b"\xff", offset=each) for each in range(count))
     jobs, has_more = search.result()
     assert ([job.arguments for job in jobs], has_more) == (["\\xff"] * 2, count > 2)
+
+
+def test_the_digits_of_id_and_time_cost_no_parsing_but_those_of_arguments_count():
+    task = Queue("mail").task(print).using(run_after=timedelta(1), metadata={"trace": 17})
+    year = str(task.job().enqueued_at.year)
+    assert not any(JobQuery(text=each).may_be_in(task.job().envelope) for each in (year, "17", "1"))
+    assert JobQuery(text="17").may_be_in(task.job({"a": 0, "enqueued_at": "17"}).envelope)
