@@ -24,6 +24,7 @@ FAILED_FLUSH = (
 LOG_FAULTS = "tests/sim/test_faults.py::test_a_log_survives_the_failure_of_every_call"
 FSYNC_FAILS = f"{LOG_FAULTS}[fsync-EIO-fsync]"
 NODE_FILES = "tests/sim/test_node_files.py"
+HANGING_DISK = "tests/broker/replica/test_disk_watch.py::test_a_leader_whose_disk_hangs_hands_over"
 IN_SYNC = "tests/broker/replica/test_in_sync.py"
 STORE = "tests/broker/replica/test_store.py"
 TRANSACTIONS = "tests/broker/replica/test_transactions.py"
@@ -1179,14 +1180,14 @@ MUTATIONS = (
         "broker/node/faulty_replicas.py",
         "if replicas.faults.disk.hangs:",
         "if False:",
-        "tests/broker/replica/test_disk_watch.py::test_a_leader_whose_disk_hangs_hands_over",
+        f"{HANGING_DISK}[broker-records]",
     ),
     _mutation(
         "hanging disk: the end of leading waits for the disk",
         "broker/node/cluster_member.py",
         "if is_out != session.is_paused:",
         "if False:",
-        "tests/broker/replica/test_disk_watch.py::test_a_leader_whose_disk_hangs_hands_over",
+        f"{HANGING_DISK}[broker-all files]",
     ),
     _mutation(
         "clock: a node deletes by a clock that is far from the others",
