@@ -20,6 +20,7 @@ from pathlib import Path
 from re import compile
 from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
+from ..broker.log import ownership
 from ..client.work.real_time import monotonic_s
 from ..tasks.kit_brokers import note_kit_broker
 from .directories import new_directory
@@ -208,9 +209,9 @@ class Broker(ControlledKafka):
         self.wait()
         self.before_launch()
         self._launched_s = monotonic_s()
-        self.log_file.parent.mkdir(parents=True, exist_ok=True)
+        ownership.make_directories(self.log_file.parent)
         if self._on_line is None:
-            with self.log_file.open("a") as log:
+            with open(self.log_file, "a", opener=ownership.open_file) as log:
                 self._process = self._new_process(log.fileno())
             return
         output, log = os.pipe()

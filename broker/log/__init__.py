@@ -26,5 +26,6 @@ salvage             replaces damaged batches by empty ones: `minikafka log repai
 recompression       rewrites lz4 batches that Java cannot read: `minikafka log recompress`
 
 reserve             keeps space for the node's own files on a full volume
+ownership           gives the files that root creates to the node's user
 files               the only access to the file system
 """

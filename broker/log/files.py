@@ -36,6 +36,7 @@ Invariants:
 - A File stays open while it is referenced: a response or a flush can finish after the segment was
   deleted.
 - Directories have mode 0700, files 0600. A directory may be a symbolic link, a file may not.
+- What root creates belongs to the node's user (see `ownership`).
 - All calls to the operating system go through one SystemCalls object. A simulated disk replaces it
   in tests, which therefore run all the code of this module.
 
@@ -58,6 +59,7 @@ from typing import Any, NoReturn, Protocol, TypeAlias, TypeVar
 
 from ...protocol.primitives import Buffer
 from ...transport.descriptors import descriptors_for_logs
+from . import ownership
 
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600
@@ -140,7 +142,7 @@ class SystemCalls:
 
     __slots__ = ()
 
-    open = staticmethod(os.open)
+    open = staticmethod(ownership.open_file)
     close = staticmethod(os.close)
     fstat = staticmethod(os.fstat)
     pread = staticmethod(os.pread)
@@ -153,7 +155,7 @@ class SystemCalls:
     isdir = staticmethod(os.path.isdir)
     lexists = staticmethod(os.path.lexists)
     listdir = staticmethod(os.listdir)
-    mkdir = staticmethod(os.mkdir)
+    mkdir = staticmethod(ownership.make_directory)
     rmdir = staticmethod(os.rmdir)
     replace = staticmethod(os.replace)
     unlink = staticmethod(os.unlink)

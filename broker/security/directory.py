@@ -217,9 +217,5 @@ def _write(path: Path, content: bytes) -> None:
     try:
         files.make_directory(str(path.parent))
         files.write_atomically(str(path), content)
-        if os.geteuid() == 0:  # The node runs as the owner of the folder, and must read the file.
-            folder = path.parent.stat()
-            if folder.st_uid:
-                os.chown(path, folder.st_uid, folder.st_gid, follow_symlinks=False)
     except (StorageError, OSError) as error:
         raise ConfigError(str(error)) from error

@@ -11,8 +11,10 @@ import asyncio
 import os
 import platform
 import resource
+import shlex
 import shutil
 from collections.abc import Iterator
+from contextlib import suppress
 from enum import StrEnum
 from importlib.metadata import PackageNotFoundError, version
 from typing import Final, NamedTuple
@@ -22,6 +24,7 @@ from click.core import ParameterSource
 
 from ...broker.config.broker import BrokerConfig
 from ...broker.log import checkpoints
+from ...broker.log.ownership import find_owner
 from ...broker.node.kafka_directory import refuse_kafka_directory
 from ...broker.raft.peers import ForeignDirectory
 from ...client.cluster import Cluster
@@ -137,6 +140,7 @@ def machine_findings(data_dir: str) -> Iterator[Finding]:
     yield _codecs()
     yield _open_files()
     yield _data_directory(data_dir)
+    yield from _files_of_root(data_dir)
     nearest = _nearest_directory(data_dir)
     yield _disk_space(nearest)
     yield _file_system(nearest)
@@ -215,6 +219,27 @@ def _data_directory(data_dir: str) -> Finding:
     except (OSError, checkpoints.CorruptCheckpoint) as error:
         return bad(check, f"{data_dir}/{checkpoints.META_PROPERTIES}: {error}")
     return ok(check, f"{data_dir}, node {owner.node_id} of cluster {owner.cluster_id}")
+
+
+def _files_of_root(data_dir: str) -> Iterator[Finding]:
+    """Warn of files that root has copied into the directory of another user, or has left there."""
+    owner = find_owner(data_dir)
+    if owner is None or not os.path.exists(f"{data_dir}/{checkpoints.META_PROPERTIES}"):
+        return
+    paths: list[str] = []
+    for parent, directories, files in os.walk(data_dir):
+        # File systems have lost+found, and the secrets may be mounted read-only.
+        directories[:] = sorted(set(directories) - {"lost+found", "security"})
+        for name in directories + files:
+            with suppress(OSError):  # A running node deletes files.
+                if os.stat(path := os.path.join(parent, name)).st_uid == 0:
+                    paths.append(path)
+    if paths:
+        yield warn(
+            "owner",
+            f"files that belong to root, not to the node's user: {len(paths)}, such as {paths[0]}; "
+            f"run `chown -R {owner[0]}:{owner[1]} {shlex.quote(data_dir)}`",
+        )
 
 
 def _disk_space(directory: str) -> Finding:

@@ -27,6 +27,7 @@ from typing import Final, TypeAlias
 import click
 
 from ...broker.config.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
+from ...broker.log import ownership
 from ...broker.log.checkpoints import META_PROPERTIES, CorruptCheckpoint, decode_meta_properties
 from ...broker.log.files import Files, StorageError
 from ...broker.raft.messages import UnknownRecord
@@ -128,7 +129,7 @@ def cluster(
     ports = ports_from(port, count) if port else ()
     options = [part for pair in pairs for part in ("-c", pair)]
     try:
-        data_dir.mkdir(parents=True, exist_ok=True)
+        ownership.make_directories(data_dir)
     except OSError as error:
         raise Failure(
             f"cannot create the directory {data_dir}: {error.strerror}; choose another "
