@@ -17,6 +17,10 @@ groups:
       - alert: UnderReplicatedPartitions
         expr: sum(kafka_server_replicamanager_underreplicatedpartitions) > 0
         for: 5m
+      # To keep a topic at one replica on purpose, exclude it with {topic!="NAME"}.
+      - alert: TopicHasOneReplica
+        expr: min by (topic) (kafka_topic_partition_replicas) == 1 and on () kafka_brokers > 1
+        for: 10m
       - alert: WritesFail
         expr: sum(kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 1m

@@ -27,6 +27,7 @@ from ..client.administration.positions import (
     is_share_group,
     read_positions,
 )
+from ..client.administration.single_copies import single_copy_warnings
 from ..client.cluster import Broker, Cluster, Partition, PartitionOffsets, Topic
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
 from ..client.queues.names import is_delay_name
@@ -176,7 +177,7 @@ class ClusterReader:
             "is_minikafka": is_minikafka,
             "is_reachable": True,
             "nodes": [self._node(each, partitions, live.get(each)) for each in ids],
-            "problems": _problems(partitions, under_replicated),
+            "problems": _problems(partitions, under_replicated, len(live)),
         }
 
     async def find_server(self) -> str:
@@ -645,7 +646,9 @@ def _existing(cluster: Cluster, names: Iterable[TopicPartition]) -> list[Partiti
     ]
 
 
-def _problems(partitions: Iterable[Partition], under_replicated: list[Partition]) -> list[str]:
+def _problems(
+    partitions: list[Partition], under_replicated: list[Partition], broker_count: int
+) -> list[str]:
     """Return a sentence for each kind of problem; the state of each node is separate."""
     problems: list[str] = []
     without_leader = [each for each in partitions if each.leader is None]
@@ -655,7 +658,8 @@ def _problems(partitions: Iterable[Partition], under_replicated: list[Partition]
         problems.append(
             f"partitions with replicas that are not in sync: {_names(under_replicated)}"
         )
-    return problems
+    replicas = ((each.topic, each.replicas) for each in partitions)
+    return problems + single_copy_warnings(replicas, broker_count)
 
 
 def _names(partitions: list[Partition]) -> str:

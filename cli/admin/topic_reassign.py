@@ -17,6 +17,7 @@ import click
 
 from ...client.admin import AdminClient, ElectionType, PartitionReassignment, TopicInfo
 from ...client.administration.configs import AlterConfigOperation, ConfigChange, ConfigResource
+from ...client.administration.side_topics import USUAL_REPLICAS
 from ...client.errors import KafkaError
 from ...protocol.topic_partition import TopicPartition
 from .. import command
@@ -28,6 +29,7 @@ from ..terminal.table import show
 
 POLL_S: Final = 0.5
 THROTTLED_RATE: Final = "follower.replication.throttled.rate"
+MIN_INSYNC_REPLICAS: Final = "min.insync.replicas"
 Assignment = Mapping[TopicPartition, Sequence[int]]
 """The replicas of partitions, the preferred leader first."""
 
@@ -36,6 +38,14 @@ Assignment = Mapping[TopicPartition, Sequence[int]]
 @click.argument("names", nargs=-1, shell_complete=completion.topics)
 @click.option("--all", "every", is_flag=True, help="Reassign all topics, including internal ones.")
 @click.option("--brokers", metavar="ID,…", help="Target brokers; default: all available ones.")
+@click.option(
+    "--min-replicas",
+    metavar="N",
+    type=click.IntRange(1),
+    default=1,
+    help="Add replicas to partitions that have fewer than N. From 3 on, also set "
+    "min.insync.replicas=2 after the move, unless the topic or the broker sets that config.",
+)
 @click.option("--dry-run", is_flag=True, help="Show the plan without moving anything.")
 @click.option("--cancel", is_flag=True, help="Cancel running reassignments.")
 @click.option("--no-wait", is_flag=True, help="Do not wait until the partitions have moved.")
@@ -52,6 +62,7 @@ def reassign(
     names: tuple[str, ...],
     every: bool,
     brokers: str | None,
+    min_replicas: int,
     dry_run: bool,
     cancel: bool,
     no_wait: bool,
@@ -69,6 +80,7 @@ def reassign(
     Examples:
       minikafka topic reassign --all --brokers 1,2,3,4
       minikafka topic reassign orders payments --brokers 1,2,3 --dry-run
+      minikafka topic reassign --all --min-replicas 3
       minikafka topic reassign --all --throttle 10000000
       minikafka topic reassign --all --cancel
     """
@@ -85,19 +97,28 @@ def reassign(
         rows = [(*partition, True) for partition in cancelled]
         show(output, ("topic", "partition", "cancelled"), rows)
         return
-    before, plan = command.run(_plan(bootstrap, chosen, _parse_ids(brokers)))
+    before, plan = command.run(_plan(bootstrap, chosen, _parse_ids(brokers), min_replicas))
     if dry_run or output == "json":
         rows = [(*each, list(before[each]), list(replicas)) for each, replicas in plan.items()]
         show(output, ("topic", "partition", "replicas", "new_replicas"), rows)
-    if dry_run or not plan:
-        if output == "table" and not plan:
-            click.echo("the partitions are already spread evenly")
+    if output == "table" and not plan:
+        click.echo("the partitions are already spread evenly")
+    if dry_run:
         return
     with progress_reporter() as reporter:
         shown = reporter if output == "table" else None
-        command.run_until_terminated(
-            _move(bootstrap, plan, shown, throttle, is_waiting=not no_wait)
-        )
+
+        async def carry_out() -> None:
+            if plan:
+                await _move(bootstrap, plan, shown, throttle, is_waiting=not no_wait)
+            if min_replicas < USUAL_REPLICAS or not before:
+                return
+            if no_wait:
+                click.echo(f"to set {MIN_INSYNC_REPLICAS}, repeat this without --no-wait", err=True)
+            else:
+                await _require_two_copies(bootstrap, list(before), shown)
+
+        command.run_until_terminated(carry_out())
 
 
 def _parse_ids(text: str | None) -> list[int] | None:
@@ -110,7 +131,10 @@ def _parse_ids(text: str | None) -> list[int] | None:
 
 
 async def _plan(
-    bootstrap: Bootstrap, names: Sequence[str] | None, brokers: Sequence[int] | None
+    bootstrap: Bootstrap,
+    names: Sequence[str] | None,
+    brokers: Sequence[int] | None,
+    min_replicas: int,
 ) -> tuple[Assignment, Assignment]:
     """Return the current assignment, and the new replicas of the partitions to move."""
     async with await command.connect_admin(bootstrap) as admin:
@@ -124,7 +148,7 @@ async def _plan(
         )
     current = current_assignment(topics, moving)
     try:
-        return current, plan_reassignment(current, brokers or alive)
+        return current, plan_reassignment(current, brokers or alive, min_replicas)
     except NoSuchPlan as error:
         raise Failure(str(error)) from error
 
@@ -160,10 +184,7 @@ async def _move(
                 reporter.say(f"moving {len(plan)} partitions")
             if not is_waiting:
                 return
-            while left := await admin.list_partition_reassignments(list(plan)):
-                if reporter is not None:
-                    reporter.progress("partitions moved", len(plan) - len(left), len(plan))
-                await asyncio.sleep(POLL_S)
+            await _wait_until_moved(admin, list(plan), reporter)
         if reporter is not None:
             reporter.progress("partitions moved", len(plan), len(plan))
         try:
@@ -175,6 +196,34 @@ async def _move(
             ) from error
         if reporter is not None:
             reporter.say(f"moved {len(plan)} partitions")
+
+
+async def _wait_until_moved(
+    admin: AdminClient, partitions: list[TopicPartition], reporter: ProgressReporter | None
+) -> None:
+    while left := await admin.list_partition_reassignments(partitions):
+        if reporter is not None:
+            reporter.progress("partitions moved", len(partitions) - len(left), len(partitions))
+        await asyncio.sleep(POLL_S)
+
+
+async def _require_two_copies(
+    bootstrap: Bootstrap, partitions: list[TopicPartition], reporter: ProgressReporter | None
+) -> None:
+    """Give topics the min.insync.replicas of a new topic with three replicas, if they have none.
+
+    That would stop writes while only one replica is in sync, so earlier moves must end first.
+    """
+    async with await command.connect_admin(bootstrap) as admin:
+        await _wait_until_moved(admin, partitions, reporter)
+        topics = sorted({ConfigResource.topic(each.topic) for each in partitions})
+        configs = await admin.describe_configs(topics)
+        if unset := [each for each in topics if configs[each][MIN_INSYNC_REPLICAS].is_default]:
+            change = ConfigChange(MIN_INSYNC_REPLICAS, "2")
+            await admin.incremental_alter_configs({each: [change] for each in unset})
+            if reporter is not None:
+                names = ", ".join(each.name for each in unset)
+                reporter.say(f"set {MIN_INSYNC_REPLICAS}=2 for {names}")
 
 
 @asynccontextmanager
@@ -207,14 +256,16 @@ class NoSuchPlan(ValueError):
 
 
 def plan_reassignment(
-    current: Assignment, brokers: Iterable[int]
+    current: Assignment, brokers: Iterable[int], min_replicas: int = 1
 ) -> dict[TopicPartition, list[int]]:
     """Return the new replicas of each partition that changes, the preferred leader first.
 
-    Raises NoSuchPlan for a partition with more replicas than there are brokers.
+    A partition with fewer than `min_replicas` gets more. Raises NoSuchPlan if a partition would
+    have more replicas than there are brokers.
     """
     plan = _Plan(current, sorted(set(brokers)))
     plan.replace_removed_brokers()
+    plan.add_replicas(min_replicas)
     plan.balance_replicas()
     plan.balance_leaders()
     return {each: new for each, new in plan.replicas.items() if new != list(current[each])}
@@ -242,10 +293,22 @@ class _Plan:
         """Replace the replicas on brokers that are not in use any more."""
         for partition, replicas in self.replicas.items():
             for broker in [each for each in replicas if each not in self.brokers]:
-                free = [each for each in self.brokers if each not in replicas]
-                topic = partition.topic
-                to = min(free, key=lambda each: (self.load[each], self.topic_load[topic, each]))
-                self._move(partition, broker, to)
+                self._move(partition, broker, self._emptiest_for(partition))
+
+    def add_replicas(self, count: int) -> None:
+        """Give each partition at least `count` replicas."""
+        if count > len(self.brokers):
+            raise NoSuchPlan(
+                f"{count} replicas need {count} brokers, but only {len(self.brokers)} can be used"
+            )
+        for partition, replicas in self.replicas.items():
+            while len(replicas) < count:
+                replicas.append(self._emptiest_for(partition))
+                self._count(partition, replicas[-1], 1)
+
+    def _emptiest_for(self, partition: TopicPartition) -> int:
+        free = [each for each in self.brokers if each not in self.replicas[partition]]
+        return min(free, key=lambda each: (self.load[each], self.topic_load[partition.topic, each]))
 
     def balance_replicas(self) -> None:
         """Move replicas from the fullest to the emptiest broker until they are balanced."""

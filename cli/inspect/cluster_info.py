@@ -26,6 +26,7 @@ from .cluster_warnings import (
     no_controller,
     nodes_down,
     quorum_if_known,
+    replica_warnings,
     storage_warnings,
 )
 
@@ -66,8 +67,8 @@ def cluster_info(
 ) -> None:
     """Show brokers, controller and under-replicated partitions.
 
-    It names the nodes that are down, and warns of damaged files, partitions without a leader, and
-    voters that have lost their vote.
+    It names the nodes that are down, and warns of damaged files, partitions without a leader,
+    topics with only one replica, and voters that have lost their vote.
     --quorum adds the leader of the metadata quorum and the lag of each voter and observer.
 
     \b
@@ -85,7 +86,7 @@ def cluster_info(
 def _show(state: _State, of_storage: list[str], with_quorum: bool, output: str) -> None:
     cluster, topics, quorum, down, under_replicated, of_cluster = state
     internal = [each for each in topics if each.is_internal]
-    warnings = of_storage + of_cluster
+    warnings = of_storage + of_cluster + replica_warnings(cluster, topics)
     rows = [
         (each.id, each.host, each.port, each.rack, each.id == cluster.controller_id)
         for each in cluster.brokers

@@ -1,10 +1,11 @@
-"""The warnings of `cluster-info` and `doctor`: missing nodes, leaders and votes, and damage."""
+"""The warnings of `cluster-info` and `doctor`: missing nodes, leaders, replicas, votes; damage."""
 
 import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from ...client.admin import AdminClient, BrokerAddress, ClusterDescription, QuorumInfo, TopicInfo
+from ...client.administration.single_copies import single_copy_warnings
 from ...client.cluster import Cluster
 from ...client.errors import KafkaError
 from ...transport.addresses import format_address
@@ -91,6 +92,12 @@ async def storage_warnings(bootstrap: Bootstrap) -> list[str]:
         async with asyncio.timeout(STORAGE_TIMEOUT_S), Cluster(**bootstrap.options) as cluster:
             await asyncio.gather(*(ask(cluster, each.id) for each in cluster.brokers))
     return [f"node {node_id}: {each}" for node_id in sorted(found) for each in found[node_id]]
+
+
+def replica_warnings(cluster: ClusterDescription, topics: Sequence[TopicInfo]) -> list[str]:
+    """Return a warning if topics have only one replica. Waiting does not end it."""
+    partitions = ((topic.name, each.replicas) for topic in topics for each in topic.partitions)
+    return single_copy_warnings(partitions, len(cluster.brokers))
 
 
 def cluster_warnings(

@@ -3,6 +3,7 @@
 topics          create, extend and delete topics; elections, reassignments, deleted records
 side_topics     creates the topics for delayed jobs and dead letters
 durability      repairs their configs, and those of a queue's topic
+single_copies   finds the topics with one replica in a cluster of several brokers
 configs         options of topics, brokers and groups
 groups          groups of all types, and the committed offsets of consumers
 share_offsets   the start offsets of share groups

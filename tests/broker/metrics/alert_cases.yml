@@ -156,3 +156,20 @@ tests:
         eval_time: 65m
         exp_samples:
           - {labels: '{alertname="JobsKeepFailing", task="welcome", error="OSError"}', value: 1}
+  - name: a single node grows to three after half an hour
+    interval: 1m
+    input_series:
+      - series: kafka_brokers
+        values: 1x30 3x30
+      - series: 'kafka_topic_partition_replicas{topic="__consumer_offsets", partition="0"}'
+        values: 1x60
+      - series: 'kafka_topic_partition_replicas{topic="orders", partition="0"}'
+        values: 1x35 3x25
+    promql_expr_test:
+      - expr: 'count by (alertname, topic) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: []
+      - expr: 'count by (alertname, topic) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="TopicHasOneReplica", topic="__consumer_offsets"}', value: 1}

@@ -126,3 +126,16 @@ def test_every_plan_is_balanced_and_minimal(
     surplus = sum(max(before[broker] - int(average), 0) for broker in brokers)
     # A replica may move to a fuller broker if the emptier ones already have the partition.
     assert moves(current, planned) <= 2 * must_go + surplus
+
+
+def test_replicas_are_added_evenly_and_none_is_taken_away():
+    current = partitions([1], [1], [1, 2], [1], [1, 2, 3, 4])
+    planned = current | plan_reassignment(current, [1, 2, 3, 4], min_replicas=3)
+    assert [len(set(each)) for each in planned.values()] == [3, 3, 3, 3, 4]
+    assert set(Counter(each for ids in planned.values() for each in ids).values()) == {4}
+    assert plan_reassignment(planned, [1, 2, 3, 4], min_replicas=3) == {}
+
+
+def test_more_replicas_than_brokers_cannot_be_added():
+    with pytest.raises(NoSuchPlan):
+        plan_reassignment(partitions([1]), [1, 2], min_replicas=3)

@@ -197,6 +197,8 @@ export default {
   "no broker answers: {error}": "응답하는 브로커가 없습니다: {1}",
   "partitions without a leader: {} ({})": "리더가 없는 파티션 {1}개({2})",
   "partitions with replicas that are not in sync: {} ({})": "동기화되지 않은 복제본이 있는 파티션 {1}개({2})",
+  "topics with only one replica: {} ({}); to add replicas, run `minikafka topic reassign --all --min-replicas {}`":
+    "복제본이 하나뿐인 토픽 {1}개({2}). 복제본을 늘리려면 `minikafka topic reassign --all --min-replicas {3}` 명령을 실행하세요",
   "listener {} uses renewed certificates": "리스너 {1}이/가 갱신된 인증서를 사용합니다",
   "created the first user, {}": "첫 사용자 {1}을/를 만들었습니다",
 };
