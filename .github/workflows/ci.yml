@@ -11,7 +11,7 @@ permissions:
 
 jobs:
   run:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04 # newer packages of Prometheus lack promtool, which the tests need
     timeout-minutes: 70 # .ci/run ends itself after an hour, with a summary
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -33,7 +33,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { os: ubuntu-latest, python: "3.15" }
+          - { os: ubuntu-24.04, python: "3.15" }
           - { os: macos-latest, python: "3.11" }
           - { os: macos-latest, python: "3.15" }
     runs-on: ${{ matrix.os }}

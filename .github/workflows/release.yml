@@ -1,5 +1,9 @@
 # A tag such as v0.4.0 publishes the packages, the image and the site, but only after all three are
 # built and tried. The jobs that may publish run none of the project's code.
+#
+# Only the highest final version moves the image's `latest` and the site. Both jobs look that version
+# up themselves, so that repeating a job of an old release cannot move them back.
+#
 # CONTRIBUTING.md says what the repository's owner sets up first.
 name: Release
 
@@ -21,7 +25,7 @@ jobs:
     uses: ./.github/workflows/ci.yml # zizmor: ignore[self-repository] actionlint refuses "$/"
 
   packages:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -81,7 +85,7 @@ jobs:
           path: image.tar
 
   site:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -98,7 +102,7 @@ jobs:
 
   publish-packages:
     needs: [ci, packages, image, site]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     environment: pypi
     permissions:
       id-token: write # PyPI's trusted publishing
@@ -111,8 +115,9 @@ jobs:
 
   publish-image:
     needs: [ci, packages, image, site]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     permissions:
+      contents: read # the tags
       packages: write # GitHub's container registry
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
@@ -129,19 +134,35 @@ jobs:
             docker tag "minikafka:$architecture" "$image:$version-$architecture"
             docker push "$image:$version-$architecture"
           done
+          docker buildx imagetools create --tag "$image:$version" "$image:$version-amd64" "$image:$version-arm64"
+      - &highest
+        id: highest
+        name: Find the tag of the highest final version
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh api --paginate "repos/$GITHUB_REPOSITORY/tags" --jq '.[].name' \
+            | sed --quiet --regexp-extended 's/^v[0-9]+(\.[0-9]+)*$/tag=&/p' \
+            | sort --version-sort | tail --lines 1 >> "$GITHUB_OUTPUT"
+      - name: Make it the latest image
+        if: steps.highest.outputs.tag == github.ref_name
+        run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}
           # testcontainers needs the tag 8.0.0: see the Containerfile.
-          docker buildx imagetools create --tag "$image:$version" --tag "$image:latest" --tag "$image:8.0.0" \
-            "$image:$version-amd64" "$image:$version-arm64"
+          docker buildx imagetools create --tag "$image:latest" --tag "$image:8.0.0" "$image:${GITHUB_REF_NAME#v}"
 
   publish-site:
     needs: [ci, packages, image, site]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     environment:
       name: github-pages
       url: ${{ steps.pages.outputs.page_url }}
     permissions:
+      contents: read # the tags
       pages: write # the deployment
       id-token: write # proves which workflow has built the site
     steps:
+      - *highest
       - id: pages
+        if: steps.highest.outputs.tag == github.ref_name
         uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
