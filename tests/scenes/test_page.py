@@ -53,10 +53,14 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
     for _ in range(3):
         button(scene, "Write a record").click()
     expect(ledger).to_contain_text("3 acknowledged")
+    expect(scene.locator(".box .own")).to_have_count(3 * scene.locator(".row").count())
 
     button(scene.locator(".row").filter(has_text="leader"), "Kill").click()
     expect(scene.get_by_text("Why no record is lost when the leader fails")).to_be_visible()
     expect(ledger).to_contain_text("All 3 are still there")
+    while scene.locator(".picture .down").count():
+        button(scene, "Step back").click()
+    expect(ledger).not_to_contain_text("still there")
     chapter = scene.locator(".guide a").evaluate("(link) => link.href")
     assert (ROOT / "build/site" / chapter.removeprefix(site.url)).is_file()
 

@@ -473,6 +473,32 @@ def test_a_fast_partition_is_shown_in_large_steps(scripts):
     assert (end, is_sampled) == (100_000, True)
 
 
+def test_own_records_travel_together_but_not_past_a_failure(scripts):
+    steps = scripts.evaluate(
+        """async () => {
+            const { Player } = await import("/static/live/player.js");
+            const player = new Player();
+            const add = (end, down = []) => player.add({
+                leader: 1, epoch: 1, replicas: [1, 2, 3], isr: [1, 2], down, links: [],
+                ends: { 1: end, 2: end }, flushed: end, watermark: end,
+            });
+            add(0);
+            add(1);
+            player.forward();
+            add(2);
+            add(3);
+            add(4, [3]);
+            return Array.from({ length: 6 }, () => {
+                player.combineRecords(4);
+                player.forward();
+                return [player.current.kind, player.current.values.to];
+            });
+        }"""
+    )
+    together = [[kind, 3] for kind in ("append", "flush", "replicate", "commit", "deliver")]
+    assert steps == [*together, ["stop", None]]
+
+
 def test_the_live_picture_explains_a_failover(ui):
     page = ui.open("live/payments/0", viewport=LAPTOP)
     page.get_by_label("Speed").select_option("Fast")
@@ -806,7 +832,7 @@ def test_a_loss_stays_on_the_page(scripts):
             const { create } = await import("/static/dom.js");
             const ledger = new Ledger("/api/topics/orders", 0, { redraw() {} });
             const stored = [{ offset: 1, value: { text: "record 2 of this page" } }];
-            const moment = { delivered: 2, flushed: 2, leader: 1, ends: {} };
+            const moment = { delivered: 2, flushed: 2, leader: 1, ends: {}, down: [] };
             let offset = 0;
             window.fetch = async (path, { method }) => new Response(JSON.stringify(
                 method === "POST" ? { offset: offset++ } : { messages: stored, next: null },

@@ -7,6 +7,7 @@ import { sentence, state } from "../parts.js";
 
 const MAX_READ = 500;
 const RETRY_MS = 1000;
+const CHECK_RETRIES = 10;
 const MAX_REPETITIONS = 3;
 
 /** The records that this page has written to a partition. */
@@ -25,6 +26,8 @@ export class Ledger {
    */
   #records = [];
   #error = null;
+  /** The epoch of the latest leader, which the picture may not show yet. */
+  #epoch = -1;
 
   constructor(topicPath, partition, app) {
     this.#path = topicPath;
@@ -44,6 +47,17 @@ export class Ledger {
   /** Whether a record waits for its response. */
   get isWaiting() {
     return this.#records.some(({ offset, hasFailed }) => offset === undefined && !hasFailed);
+  }
+
+  /** The offset after the last acknowledged record. */
+  get end() {
+    return (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
+  }
+
+  /** Whether this page wrote the record at an offset. Another record may take the offset of a lost one. */
+  isOwn(offset, { epoch, ends, leader }) {
+    const isTaken = epoch >= this.#epoch && offset < ends[leader];
+    return this.#records.some((each) => each.offset === offset && !(each.isLost && isTaken));
   }
 
   /** Whether the leader alone has acknowledged a record between these offsets. It may be lost now. */
@@ -72,6 +86,13 @@ export class Ledger {
       record.hasFailed = true;
     }
     this.#app.redraw();
+  }
+
+  /** Look for the records on a new leader. That the previous one had them proves nothing. */
+  noticeLeader(epoch) {
+    this.#epoch = epoch;
+    for (const each of this.#records) each.isLost ||= undefined;
+    return this.check(CHECK_RETRIES);
   }
 
   /** Read the partition, and look for the acknowledged records. */
@@ -112,9 +133,11 @@ export class Ledger {
     const failed = this.#records.filter(({ hasFailed }) => hasFailed).length;
     const shown = this.#acknowledged.filter((each) => isShown(each, moment)).length;
     const waiting = total - failed - shown;
-    const result = this.#result();
+    // The result of a failover waits until the picture shows the new leader.
+    const isFailingOver = moment.epoch < this.#epoch || moment.leader === null || moment.down.includes(moment.leader);
+    const result = !isFailingOver && this.#result();
     return h("div", { class: "ledger" },
-      h("p", null, t("ledger", shown),
+      h("p", null, h("i", { class: "own" }), t("ledger", shown),
         waiting > 0 && [" ", t("ledgerWaiting", waiting)],
         failed > 0 && [" ", t("ledgerFailed", failed)]),
       result && h("p", null, result),

@@ -5,7 +5,8 @@
 //   node 2      [12  ]     |
 //   consumers   [12  ]     | high watermark
 //
-// A box is one record. It appears in the row that it comes from, and moves to its own.
+// A box is one record. It appears in the row that it comes from, and moves to its own. A dot marks
+// the records that the reader has written.
 
 import { h, svg } from "../dom.js";
 import { number, t } from "../language.js";
@@ -112,7 +113,8 @@ function remark({ key, end, isDown }, first, { left, gap, boxHeight, isNarrow },
     isEmpty ? t("hasRecords", end) : t("earlier", first));
 }
 
-function boxesOf({ key, end, done }, first, columns, { ends, leader, flushed, watermark: committed, isEarly }) {
+function boxesOf({ key, end, done }, first, columns, state) {
+  const { ends, leader, flushed, watermark: committed, isEarly, isOwn } = state;
   const count = Math.max(Math.min(end - first, columns), 0);
   return Array.from({ length: count }, (_, index) => {
     const offset = first + index;
@@ -122,12 +124,13 @@ function boxesOf({ key, end, done }, first, columns, { ends, leader, flushed, wa
       isDone: offset < done || (key === "producers" && offset < flushed && isEarly(offset)),
       isCommitted: offset < committed,
       isAbandoned: key === "producers" && offset >= ends[leader],
+      isOwn: isOwn?.(offset),
       row: key,
     };
   });
 }
 
-function drawBox({ key, offset, isDone, isCommitted, isAbandoned, row }, { boxWidth, boxHeight }, { x, y, from }) {
+function drawBox({ key, offset, isDone, isCommitted, isAbandoned, isOwn, row }, { boxWidth, boxHeight }, { x, y, from }) {
   const classes = ["box", isDone ? "done" : "pending", isCommitted && "committed"];
   const text = row === "producers" ? withResponse(offset, isAbandoned ? "✕" : isDone ? "✓" : "…") : shorten(offset);
   return svg("g", { key, class: "place", style: { transform: `translate(${x}px, ${y}px)` } },
@@ -137,6 +140,7 @@ function drawBox({ key, offset, isDone, isCommitted, isAbandoned, row }, { boxWi
       onanimationend: endAnimation,
     },
       svg("rect", { width: boxWidth, height: boxHeight, rx: 5 }),
+      isOwn && svg("circle", { key: "own", class: "own", cx: boxWidth - 2, cy: 2, r: 5.5 }),
       svg("text", { x: boxWidth / 2, y: boxHeight / 2 }, text)));
 }
 

@@ -1,6 +1,6 @@
 // Plays the steps of a partition at a speed that people can follow, with pause and steps back.
 
-import { firstState, hasOffsets, stepsBetween } from "./steps.js";
+import { firstState, hasOffsets, onlyRecordsMove, stepsBetween } from "./steps.js";
 
 const MAX_STEPS = 500;
 /** The most states that are shown one by one; more of them are combined. */
@@ -12,6 +12,8 @@ export class Player {
   #position = 0;
   #waiting = [];
   #count = 0;
+  /** The number of the latest step that has been on screen. */
+  #seen = 0;
 
   /** Whether the last steps combine several changes, because there were too many to show each. */
   isSampled = false;
@@ -64,7 +66,24 @@ export class Player {
     while (this.#position === this.#steps.length - 1 && this.#waiting.length) this.#readNext();
     if (this.#position >= this.#steps.length - 1) return false;
     this.#position += 1;
+    this.#seen = Math.max(this.#seen, this.current.number);
     return true;
+  }
+
+  /**
+   * Let the waiting records below the offset `end` travel together, so that three of them take about as
+   * long as one. No step about a node is left out, and steps that the reader has seen stay as they are.
+   */
+  combineRecords(end) {
+    if (this.current?.number !== this.#seen) return;
+    const { state } = this.current;
+    const canJoin = (each) => onlyRecordsMove(state, each) && each.ends[each.leader] <= end;
+    if (!this.#steps.slice(this.#position + 1).every((step) => canJoin(step.state))) return;
+    let last = null;
+    while (this.#waiting.length && canJoin(this.#waiting[0])) last = this.#waiting.shift();
+    if (!last) return;
+    this.#steps.length = this.#position + 1;
+    this.#waiting.unshift(last);
   }
 
   /** Turn the next state into steps; if many wait, the steps lead directly to the last one. */

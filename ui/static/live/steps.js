@@ -104,6 +104,13 @@ function nodeSteps(before, after, add, current) {
   });
 }
 
+/** Whether nothing happens between two states, except that records move towards the consumers. */
+export function onlyRecordsMove(before, after) {
+  const nodes = ({ leader, epoch, isr, down, links }) => JSON.stringify([leader, epoch, isr, down, links]);
+  const losesRecords = ([node, end]) => end > before.ends[before.leader] || end > after.ends[node];
+  return nodes(before) === nodes(after) && !Object.entries(before.ends).some(losesRecords);
+}
+
 /** Return the links that are not among the others. */
 function without(links, others) {
   return links.filter((link) => !others.some((each) => String(each) === String(link)));

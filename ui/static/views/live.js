@@ -19,7 +19,6 @@ const HISTORY_STEPS = 4;
 /** The topics in the list of choices; the pages of all topics have a link to their picture. */
 const MAX_CHOICES = 100;
 const EXAMPLE = "live-example";
-const CHECK_RETRIES = 10;
 
 /** The player, the ledger and the guide of each partition, which stay when the reader leaves the view. */
 const visited = new Map();
@@ -159,13 +158,14 @@ export class LiveView {
 
   #stage(step) {
     const isEarly = (offset) => this.#ledger.hasEarly({ from: offset, to: offset + 1 });
+    const isOwn = (offset) => this.#ledger.isOwn(offset, step.state);
     return [
       h("div", { class: "sentence" },
         h("p", { "aria-live": this.#speed === "fast" ? "off" : "polite" },
           this.#describe(step)),
         h("small", { class: "quiet" }, this.#remarks(step).join(" · "))),
       this.#width > 0
-        && picture({ ...step.state, isEarly }, new Layout(this.#width, this.#rem, this.#canKill),
+        && picture({ ...step.state, isEarly, isOwn }, new Layout(this.#width, this.#rem, this.#canKill),
           (node) => this.#nodeControls(node)),
       this.#controls(),
       this.#ledger.render(step.state),
@@ -298,7 +298,7 @@ export class LiveView {
     this.#recall(found.topic_id);
     this.#player.add(this.#latest);
     if (previous && previous.leader !== found.leader && found.leader !== null) {
-      this.#ledger.check(CHECK_RETRIES);
+      this.#ledger.noticeLeader(found.epoch);
     }
     if (!previous || player !== this.#player) {
       this.#app.redraw();
@@ -353,6 +353,7 @@ export class LiveView {
 
   /** Go to the next step; returns false if there is none yet. */
   #next() {
+    this.#player.combineRecords(this.#ledger.end);
     if (!this.#player.forward()) return false;
     this.#guide.notice(this.#player.current);
     this.#describe(this.#player.current); // Later, the ledger may know more than the reader at this step.
