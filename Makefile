@@ -40,7 +40,7 @@ KAFKAJS := kafkajs@2.2.4 @kafkajs/confluent-schema-registry@3.9.0
 # And for testcontainers, in tests/container/test_image.py. Version 12 needs Node.js 22.
 NODE_TESTCONTAINERS := $(HOME)/.cache/minikafka/testcontainers
 TESTCONTAINERS := @testcontainers/kafka@11.14.0
-# And for the Python that runs the scenes of the site; scenes/build.py has the same directory.
+# And for the Python that runs the scenes of the site; website/scenes/build.py has the same directory.
 PYODIDE_VERSION := 314.0.8
 NODE_PYODIDE := $(HOME)/.cache/minikafka/pyodide-$(PYODIDE_VERSION)
 
@@ -165,7 +165,7 @@ dist: $(BIN)/pip ## build the wheel and the source distribution in dist, and try
 	$(BIN)/python -P tests/installed.py dist/*
 
 docs: $(VENV)/.docs pyodide mermaid ## build the documentation site in build/site
-	$(BIN)/python -m tests.site $(ARGS)
+	$(BIN)/python -m minikafka.website.build $(ARGS)
 
 screenshots: $(VENV)/.dev ## make the pictures of the web UI for the documentation
 	@$(PROGRAMS) require chromium
@@ -220,7 +220,7 @@ pyodide:
 		|| { $(PROGRAMS) require npm && $(NPM_INSTALL) --prefix "$(NODE_PYODIDE)" pyodide@$(PYODIDE_VERSION); } \
 		|| echo "Pyodide cannot be fetched: the site cannot be built, and its tests will be skipped"
 
-# Only one file of the package is needed; tests/site.py has the same directory.
+# Only one file of the package is needed; website/build.py has the same directory.
 mermaid:
 	@ls "$(MERMAID)/mermaid.min.js" > /dev/null 2>&1 \
 		|| { $(PROGRAMS) require npm && mkdir -p "$(MERMAID)" && cd "$(MERMAID)" \

@@ -26,7 +26,7 @@ HEAVY = (
     "tests/stored/test_upgrade.py",
     "tests/kafka/",
     "tests/ui/test_page.py",
-    "tests/scenes/test_page.py",
+    "tests/website/scenes/test_page.py",
     "tests/container/test_image.py",
     "tests/behaviour/test_page.py",
     "tests/compat/test_churn.py",

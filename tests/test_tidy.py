@@ -44,7 +44,7 @@ PACKAGES = (
     "tutorials",
     "ui",
 )
-OTHER_CODE = ("tests", "benchmarks", "scenes", "tutorials")
+OTHER_CODE = ("tests", "benchmarks", "website", "tutorials")
 
 MAX_COLUMNS = 100
 

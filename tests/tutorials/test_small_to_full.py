@@ -3,7 +3,8 @@
 import ast
 import re
 
-from ..site import EXCERPT, ROOT, source_of
+from minikafka.website.build import EXCERPT, ROOT, source_of
+
 from ..test_tidy import CODE_REFERENCE, is_code
 
 PAGE = (ROOT / "docs/small-to-full.md").read_text()

@@ -33,15 +33,23 @@ def _crc32c(data: bytes, value: int = 0) -> int:
     return value ^ ALL_BITS
 
 
+def _getrlimit(_resource: int) -> tuple[int, int]:
+    return DESCRIPTORS, DESCRIPTORS
+
+
+def _empty_library(_name: str | None) -> SimpleNamespace:
+    return SimpleNamespace()
+
+
 def _add_module(name: str, **content: object) -> None:
     module = sys.modules[name] = module_from_spec(ModuleSpec(name, None))
     vars(module).update(content)
 
 
 _add_module("crc32c", crc32c=_crc32c)
-_add_module("resource", RLIMIT_NOFILE=0, RLIM_INFINITY=-1, getrlimit=lambda _: (DESCRIPTORS,) * 2)
+_add_module("resource", RLIMIT_NOFILE=0, RLIM_INFINITY=-1, getrlimit=_getrlimit)
 time.thread_time = time.process_time
 time.clock_gettime = lambda _: asyncio.get_running_loop().time()  # The clock of a `Worker`.
 os.preadv = None  # Only its name is looked up: the simulated disk has its own.
-ctypes.CDLL = lambda _: SimpleNamespace()  # There is no C library that could return memory.
+ctypes.CDLL = _empty_library  # There is no C library that could return memory.
 asyncio._set_running_loop(None)  # Pyodide's own loop would keep the simulated one from running.

@@ -9,17 +9,17 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import FrameLocator, Locator, expect
 
-from minikafka.scenes.build import PYODIDE
+from minikafka.website.scenes.build import PYODIDE
 
-from ..ui.browser import PROGRAM
-from ..waiting import DEADLINE_MS
+from ...ui.browser import PROGRAM
+from ...waiting import DEADLINE_MS
 from .visit import PHONE, Site, visit
 
 pytestmark = pytest.mark.skipif(
     PROGRAM is None or not PYODIDE.is_dir(), reason="needs Chromium, and `make pyodide`"
 )
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 MAX_BYTES = 10_000_000
 MAX_BYTES_BEFORE_THE_CLICK = 1_000_000
 
@@ -28,7 +28,7 @@ expect.set_options(timeout=DEADLINE_MS)
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
-    subprocess.run([sys.executable, "-m", "tests.site"], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "minikafka.website.build"], cwd=ROOT, check=True)
     with visit(ROOT / "build/site") as site:
         yield site
 

@@ -21,13 +21,13 @@ from contextlib import aclosing
 from typing import Any, Final
 from urllib.parse import parse_qsl, urlsplit
 
-from ..client.admin import AdminClient, NewTopic
-from ..client.errors import KafkaError
-from ..ui.changing import ClusterChanger
-from ..ui.live import LiveReader
-from ..ui.reading import ClusterReader, Fields
-from ..ui.records import RecordReader, parse_query
-from .simulation import SimulatedNodes, Simulation
+from ...client.admin import AdminClient, NewTopic
+from ...client.errors import KafkaError
+from ...ui.changing import ClusterChanger
+from ...ui.live import LiveReader
+from ...ui.reading import ClusterReader, Fields
+from ...ui.records import RecordReader, parse_query
+from .simulation import NODE_IDS, SimulatedNodes, Simulation
 from .workers import Workers
 
 TOPIC: Final = "orders"
@@ -145,8 +145,9 @@ class Server:
         Its leader is not the controller, so that the first failover needs only one election.
         """
         simulation = self.simulation
-        machines = sorted(simulation.machines, key=lambda each: each is simulation.controller)
-        replicas = [each.config.node_id for each in machines]
+        replicas = sorted(
+            NODE_IDS, key=lambda each: simulation.machine(each) is simulation.controller
+        )
         async with AdminClient(bootstrap_servers=simulation.bootstrap) as admin:
             await admin.create_topics([NewTopic(TOPIC, replica_assignments={0: replicas})])
         for number in range(FIRST_RECORDS):

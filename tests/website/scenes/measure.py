@@ -1,7 +1,7 @@
 """Measures the scene of the front page in Chromium, on Linux, after `make docs`.
 
-    python -m tests.scenes.measure        the download, and the time from the click to the picture
-    python -m tests.scenes.measure 10     also the memory in each of 10 minutes, at 5 records/s
+    python -m tests.website.scenes.measure      the download, and the time until the picture
+    python -m tests.website.scenes.measure 10   also the memory for 10 minutes, at 5 records/s
 
 The memory is that of the page's process, which includes its web worker.
 """
@@ -13,10 +13,10 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, FrameLocator, Page, expect
 
-from ..waiting import DEADLINE_MS
+from ...waiting import DEADLINE_MS
 from .visit import visit
 
-SITE = Path(__file__).parents[2] / "build/site"
+SITE = Path(__file__).parents[3] / "build/site"
 STARTS = 3
 WRITE = "(button) => setInterval(() => button.click(), 200)"
 

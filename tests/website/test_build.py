@@ -7,28 +7,28 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from . import site, site_notebooks, site_sources
+from minikafka.website import build, notebooks, sources
 
-ORDER = (site.ROOT / "mkdocs.yml").read_text()
+ORDER = (build.ROOT / "website/mkdocs.yml").read_text()
 LISTED = set(re.findall(r": (\S+\.md)$", ORDER, re.MULTILINE))
 LISTED_ELSEWHERE = "decisions/"
 """In index.md."""
 
 
 def test_the_order_has_all_pages_and_no_others() -> None:
-    pages = {place for place in site.places().values() if place.endswith(".md")}
+    pages = {place for place in build.places().values() if place.endswith(".md")}
     assert {page for page in pages if not page.startswith(LISTED_ELSEWHERE)} == LISTED
 
 
 def test_links_lead_to_pages_or_to_sources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(site, "PAGES", tmp_path)
-    site.write_pages()
+    monkeypatch.setattr(build, "PAGES", tmp_path)
+    build.write_pages()
     for page in tmp_path.rglob("*.md"):
-        text = "".join(site.FENCE.split(page.read_text())[::2])
-        for _, _, target in site.LINK.findall(text):
+        text = "".join(build.FENCE.split(page.read_text())[::2])
+        for _, _, target in build.LINK.findall(text):
             path = target.partition("#")[0]
-            if source := site_sources.LINKED.match(f"]({path})"):
-                assert (site.ROOT / source[1]).exists(), (page, target)
+            if source := sources.LINKED.match(f"]({path})"):
+                assert (build.ROOT / source[1]).exists(), (page, target)
             else:
                 assert "://" in target or not path or (page.parent / path).is_file(), (page, target)
 
@@ -39,33 +39,36 @@ def test_links_lead_to_pages_or_to_sources(tmp_path: Path, monkeypatch: pytest.M
         ("[the log](log.md#recovery)", "[the log](log.md#recovery)"),
         ("[front](../README.md)", "[front](overview.md)"),
         ("[small](../tutorials/small_broker.py)", "[small](tutorials/small_broker.md)"),
-        ("[a test](../tests/site.py)", "[a test](source/tests/site.py.html)"),
-        ("`tests/site.py::main`", "[`tests/site.py::main`](source/tests/site.py.html#main)"),
-        ("[`a.py::B.c`](../tests/site.py)", "[`a.py::B.c`](source/tests/site.py.html#B.c)"),
+        ("[a test](../website/build.py)", "[a test](source/website/build.py.html)"),
+        (
+            "`website/build.py::main`",
+            "[`website/build.py::main`](source/website/build.py.html#main)",
+        ),
+        ("[`a.py::B.c`](../website/build.py)", "[`a.py::B.c`](source/website/build.py.html#B.c)"),
         ("`broker/log/`", "[`broker/log/`](source/broker/log/__init__.py.html)"),
         ("`my_broker.py`, `broker`, `a/b`", "`my_broker.py`, `broker`, `a/b`"),
         ("[there](https://example.org/)", "[there](https://example.org/)"),
-        ("```\n[code](../tests/site.py)\n```", "```\n[code](../tests/site.py)\n```"),
+        ("```\n[code](../website/build.py)\n```", "```\n[code](../website/build.py)\n```"),
     ],
 )
 def test_a_link_is_moved(link: str, moved: str) -> None:
-    assert site.moved(link, "docs/architecture.md", site.places()) == moved
+    assert build.moved(link, "docs/architecture.md", build.places()) == moved
 
 
 def test_a_listed_function_becomes_its_source() -> None:
-    link = "[`tests/site.py::main`](../tests/site.py)"
-    assert site.with_excerpts(f"- see {link}") == f"- see {link}"
-    assert site.with_excerpts(f"- {link}").partition("\n")[2] == f"{getsource(site.main)}```\n"
+    link = "[`website/build.py::main`](../website/build.py)"
+    assert build.with_excerpts(f"- see {link}") == f"- see {link}"
+    assert build.with_excerpts(f"- {link}").partition("\n")[2] == f"{getsource(build.main)}```\n"
     with pytest.raises(KeyError, match="gone"):
-        site.with_excerpts(f"- {link}".replace("main", "gone"))
+        build.with_excerpts(f"- {link}".replace("main", "gone"))
 
 
 def test_a_linked_source_has_a_page_with_its_definitions(tmp_path: Path) -> None:
     (tmp_path / "a.md").write_text(
-        "[a](source/tutorials/demos/shop.html) [b](source/tests/site.py.html)"
+        "[a](source/tutorials/demos/shop.html) [b](source/website/build.py.html)"
     )
-    site_sources.write_sources(tmp_path)
-    source = (tmp_path / "source/tests/site.py.html").read_text()
+    sources.write_sources(tmp_path)
+    source = (tmp_path / "source/website/build.py.html").read_text()
     assert {"ROOT", "main"} <= set(re.findall(r'id="(\w+)"', source))
     assert "<details" not in source  # Its strings are text.
     folder = tmp_path / "source/tutorials/demos/shop.html"
@@ -85,7 +88,7 @@ def test_a_linked_source_has_a_page_with_its_definitions(tmp_path: Path) -> None
     ],
 )
 def test_imports_and_plotting_code_are_split_off(parts: tuple[str, str, str]) -> None:
-    assert site_notebooks.split("\n\n".join(filter(None, parts))) == parts
+    assert notebooks.split("\n\n".join(filter(None, parts))) == parts
 
 
 def test_a_cell_has_folds_and_one_block_of_output(tmp_path: Path) -> None:
@@ -93,6 +96,6 @@ def test_a_cell_has_folds_and_one_block_of_output(tmp_path: Path) -> None:
     cell = nbformat.v4.new_code_cell("import a\nprint(a)\nplt.plot()", outputs=printed)
     nbformat.write(nbformat.v4.new_notebook(cells=[cell]), tmp_path / "a.ipynb")
     (tmp_path / "site").mkdir()
-    page = site_notebooks.page_of(tmp_path / "a.ipynb", tmp_path / "site/a.md")
+    page = notebooks.page_of(tmp_path / "a.ipynb", tmp_path / "site/a.md")
     assert re.findall(r"<summary>(.+?)<", page) == ["Imports", "Plotting code"]
-    assert f"{site_notebooks.output_fence('Output')}\n1\n2\n```" in page
+    assert f"{notebooks.output_fence('Output')}\n1\n2\n```" in page

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.scenes.server import FIRST_RECORDS, Server
-from minikafka.scenes.workers import BURST_JOBS, MAX_WAITING_JOBS, MAX_WORKERS
+from minikafka.website.scenes.server import FIRST_RECORDS, Server
+from minikafka.website.scenes.workers import BURST_JOBS, MAX_WAITING_JOBS, MAX_WORKERS
 
 SLICE_S = 0.25
 MAX_SLICES = 400

@@ -1,8 +1,8 @@
-# The site of the documents: `make docs` (tests/site.py puts the pages together first).
+# The site of the documents: `make docs` (website/build.py puts the pages together first).
 site_name: minikafka
 site_description: A message broker in Python that speaks Apache Kafka's protocol
-docs_dir: build/pages
-site_dir: build/site
+docs_dir: pages  # in build/, where a copy of this file is used
+site_dir: site
 use_directory_urls: false
 
 theme:

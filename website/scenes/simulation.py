@@ -9,14 +9,15 @@ from itertools import combinations
 from random import Random
 from typing import Any, Final
 
-from ..broker.runtime.events import ROOT_LOGGER
-from ..broker.runtime.process import WallClock
-from ..tests.sim.cluster import SimulatedCluster, node_host, voters
-from ..tests.sim.machine import Machine
-from ..tests.sim.process import PROCESS
-from ..ui.nodes import NodeController
+from ...broker.runtime.events import ROOT_LOGGER
+from ...broker.runtime.process import WallClock
+from ...tests.sim.cluster import SimulatedCluster, node_host, voters
+from ...tests.sim.machine import Machine
+from ...tests.sim.process import PROCESS
+from ...ui.nodes import NodeController
 
 NODES: Final = 3
+NODE_IDS: Final = range(1, NODES + 1)
 DELAY_S: Final = 0.001
 OPTIONS: Final[dict[str, Any]] = {
     "voters": voters(NODES),
@@ -41,9 +42,9 @@ class Simulation(SimulatedCluster):
         super().__init__(Random(1))
         self.loop.network.delay_s = DELAY_S
         self._events = EventRouter(self.machines)
-        for node_id in range(1, NODES + 1):
+        for node_id in NODE_IDS:
             machine = self.add_machine(Random(node_id), **OPTIONS)
-            machine.clock = WallClock()
+            machine.clock = WallClock()  # pyright: ignore[reportAttributeAccessIssue]
             machine.start()
 
     def advance(self, seconds: float) -> None:
@@ -79,11 +80,11 @@ class Simulation(SimulatedCluster):
     @property
     def cut_links(self) -> list[tuple[int, int]]:
         """The pairs of nodes that do not reach each other."""
-        pairs = combinations(range(1, NODES + 1), 2)
+        pairs = combinations(NODE_IDS, 2)
         return [each for each in pairs if self.loop.network.link(*map(node_host, each)).is_cut]
 
     def _find(self, node_id: int) -> Machine:
-        if not 1 <= node_id <= NODES:
+        if node_id not in NODE_IDS:
             raise ValueError(f"there is no node {node_id}: the ids are 1 to {NODES}")
         return self.machine(node_id)
 
@@ -114,10 +115,10 @@ class SimulatedNodes(NodeController):
             return self._simulation.cut_links
         return [
             {
-                "node": each.config.node_id,
+                "node": node_id,
                 "pid": None,
                 "is_running": each.is_on,
                 "is_paused": each.process is not None and each.process.is_paused,
             }
-            for each in self._simulation.machines
+            for node_id, each in zip(NODE_IDS, self._simulation.machines, strict=True)
         ]

@@ -1,11 +1,11 @@
-"""Builds the site of the documents: `make docs`, or `python -m tests.site`.
+"""Builds the site of the documents: `make docs`, or `python -m minikafka.website.build`.
 
     docs/, README.md, notebooks  ──pages──>  build/pages  ──zensical──>  build/site
 
 The documents are written to be read where they lie, on a forge, so the pages differ in three ways.
-A link to a file, or its name as code, becomes a link to its page; site_sources.py makes the pages
+A link to a file, or its name as code, becomes a link to its page; sources.py makes the pages
 of source files. A list item that is only a link to a function becomes the source of this function.
-And each notebook becomes a page: site_notebooks.py. The order of the pages is in mkdocs.yml. A
+And each notebook becomes a page: notebooks.py. The order of the pages is in mkdocs.yml. A
 warning of the builder fails the build.
 """
 
@@ -19,10 +19,9 @@ import textwrap
 from pathlib import Path, PurePosixPath
 from typing import Any, Final
 
-from minikafka.scenes.build import build_scenes, with_scenes
-
-from .site_notebooks import output_fence, page_of
-from .site_sources import place_of, write_sources
+from .notebooks import output_fence, page_of
+from .scenes.build import build_scenes, with_scenes
+from .sources import place_of, write_sources
 
 ROOT: Final = Path(__file__).parent.parent
 PAGES: Final = ROOT / "build/pages"
@@ -150,9 +149,11 @@ def main() -> int:
     write_sources(PAGES)
     if MERMAID.exists():
         shutil.copy(MERMAID, PAGES)
+    # The builder reads and writes only below the folder of its configuration.
+    shutil.copy(ROOT / "website/mkdocs.yml", PAGES.parent)
     zensical = Path(sys.executable).with_name("zensical")
     command = [str(zensical), "build", "--clean", "--strict", "--config-file", "mkdocs.yml"]
-    status = subprocess.run(command, cwd=ROOT, check=False).returncode
+    status = subprocess.run(command, cwd=PAGES.parent, check=False).returncode
     if status == 0:
         build_scenes(ROOT / "build/site")
     return status

@@ -25,11 +25,11 @@ from typing import Final
 from zipfile import ZipFile
 
 HERE: Final = Path(__file__).parent
-ROOT: Final = HERE.parent
+ROOT: Final = HERE.parent.parent
 PYODIDE: Final = Path.home() / ".cache/minikafka/pyodide-314.0.8/node_modules/pyodide"
 """`make pyodide` installs it here."""
 PACKAGES: Final = ("broker", "client", "monitoring", "protocol", "registry", "transport", "ui")
-OTHERS: Final = ("*.py", "scenes/*.py", "testing/*.py", "tests/*.py", "tests/sim/*.py")
+OTHERS: Final = ("*.py", "website/**/*.py", "testing/*.py", "tests/*.py", "tests/sim/*.py")
 
 SCENE: Final = re.compile(r"^<!-- scene: ([\w-]+) -->$(?:\n!\[.*)?", re.MULTILINE)
 """The place of a scene in a document, and the picture that stands for it outside the site."""

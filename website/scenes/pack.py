@@ -20,7 +20,7 @@ UNCHECKED_HEADER: Final = MAGIC_NUMBER + (1).to_bytes(4, "little") + bytes(8)
 """The header of bytecode that is valid without its source (PEP 552)."""
 TRIAL_S: Final = 5
 UNUSED: Final = re.compile(
-    r"minikafka/(registry|testing|tests)/|encodings/(cp|iso|mac)"
+    r"minikafka/(registry|testing|tests|website)/|encodings/(cp|iso|mac)"
     r"|(_pyrepl|argparse|doctest|mailbox|optparse|pdb|pydoc|tarfile|unittest|wsgiref|xml|xmlrpc)\b"
 )
 """Files that no scene imports later, if it has not done so at its start."""
@@ -28,7 +28,8 @@ UNUSED: Final = re.compile(
 
 def try_scenes() -> None:
     """Start both kinds of scene, and make the first requests; raises RuntimeError if one fails."""
-    zipimport._compile_source = _compile  # It would compile each module twice, and keep nothing.
+    # It would compile each module twice, and keep nothing.
+    zipimport._compile_source = _compile  # pyright: ignore[reportAttributeAccessIssue]
     import_module(".stand_ins", __package__)
     server = import_module(".server", __package__).Server()
     server.request(1, "POST", "/api/scene/partition")

@@ -1,4 +1,4 @@
-// The web worker: it loads Python, and lets the time of scenes/server.py pass like the real one.
+// The web worker: it loads Python, and lets the time of ../server.py pass like the real one.
 //
 //   from the page   { request: [id, method, url, body] }, { cancel: id }, { isPaused }
 //   to the page     { loaded: share of the files }, { replies }, { failure }
@@ -40,8 +40,8 @@ async function start() {
     import gc, lzma, pathlib, sys
     pathlib.Path("/scenes.zip").write_bytes(lzma.decompress(pathlib.Path("/scenes.zip.xz").read_bytes()))
     sys.path.append("/scenes.zip")
-    import minikafka.scenes.stand_ins
-    from minikafka.scenes.server import Server
+    import minikafka.website.scenes.stand_ins
+    from minikafka.website.scenes.server import Server
     gc.freeze()
     Server(), gc.collect
   `);

@@ -11,15 +11,15 @@ from collections.abc import AsyncGenerator
 from itertools import count
 from typing import Final
 
-from ..client.admin import AdminClient, NewTopic
-from ..client.consumer import Consumer
-from ..client.producer import Producer
-from ..client.record import ConsumerRecord
-from ..client.work.runners import Tasks
-from ..client.worker import Worker
-from ..protocol.topic_partition import TopicPartition
-from ..tests.sim.process import Process
-from ..ui.reading import ClusterReader, Fields
+from ...client.admin import AdminClient, NewTopic
+from ...client.consumer import Consumer
+from ...client.producer import Producer
+from ...client.record import ConsumerRecord
+from ...client.work.runners import Tasks
+from ...client.worker import Worker
+from ...protocol.topic_partition import TopicPartition
+from ...tests.sim.process import Process
+from ...ui.reading import ClusterReader, Fields
 from .simulation import Simulation
 
 TOPIC: Final = "jobs"

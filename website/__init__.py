@@ -1,0 +1,10 @@
+"""The documentation site, which `make docs` builds from docs/ and tutorials/.
+
+build       puts the pages together, and runs the site generator
+notebooks   turns a notebook into a page
+sources     turns each source file that a page links to into a page
+scenes/     the clusters that run in the visitor's browser
+mkdocs.yml  the theme, and the order of the pages
+
+This folder is not installed.
+"""
