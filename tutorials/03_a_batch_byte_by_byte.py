@@ -147,7 +147,17 @@ All these numbers are **varints**, which need only one byte if they are small. T
 doubled, because the lowest bit is for the sign. Then each byte stores seven bits of it, the lowest
 ones first. A byte of 128 or more says that another byte follows.
 
-So a length of 5 is stored as the byte 10. This is the first record:
+So a length of 5 is stored as the byte 10. Negative numbers get the odd values in between: -n is
+stored as 2n - 1. This is called *zigzag* encoding:
+
+| number | 0 | -1 | 1 | -2 | 2 | 5 | 64 |
+|---|--:|--:|--:|--:|--:|--:|--:|
+| bytes | 0 | 1 | 2 | 3 | 4 | 10 | 128, 1 |
+
+You will often meet -1, the byte 1. It is the length of a key or a value that is `None`, while an
+empty one has the length 0.
+
+This is the first record:
 """
 
 # %%

@@ -22,7 +22,7 @@ try:
         BrokerCluster,
         live_picture,
     )
-    from minikafka.tutorials.pictures import show_sequence, show_system
+    from minikafka.tutorials.pictures import show_epochs, show_sequence, show_system
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
@@ -369,55 +369,67 @@ axes.set_xlabel("offset")
 axes.spines[:].set_visible(False)
 
 # %% [markdown]
-'''
+"""
 The old leader asks the new one where epoch 0 ends. The answer is 3, so it deletes its records from
 offset 3 on (red). None of them was acknowledged with `acks=all`: the new leader was in sync and did
 not have them, so they were above the high watermark.
 
+If leaders fail in quick succession, the leader may have no record of the follower's last epoch. So
+there are two epochs to tell apart. The **asked epoch** is that of the follower's last record. The
+**found epoch** is the newest one in the leader's log that is not above it. The leader answers with
+the found epoch and its end. Here are two such cases, with a box for each record:
+"""
+
+# %%
+show_epochs({"A": ([0, 1], [0, 0, 2]), "B": ([0, 2], [1, 3])})
+
+# %% [markdown]
+'''
+- In A, the asked epoch is 1, and the found epoch is 0. It ends at offset 2 in the leader's log, but
+  at offset 1 in the follower's. The logs diverge at the earlier of these ends.
+- In B, the asked epoch is 2, and the found epoch is 1, so the follower deletes its record of
+  epoch 2. But it does not know yet whether the leader has epoch 0, and has to ask again.
+
 ### Your turn: truncate by leader epoch
 
-`log.epochs` has the first offset of each epoch in a log. For the new leader above, it is
-`{0: 0, 1: 3}`. The leader's side is a question about this dictionary:
+`log.epochs` has the first offset of each epoch in a log. For the leader in A, it is
+`{0: 0, 2: 2}`. The leader's side is a question about this dictionary:
 
 ```py
-def end_of_epoch(log: Log, epoch: int) -> Fields:
-    """Return the log's newest `epoch` that is not above this one, and the offset at its `end`.
+def end_of_epoch(log: Log, asked: int) -> Fields:
+    """Find the log's newest epoch that is not above `asked`, and the offset at its end.
 
-    If the log has no such epoch, they are -1 and 0.
+    Return them as `epoch` and `end`. If the log has no such epoch, they are -1 and 0.
     """
     ...
 ```
 
-It returns `Fields(epoch=..., end=...)`. The end is the offset after the last record of this epoch.
-A log lacks an epoch if it has no record from that leader, so the answer can be about an older one.
+It returns `Fields(epoch=found, end=...)`. The end is the offset after the last record of the found
+epoch.
 
 ```py
 def truncate_to_leader(log: Log, ask_leader: Callable[[int], Fields]) -> None:
     """Delete the batches that the leader does not have, and no others.
 
-    `ask_leader(epoch)` returns the result of `end_of_epoch` for the leader's log.
+    `ask_leader(asked)` returns the result of `end_of_epoch` for the leader's log.
     """
     ...
 ```
 
 The follower calls this before it first fetches a log from a leader, and so far it does nothing.
 The given `log.truncate(offset)` deletes the batches from an offset on, and updates `log.epochs`.
-The log may be empty. And if leaders have failed in quick succession, it can end with several epochs
-that the leader lacks, or have fewer records of a common epoch than the leader. Try your idea on
-paper with the epochs `[0, 1]` for the follower and `[0, 0, 2]` for the leader: only the first
-record is the same. Then try `[0, 2]` and `[1, 3]`, which have no record in common. You may ask the
-leader more than once.
+The log may be empty. Try your idea on paper with the cases A and B.
 
 <details><summary>Solution</summary>
 
 ```py
-def end_of_epoch(log: Log, epoch: int) -> Fields:
-    """Return the log's newest `epoch` that is not above this one, and the offset at its `end`.
+def end_of_epoch(log: Log, asked: int) -> Fields:
+    """Find the log's newest epoch that is not above `asked`, and the offset at its end.
 
-    If the log has no such epoch, they are -1 and 0.
+    Return them as `epoch` and `end`. If the log has no such epoch, they are -1 and 0.
     """
-    found = max((each for each in log.epochs if each <= epoch), default=-1)
-    later = [start for each, start in log.epochs.items() if each > epoch]
+    found = max((each for each in log.epochs if each <= asked), default=-1)
+    later = [start for each, start in log.epochs.items() if each > asked]
     return Fields(epoch=found, end=min(later, default=log.next_offset))
 ```
 
@@ -425,7 +437,7 @@ def end_of_epoch(log: Log, epoch: int) -> Fields:
 def truncate_to_leader(log: Log, ask_leader: Callable[[int], Fields]) -> None:
     """Delete the batches that the leader does not have, and no others.
 
-    `ask_leader(epoch)` returns the result of `end_of_epoch` for the leader's log.
+    `ask_leader(asked)` returns the result of `end_of_epoch` for the leader's log.
     """
     while log.epochs:
         theirs = ask_leader(max(log.epochs))

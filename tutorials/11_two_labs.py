@@ -198,6 +198,11 @@ minikafka began with this question: 5,000 requests arrive per second, and each c
 sub-tasks. Is it best to process them in a single thread, to start five threads for each request, or
 to use a pool of 5 to 10 threads?
 
+The question comes from an experiment that is older than this broker, in which the work of a request
+was to print lines. We call it *the original experiment*. Its
+[results](../docs/labs/workers.md#the-original-experiment) favoured threads under a heavy load. Here
+we repeat it with more kinds of work, to see when that holds.
+
 `minikafka lab workers` measures it for requests that wait for 1 ms, compute, or print 1,000 lines.
 The table shows the mean time in ms from the arrival of a request until it is finished, in a short
 burst. Compare the methods within a row. [Lab 2](../docs/labs/workers.md#results) has the machine,
@@ -236,7 +241,8 @@ shows the requests per second that pools of different sizes finish:
 <!-- end -->
 
 With only 100 requests per second, one thread finishes each request before the next one arrives.
-**Under a light load, threads have nothing to gain**, as in the original (247, 252 and 254 ms).
+**Under a light load, threads have nothing to gain**, and the original experiment agrees: it
+measured 247 ms for a single thread, 252 ms for five new threads and 254 ms for the pool.
 
 ## Testing a guess: was the output slow?
 
@@ -260,8 +266,8 @@ The guess is only half right. On the console, the threads wait for each other, a
 **Threads help only if they can wait at the same time.** The same holds for a database: if all
 requests need the same connection or lock the same row, a larger pool does not help.
 
-Whether the original's threads waited at the same time or computed on several cores, this
-experiment cannot tell.
+Our measurements cannot tell whether the threads of the original experiment waited at the same time
+or computed on several cores.
 
 ## Threads or processes?
 

@@ -3,6 +3,7 @@
 show_system("log")                the parts of a cluster, with one of them highlighted
 show_sequence(["client", "broker"], [(0, 1, "Fetch"), (1, 0, "records")])
 show_offsets([("apples", BLUE), ("figs", GREY)], {"high watermark": 1})
+show_epochs({"one failure": ([0, 0], [0, 1])})
 show_lag([5, 30, 5], [0, 20, 15], capacity=10)
 show_timelines({"first run": [Bar(0, 0.0, 1.5, BLUE)]}, "worker", rows=1)
 show_window([Bar(0, 0.0, 1.5, RED), Bar(1, 0.0, 0.1, BLUE)], 100)
@@ -12,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from itertools import accumulate
 from typing import Any, Final, NamedTuple
 
-from .classroom import BLUE, GREY, ORANGE, RED
+from .classroom import BLUE, GREEN, GREY, ORANGE, RED
 
 Axes = Any
 Figure = Any
@@ -106,6 +107,29 @@ def show_offsets(entries: Sequence[tuple[str, str]], marks: Mapping[str, int]) -
         top = row / 3 + 0.9
         axes.plot([offset, offset], [0, top], color="black", linewidth=1.2)
         axes.text(offset + 0.05, top, name, va="top", fontsize=9)
+    return _finished(axes)
+
+
+def show_epochs(cases: Mapping[str, tuple[Sequence[int], Sequence[int]]]) -> Figure:
+    """Return a picture of where two logs diverge, for each title in `cases`.
+
+    A case has the leader epoch (0 to 3) of each record of a follower, and those of its leader.
+    """
+    width = 2 + max(len(log) for logs in cases.values() for log in logs)
+    axes = _new_axes(0.9 * width * len(cases), 1.9, (-1.2, width * len(cases) - 1.2), (-0.6, 2.6))
+    for number, (title, (follower, leader)) in enumerate(cases.items()):
+        left = number * width
+        axes.text(left, 2.25, title, weight="bold", fontsize=10)
+        for row, (name, log) in enumerate((("follower", follower), ("leader", leader))):
+            axes.text(left - 0.15, row + 0.4, name, ha="right", va="center", fontsize=9)
+            colors = [(GREY, BLUE, GREEN, ORANGE)[epoch] for epoch in log]
+            middles = [left + offset + 0.5 for offset in range(len(log))]
+            bars = axes.bar(middles, 0.8, width=0.9, bottom=row, color=colors)
+            labels = [f"epoch {epoch}" for epoch in log]
+            axes.bar_label(bars, labels, label_type="center", color="white", fontsize=9)
+        common = sum(ours == theirs for ours, theirs in zip(follower, leader, strict=False))
+        axes.plot([left + common] * 2, [-0.5, 2], color=RED)
+        axes.text(left + common + 0.1, -0.45, f"diverge at offset {common}", color=RED, fontsize=9)
     return _finished(axes)
 
 

@@ -230,13 +230,13 @@ def decode_batch(batch: bytes) -> Iterator[tuple[bytes, bytes]]:
     records = BytesIO(batch[HEADER_BYTES:])
     for _ in range(header_of(batch).count):
         _length, _attributes, _time_delta, _offset_delta = (read_varint(records) for _ in range(4))
-        yield records.read(read_varint(records)), records.read(read_varint(records))
+        yield records.read(max(read_varint(records), 0)), records.read(max(read_varint(records), 0))
         _header_count = read_varint(records)
 
 
 def varint(number: int) -> bytes:
     """Write a small number in one byte, and a larger one in several with seven bits in each."""
-    number *= 2  # The lowest bit is the sign.
+    number = 2 * number if number >= 0 else -2 * number - 1  # The lowest bit is the sign.
     written = b""
     while number > 127:
         written += bytes([number % 128 + 128])  # 128 says that another byte follows.
@@ -246,11 +246,11 @@ def varint(number: int) -> bytes:
 
 def read_varint(file: BinaryIO) -> int:
     """Read a number that `varint` has written."""
-    number, place = 0, 1
-    while (byte := file.read(1)[0]) > 127:
-        number += (byte - 128) * place
-        place *= 128
-    return (number + byte * place) // 2
+    number, place, byte = 0, 1, 128
+    while byte > 127:
+        byte = file.read(1)[0]
+        number, place = number + byte % 128 * place, place * 128
+    return -(number + 1) // 2 if number % 2 else number // 2
 
 
 def checksum(content: bytes) -> int:
@@ -751,13 +751,13 @@ def with_epoch(batch: bytes) -> bytes:
     return pack(BATCH_START, start) + file.read()
 
 
-def end_of_epoch(log: Log, epoch: int) -> Fields:
-    """Return the log's newest `epoch` that is not above this one, and the offset at its `end`.
+def end_of_epoch(log: Log, asked: int) -> Fields:
+    """Find the log's newest epoch that is not above `asked`, and the offset at its end.
 
-    If the log has no such epoch, they are -1 and 0.
+    Return them as `epoch` and `end`. If the log has no such epoch, they are -1 and 0.
     """
-    found = max((each for each in log.epochs if each <= epoch), default=-1)
-    later = [start for each, start in log.epochs.items() if each > epoch]
+    found = max((each for each in log.epochs if each <= asked), default=-1)
+    later = [start for each, start in log.epochs.items() if each > asked]
     return Fields(epoch=found, end=min(later, default=log.next_offset))
 
 
@@ -782,7 +782,7 @@ def copy_batches(log: Log, entries: bytes) -> None:
 def truncate_to_leader(log: Log, ask_leader: Callable[[int], Fields]) -> None:
     """Delete the batches that the leader does not have, and no others.
 
-    `ask_leader(epoch)` returns the result of `end_of_epoch` for the leader's log.
+    `ask_leader(asked)` returns the result of `end_of_epoch` for the leader's log.
     """
     while log.epochs:
         theirs = ask_leader(max(log.epochs))

@@ -162,7 +162,7 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (8, "high_watermark", "min([log.next_offset", "max([log.next_offset", "'plums' is lost."),
     (8, "wait_for_replicas", "(log) > offset", "(log) >= offset", "'plums' is lost."),
     (8, "wait_for_replicas", "return changed.wait_for", "return 1 or min", "'plums' is lost."),
-    (8, "end_of_epoch", "if each > epoch]", "if each == epoch + 1]", "for epoch 1 are [(1, 4)]"),
+    (8, "end_of_epoch", "if each > asked]", "if each == asked + 1]", "for epoch 1 are [(1, 4)]"),
     (8, "truncate_to_leader", "while log.epochs:", "while False:", "'melons' is lost."),
     (8, "truncate_to_leader", "end_of_epoch(log, theirs.epoch).end", "log.next_offset", "lost."),
     (8, "truncate_to_leader", "log.truncate(end)", "return log.truncate(end)", "ask again"),

@@ -8,6 +8,7 @@ import subprocess
 import sys
 import types
 from collections.abc import Callable, Iterator
+from io import BytesIO
 from pathlib import Path
 
 import pytest
@@ -201,3 +202,9 @@ def test_a_follower_has_the_same_files_and_can_replace_the_leader(
     client = ConfluentClient(follower.address)
     client.send("orders", [record(b"third")])
     assert [each.value for each in client.read("orders", 3)] == [b"first", b"second", b"third"]
+
+
+def test_varints_are_those_in_the_table_of_chapter_3():
+    for number, written in {0: [0], -1: [1], 1: [2], -2: [3], 5: [10], 64: [128, 1]}.items():
+        assert small_broker.varint(number) == bytes(written)
+        assert small_broker.read_varint(BytesIO(bytes(written))) == number
