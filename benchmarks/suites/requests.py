@@ -99,6 +99,18 @@ def _fetches(cluster: Cluster, effort: Effort) -> Rounds:
             yield throughput(meter, size_bytes)
 
 
+def _small_fetches(cluster: Cluster, effort: Effort) -> Rounds:
+    """Fetch batches of one record, for which the broker's check of each batch costs the most."""
+    batch, count = wire.make_batch(130), effort.count(5_000)
+    with cluster.topic() as topic, cluster.connect() as connection:
+        cluster.fill(topic, batch, count)
+        frame = connection.frame(wire.fetch_request(topic, 0, count * len(batch)))
+        while True:
+            with cluster.meter() as meter:
+                size_bytes = pipeline.drain(connection.socket, [frame], effort.seconds(SECONDS))
+            yield throughput(meter, size_bytes)
+
+
 def _many_partitions(cluster: Cluster, effort: Effort) -> Rounds:
     """Write a record to each partition in one request; poll the end of all in a fetch session."""
     partitions = range(effort.count(MANY_PARTITIONS))
@@ -132,6 +144,7 @@ REQUESTS: Final = Suite(
         Case("produce batches of 16 KB, pipelined", partial(_batches, 15, 8), warm_up_s=1),
         Case("produce batches of 1 MB", partial(_batches, LARGE_BATCH_RECORDS, 1), warm_up_s=1),
         Case("fetch batches of 1 MB", _fetches),
+        Case("fetch batches of 200 B", _small_fetches, without=[MINIMAL]),
         Case("1,000 partitions", _many_partitions, without=[MINIMAL]),
     ],
 )
