@@ -54,9 +54,9 @@ class Reader(Consumer):
         return found[topic].error_code == int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 
-def _sift(may_be_wanted: Callable[[bytes], bool], buffer: Buffer) -> Iterator[memoryview]:
+def _sift(may_be_wanted: Callable[[bytes], bool], view: Buffer) -> Iterator[memoryview]:
     """Yield the wanted batches, and the last complete one, which moves the position."""
-    data, start, last = bytes(buffer), 0, 0
+    data, start, last = bytes(view), 0, 0
     view, size, unpack = memoryview(data), len(data), _LENGTH_AND_ATTRIBUTES.unpack_from
     while start + HEADER_BYTES <= size:
         length, attributes = unpack(data, start)

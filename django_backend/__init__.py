@@ -9,6 +9,7 @@ docs/django.md is its guide.
 
 backend        what Django calls: enqueue, flags and checks
 queue          the Queue that finds Django's tasks and runs them
+schedules      declares periodic jobs
 event_loop     the one loop of their async code
 task_modules   the modules that a worker imports
 outbox         stores a job in the transaction, for the relay in tasks/outbox

@@ -57,9 +57,12 @@ class KafkaBackend(BaseTaskBackend):
         known = _queues.get((self.alias, name))
         if known is None or known[0] != options:
             try:
-                known = _queues[self.alias, name] = options, DjangoQueue(name, self, **options)
+                queue = DjangoQueue(name, self, **options)
             except (TypeError, ValueError) as error:
                 raise ImproperlyConfigured(f"{where}: {error}") from None
+            if known is not None:  # A test has changed the settings, and imports no module again.
+                queue.schedules = known[1].schedules
+            known = _queues[self.alias, name] = options, queue
         return known[1]
 
     def validate_task(self, task: "base.Task[..., Any]") -> None:

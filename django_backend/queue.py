@@ -62,17 +62,21 @@ class DjangoQueue(Queue):
         self._store = DjangoStore(name, backend.alias, database, self._may_send)
         self.relay = self._relay = Relay(name, self._store, self._sender)
 
-    def submit(
-        self, task: "base.Task[..., Any]", args: Sequence[Any], kwargs: Mapping[str, Any]
-    ) -> "base.TaskResult[Any]":
-        """Put a job into the outbox; raises as `minikafka.tasks.Task.job` does."""
+    def task_for(self, task: "base.Task[..., Any]") -> Task[..., Any]:
+        """Return the task that makes the jobs for one of Django; raises ValueError."""
         path, due = task.module_path, task.run_after
         if _declared(path) is None:
             raise ValueError(f"workers cannot find the task {path}: use @task as its decorator")
         if due is not None and timezone.is_naive(due):  # with USE_TZ = False
             due = timezone.make_aware(due, timezone.get_default_timezone())
         function = partial(task.func, None) if task.takes_context else task.func
-        job = Task(self, function, path, self.limits).using(run_after=due).job(*args, **kwargs)
+        return Task(self, function, path, self.limits).using(run_after=due)
+
+    def submit(
+        self, task: "base.Task[..., Any]", args: Sequence[Any], kwargs: Mapping[str, Any]
+    ) -> "base.TaskResult[Any]":
+        """Put a job into the outbox; raises as `minikafka.tasks.Task.job` does."""
+        job = self.task_for(task).job(*args, **kwargs)
         warn_if_not_imported(task.func.__module__, self.imports)
         self._store.add(job, self._relay.hand_over)
         result = self._result(task, job, attempts=0)

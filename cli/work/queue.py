@@ -5,6 +5,7 @@ are escaped.
 """
 
 import asyncio
+import contextlib
 import json
 import sys
 import time
@@ -13,13 +14,13 @@ from typing import Any, Final, TypeVar
 
 import click
 
-from ...client.administration.permissions import if_allowed
 from ...client.queues.admin import Kind, PurgePlan, QueueAdmin
 from ...client.queues.search import STATES, FoundJob, JobQuery, Search
 from ...client.queues.state import JobSummary, QueueState, cut
 from ...client.queues.ticks import ScheduleState
 from ...client.reading import ScanProgress
 from ...monitoring.printable import printable
+from ...protocol.errors import KafkaError
 from .. import command
 from ..command import Bootstrap, Command
 from ..failure import Failure
@@ -130,7 +131,8 @@ def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
     async def read(admin: QueueAdmin) -> QueueState:
         state = await _find(admin, now_ms, **which)
         if state.waiting and state.oldest_jobs:  # Otherwise a leader or a permission is missing.
-            await if_allowed(admin.search(state, search))
+            with contextlib.suppress(KafkaError):  # The figures are of use without the list.
+                await admin.search(state, search)
         return state
 
     state = _ask(bootstrap, read)

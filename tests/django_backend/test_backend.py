@@ -19,6 +19,7 @@ from django.utils import timezone
 from minikafka.django_backend.backend import KafkaBackend
 from minikafka.django_backend.framework import base, signals, task_backends
 from minikafka.django_backend.models import OutboxJob
+from minikafka.django_backend.schedules import schedule
 from minikafka.django_backend.task_modules import import_tasks
 from minikafka.tasks import Job, UnknownTask, kit_brokers
 from minikafka.tasks.outbox.sweeper import keep_sweeping
@@ -322,3 +323,18 @@ def test_the_command_refuses_wrong_options(options):
 
 def test_the_migrations_match_the_model(database):
     call_command("makemigrations", "minikafka", check=True, dry_run=True, verbosity=0)
+
+
+def test_a_schedule_outlasts_a_change_of_the_settings(migrated, shared_broker):
+    with pytest.raises(TypeError):
+        schedule(note, cron="@daily")
+    schedule(note, cron="@daily", args=["tick"])
+    changed = {"default": {"BACKEND": BACKEND, "OPTIONS": {"max_attempts": 3}}}
+    migrated("default")
+    with override_settings(TASKS=changed), Queues(shared_broker) as queues:
+        queue = task_backends["default"].queue()
+        shared_broker.clock.advance(days=1)
+        try:
+            assert (queues.run(queue).done, calls[-1]) == (1, "tick")
+        finally:
+            queue.schedules.clear()

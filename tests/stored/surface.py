@@ -40,6 +40,7 @@ MODULES = (
 )
 NAMES = {
     "minikafka.django_backend.backend": "KafkaBackend KafkaBackend.queue KafkaBackend.enqueue",
+    "minikafka.django_backend.schedules": "schedule",
     "minikafka.tasks.sqlalchemy": "Outbox Outbox.__init__ Outbox.add Outbox.aadd",
     "minikafka.history.event": "format_event",
     "minikafka.history.recorder": (

@@ -9,8 +9,9 @@ import pytest
 from minikafka.client.queues import attempts
 from minikafka.client.work.delayed_retries import DelayedRetries
 from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics
-from minikafka.tasks import Postpone, current_attempt
+from minikafka.tasks import Postpone, QueueWorker, current_attempt
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
+from minikafka.tasks.service import metrics
 
 
 @pytest.mark.parametrize("can_write", [True, False])
@@ -44,7 +45,7 @@ def noise(size: int) -> str:
 
 @pytest.mark.parametrize(
     ("limit_bytes", "job_bytes", "has_traceback"),
-    [(1_048_588, MAX_ENVELOPE_BYTES - 200, True), (2400, 1000, False)],
+    [(1_048_588, MAX_ENVELOPE_BYTES - 300, True), (2400, 1000, False)],
 )
 def test_the_largest_job_is_retried_with_its_error(
     queue, queues, shared_broker, limit_bytes, job_bytes, has_traceback
@@ -68,3 +69,15 @@ def test_jobs_with_ever_new_tasks_do_not_grow_the_statistics():
         statistics.count_failure(str(number), "Retry; caused by OSError: secret", 9)
     assert statistics.task_failures["0", "Retry", "5+"] == 1
     assert statistics.task_failures["other", "other", "5+"] == 10
+
+
+async def test_the_metrics_name_the_task_and_the_type_of_its_error(queue):
+    @queue.task(max_attempts=6, retry_backoff_s=0)
+    async def fail() -> None:
+        raise OSError("secret")
+
+    await fail.aenqueue()
+    async with QueueWorker(queue) as worker:
+        await worker.run(until=lambda now: now.failed)
+    page = b"".join((await metrics.page({"g": worker}, "/metrics"))[1])
+    assert b'task_failures_total{attempt="5+",error="OSError",group="g",task="fail"} 2' in page

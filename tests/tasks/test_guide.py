@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import threading
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
@@ -9,8 +10,12 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.trace import get_current_span
+from sqlalchemy import create_engine
 
-from minikafka.tasks import QueueWorker
+from minikafka.tasks import Job, QueueWorker
+
+from ..postgres import running_postgres
+from ..waiting import block_until
 
 GUIDE = (Path(__file__).parents[2] / "docs/tasks.md").read_text()
 PROGRAMS = re.findall(r"(?s)```py\n(.*?)```", GUIDE)
@@ -80,3 +85,44 @@ def test_the_programs_about_schedules(kafka_queues, kafka_broker):
     times = (datetime.now(UTC) - timedelta(minutes=each) for each in (0, 6))
     app["chores"].enqueue_many(app["refresh"].job().repeated(str(each), each) for each in times)
     assert (kafka_queues.run(app["chores"]).done, app["fetch_prices"].call_count) == (2, 1)
+
+
+async def test_jobs_with_a_lock_never_overlap_and_never_fail(app):
+    running, overlaps = threading.Lock(), []
+
+    def copy_contacts(account_id: int) -> None:
+        overlaps.append(running.locked())
+        with running:
+            block_until(lambda: worker.statistics.postponed >= 40)
+
+    task = app["synchronize"]
+    task.limits = task.limits._replace(max_attempts=1, retry_backoff_s=0)
+    with running_postgres() as server:
+        engine = create_engine(f"postgresql+psycopg://postgres@127.0.0.1:{server.port}")
+        app.update(engine=engine, copy_contacts=copy_contacts)
+        await app["mail"].aenqueue_many(task.job(7) for _ in range(10))
+        async with QueueWorker(app["mail"]) as worker:
+            await worker.run(until=lambda now: now.done + now.failed == 10)
+        engine.dispose()
+    assert overlaps == [False] * 10
+
+
+def test_the_status_follows_the_attempts(app, kafka_queues):
+    statuses, task = ([], []), app["export"]
+    app.update(save_status=lambda n, status: statuses[n].append(status), write_file=lambda n: 1 / n)
+    task.limits = task.limits._replace(retry_backoff_s=0)
+    app["mail"].enqueue_many(map(task.job, range(2)))
+    kafka_queues.run(app["mail"])
+    assert (statuses[0][1::2], statuses[1]) == (
+        ["waiting", "waiting", "failed"],
+        ["running", "done"],
+    )
+
+
+def test_jobs_of_earlier_signatures_still_run(app, kafka_queues):
+    sent = []
+    app.update(send_invitations=lambda *arguments: sent.append(arguments))
+    app["mail"].enqueue_many([Job.create("invite", [1]), Job.create("invite_all", [[2]])])
+    app["invite_all"].enqueue([3], "ko")
+    assert kafka_queues.run(app["mail"]) == (3, 0, 0)
+    assert sorted(sent) == [([1], "en"), ([2], "en"), ([3], "ko")]

@@ -50,5 +50,11 @@ async def test_only_an_accepted_order_is_charged_and_confirmed(shop, broker: Bro
     with Queues(broker) as queues:
         for number, cents, status in (1, 1250, 202), (1, 1250, 409), (2, 100_001, 402):
             assert (await web.put(f"/orders/{number}?cents={cents}")).status_code == status
+        assert (await web.get("/orders/1")).json() == {"state": "accepted"}
         assert await queues.arun(shop.billing, shop.mail) == (2, 0, 0)
-    assert capsys.readouterr().out.count("12.50") == 1
+        assert capsys.readouterr().out.count("12.50") == 1
+        assert (await web.get("/orders/1")).json() == {"state": "confirmed"}
+        assert (await web.get("/orders/2")).status_code == 404
+        broker.clock.advance(days=2)
+        assert await queues.arun(shop.mail) == (1, 0, 0)
+    assert re.search("Report.*12.50", capsys.readouterr().out)

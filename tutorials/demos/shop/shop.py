@@ -13,11 +13,12 @@ from contextlib import asynccontextmanager
 
 import httpx
 from fastapi import FastAPI, HTTPException
+from sqlalchemy import func, select
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-from minikafka.tasks import Queue
+from minikafka.tasks import Postpone, Queue, current_job
 from minikafka.tasks.sqlalchemy import Outbox
 
 MAX_CENTS = 100_000
@@ -66,11 +67,22 @@ async def accept(number: int, cents: int):
         raise HTTPException(409, "the order exists") from None
 
 
+@app.get("/orders/{number}")
+async def status(number: int):
+    """The customer's page polls this, until the order is confirmed."""
+    async with Session() as session:
+        if (order := await session.get(Order, number)) is None:
+            raise HTTPException(404, "no such order")
+        return {"state": order.state}
+
+
 @billing.task
 async def charge(number: int):
     """A job may run twice, so the payment service has to ignore a repeated number."""
     async with Session.begin() as session:
-        order = await session.get_one(Order, number, with_for_update=True)
+        order = await session.get(Order, number, with_for_update={"skip_locked": True})
+        if order is None:
+            raise Postpone  # Not twice at once: another job has locked this order.
         if order.state == "accepted":
             reply = await payments.put(f"/charges/{number}", json={"cents": order.cents})
             reply.raise_for_status()  # An exception causes a retry.
@@ -85,6 +97,16 @@ async def confirm(number: int):
         if order.state == "charged":
             print(f"Receipt for order {number}: {order.cents / 100:.2f} EUR")
             order.state = "confirmed"
+
+
+@mail.task
+async def report():
+    async with Session() as session:
+        cents = await session.scalar(select(func.sum(Order.cents)).filter_by(state="confirmed"))
+    print(f"Report of {current_job().run_after:%Y-%m-%d}: {(cents or 0) / 100:.2f} EUR so far")
+
+
+report.schedule(cron="0 3 * * *", timezone="Europe/Berlin")
 
 
 async def create_tables():
