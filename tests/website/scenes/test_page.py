@@ -55,10 +55,11 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
     expect(ledger).to_contain_text("3 acknowledged")
     expect(scene.locator(".box .own")).to_have_count(3 * scene.locator(".row").count())
 
+    leader_y = scene.locator(".band.leads").get_attribute("y")
     button(scene.locator(".row").filter(has_text="leader"), "Kill").click()
     expect(scene.get_by_text("Why no record is lost when the leader fails")).to_be_visible()
     expect(ledger).to_contain_text("All 3 are still there")
-    while scene.locator(".picture .down").count():
+    while not scene.locator(f'.band.leads[y="{leader_y}"]').count():
         button(scene, "Step back").click()
     expect(ledger).not_to_contain_text("still there")
     chapter = scene.locator(".guide a").evaluate("(link) => link.href")

@@ -135,7 +135,7 @@ export class Ledger {
     const waiting = total - failed - shown;
     // The result of a failover waits until the picture shows the new leader.
     const isFailingOver = moment.epoch < this.#epoch || moment.leader === null || moment.down.includes(moment.leader);
-    const result = !isFailingOver && this.#result();
+    const result = this.#result(isFailingOver);
     return h("div", { class: "ledger" },
       h("p", null, h("i", { class: "own" }), t("ledger", shown),
         waiting > 0 && [" ", t("ledgerWaiting", waiting)],
@@ -144,17 +144,17 @@ export class Ledger {
       h("button", { onclick: () => this.check() }, t("checkRecords")));
   }
 
-  #result() {
+  #result(isFailingOver) {
     const acknowledged = this.#acknowledged;
     const lost = acknowledged.filter(({ isLost }) => isLost).length;
-    if (lost) return state("error", t("ledgerLost", lost, acknowledged.length));
+    if (lost && !isFailingOver) return state("error", t("ledgerLost", lost, acknowledged.length));
     if (this.#error) {
       return state("warning", this.#error instanceof TypeError ? t("serverGone") : sentence(this.#error.message));
     }
     const recent = this.#recent;
     // A record that was written after the last check has no `isLost`.
     const areFound = recent.length > 0 && recent.every(({ isLost }) => isLost === false);
-    return areFound && state("ok", t("ledgerAll", recent.length));
+    return areFound && !isFailingOver && state("ok", t("ledgerAll", recent.length));
   }
 }
 
