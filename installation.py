@@ -10,6 +10,14 @@ from importlib.util import find_spec
 from pathlib import Path
 
 
+def is_installed(module: str) -> bool:
+    """Return whether a module, such as "google.type", can be imported."""
+    try:
+        return find_spec(module) is not None
+    except ModuleNotFoundError:  # The parent package is missing too.
+        return False
+
+
 def how_to_install(*packages: str) -> str:
     """Return the end of a message: the shell command that installs packages from PyPI."""
     prefix = Path(sys.prefix)

@@ -13,6 +13,7 @@ finds, so that one run tells everything; each complaint begins with file and lin
 
 import ast
 import gc
+import json
 import re
 import sys
 import tomllib
@@ -363,7 +364,11 @@ def leads_somewhere(document: Path, target: str) -> bool:
 
 def headings(document: Path) -> set[str]:
     """The anchors of a document's headings, spelled as the forges spell them."""
-    titles = re.findall(r"^#+ (.+)$", text(document), re.MULTILINE)
+    content = text(document)
+    if document.suffix == ".ipynb":
+        cells = (each for each in json.loads(content)["cells"] if each["cell_type"] == "markdown")
+        content = "\n".join("".join(each["source"]) for each in cells)
+    titles = re.findall(r"^#+ (.+)$", content, re.MULTILINE)
     return {re.sub(r"[^\w\- ]", "", title.lower()).strip().replace(" ", "-") for title in titles}
 
 

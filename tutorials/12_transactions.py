@@ -10,18 +10,21 @@ at what is left in the log, and see how a transaction repairs it.
 # %%
 try:
     import confluent_kafka
+    import sqlalchemy
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, RED, Broker
+    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, RED, Broker, run_worker
     from minikafka.tutorials.pictures import show_offsets, show_sequence, show_system
-    from minikafka.tutorials.workshop import check
+    from minikafka.tutorials.workshop import check, disk_directory
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
 import atexit
+import runpy
 import socket
 import subprocess
 import sys
 import time
+from types import SimpleNamespace
 
 from minikafka import NewTopic
 from minikafka.sync import AdminClient, Producer
@@ -357,6 +360,84 @@ of the first call was never committed, so readers get only one.
 
 This holds for records only. If the function also sends an e-mail, the e-mail may be sent twice.
 
+## A database and a job: the outbox
+
+A database is not part of a Kafka transaction either. The function `order` of this shop stores an
+order in its database, and then enqueues a job (chapter 0) that confirms it to the customer. We let
+it crash between the two:
+"""
+
+# %%
+SHOP = """
+import os
+import sqlalchemy as sa
+from minikafka.tasks import Queue
+from minikafka.tasks.sqlalchemy import Outbox
+
+engine, tables = sa.create_engine({database!r}), sa.MetaData()
+orders = sa.Table("orders", tables, sa.Column("item", sa.Text))
+outbox = Outbox(engine, tables)
+mail = Queue("mail", bootstrap_servers={servers!r}, outbox=outbox)
+
+@mail.task
+def confirm(item):
+    print("e-mail: thank you for ordering", item)
+
+def order(item):
+    with engine.connect() as connection:
+        connection.execute(orders.insert().values(item=item))
+        connection.commit()
+        os._exit(1)  # the crash
+        confirm.enqueue(item)
+
+def order_with_outbox(item):
+    with engine.connect() as connection:
+        connection.execute(orders.insert().values(item=item))
+        confirm.using(session=connection).enqueue(item)
+        connection.commit()
+        os._exit(1)  # the same crash
+"""
+
+folder = disk_directory()
+program = SHOP.format(database=f"sqlite:///{folder}/shop.db", servers=broker.bootstrap_servers)
+(folder / "shop.py").write_text(program)
+shop = SimpleNamespace(**runpy.run_path(folder / "shop.py", run_name="shop"))
+shop.tables.create_all(shop.engine)
+
+
+def run_shop(call):
+    subprocess.run([sys.executable, "-c", f"import shop; shop.{call}"], cwd=folder)
+    with shop.engine.connect() as connection:
+        orders = connection.scalars(shop.orders.select()).all()
+        rows = connection.execute(shop.outbox.table.select()).all()
+    topic = shop.mail.names.topic
+    jobs = broker.records(topic) if topic in admin.list_topics() else []
+    print(f"orders: {orders}, jobs in the broker: {len(jobs)}, in the database: {len(rows)}")
+
+
+run_shop("order('apples')")
+
+# %% [markdown]
+"""
+The order exists, but its job is lost, and nothing shows that it is missing. Enqueuing first is no
+better: a crash would then confirm an order that does not exist.
+
+The remedy is to write to only one system. `order_with_outbox` inserts the job into a table of the
+same database, the **outbox**, in the transaction of the order. So both are committed, or neither
+is. A **relay** later copies the committed rows to the broker, and deletes them. Every worker of the
+queue runs one:
+"""
+
+# %%
+run_shop("order_with_outbox('figs')")
+run_worker(shop.mail, jobs=1)
+
+# %% [markdown]
+"""
+The job for the figs has survived the crash, while the apples are never confirmed. If the relay
+itself crashes after it has sent a row and before it deletes it, the job is sent again. So an outbox
+delivers at least once. [The outbox](../docs/outbox.md) has the details, also for Django.
+
 ## What to remember
 
 - A transaction writes records to several partitions: consumers with `read_committed` get all of
@@ -365,6 +446,7 @@ This holds for records only. If the function also sends an e-mail, the e-mail ma
 - An open transaction holds up these consumers until it ends, at the latest after its timeout.
 - A new producer with the same transactional id gets a higher epoch, which fences the old one.
 - If the committed offset is part of the transaction, each record has exactly one result.
+- To commit a job together with rows of a database, write it to an outbox in that database.
 
 [Transactions](../docs/transactions.md) has the details and the limits.
 
@@ -374,9 +456,8 @@ This holds for records only. If the function also sends an e-mail, the e-mail ma
   it returns aborted records. confluent-kafka's default is `read_committed`.
 - **There is no `Worker`.** You call `sendOffsetsToTransaction` yourself, or use Kafka Streams with
   `processing.guarantee=exactly_once_v2`.
-- **A database is not part of the transaction.** To change a row and write a record together, insert
-  the record into an *outbox* table in the same database transaction. Another program copies it to
-  Kafka, at least once.
+- **There is no outbox.** You create the table yourself. The relay is often Debezium, which reads
+  the changes of a database (chapter 15).
 
 ## Exercises
 

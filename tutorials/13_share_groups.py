@@ -324,6 +324,7 @@ minikafka worker mail:send --topic mails --group mailer --share
 [Share groups](../docs/share-groups.md) has the details and the limits.
 
 You now know all parts of a broker, from a file to a cluster with transactions and share groups.
+The last two chapters are about daily work: operating a cluster, and changing a schema.
 [Which value to choose](choosing_values.md) lists the settings of all chapters with a
 recommendation, and [From the small broker to the full one](../docs/small-to-full.md) leads from
 each function of your broker into the source code of minikafka.

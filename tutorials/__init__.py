@@ -8,6 +8,7 @@ classroom     brokers, workers and colours for the notebooks
 group_members consumers in processes of their own, for chapter 7
 joining       measures the pauses when a member joins, for chapter 7
 quorum        three simulated voters, for chapter 9
+operating     commands, a steady load and metrics, for chapter 14
 pictures      the system with "you are here", sequence diagrams and timelines
 labs          experiments that `minikafka lab` runs
 demos         small programs to read and run

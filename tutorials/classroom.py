@@ -68,9 +68,9 @@ class Broker(BrokerProcess):
 class BrokerCluster(Cluster):
     """A running cluster of three brokers."""
 
-    def __init__(self, *options: str) -> None:
+    def __init__(self, *options: str, has_metrics: bool = False) -> None:
         """Start the brokers; `options` are those of `minikafka serve`."""
-        super().__init__(*options, data_dir=disk_directory())
+        super().__init__(*options, data_dir=disk_directory(), has_metrics=has_metrics)
         atexit.register(self.close)
         self.start()
 

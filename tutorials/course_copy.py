@@ -8,11 +8,14 @@ import json
 import os
 import re
 from collections.abc import Collection
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
+from ..installation import is_installed
+from ..registry.formats.parsing import PACKAGES as REGISTRY_PACKAGES
+
 LANGUAGES: Final = {"en": Path(__file__).parent, "ko": Path(__file__).parent / "ko"}
+PAGES: Final = ("choosing_values.md", "interview_questions.md")
 PACKAGES: Final = {
     "jupyterlab": "jupyterlab",
     "matplotlib": "matplotlib",
@@ -20,6 +23,10 @@ PACKAGES: Final = {
     "kafka": "kafka-python",
     "aiohttp": "aiohttp",
     "markdown_it": "markdown-it-py",
+    "sqlalchemy": "sqlalchemy",
+    "prometheus_client": "prometheus-client",
+    "fastavro": "confluent-kafka[avro]",
+    **{module: package for package, module in REGISTRY_PACKAGES.items()},
 }
 """The modules that the notebooks need, and their packages."""
 LINK: Final = re.compile(r"\[([^\[\]]+)\]\((?!https?:)([^)#\s]+)[^)\s]*\)")
@@ -31,7 +38,7 @@ def copy_course(directory: Path, language: str) -> tuple[list[str], list[str]]:
     Raises OSError.
     """
     folder = LANGUAGES[language]
-    names = [*sorted(path.name for path in folder.glob("[0-9]*.ipynb")), "choosing_values.md"]
+    names = [*sorted(path.name for path in folder.glob("[0-9]*.ipynb")), *PAGES]
     directory.mkdir(parents=True, exist_ok=True)
     kept = [name for name in names if os.path.lexists(directory / name)]
     written = [name for name in names if name not in kept]
@@ -48,7 +55,7 @@ def copy_course(directory: Path, language: str) -> tuple[list[str], list[str]]:
 
 def missing_packages() -> list[str]:
     """Return the packages that the notebooks need and this environment lacks."""
-    return [package for module, package in PACKAGES.items() if find_spec(module) is None]
+    return [package for module, package in PACKAGES.items() if not is_installed(module)]
 
 
 def _notebook(text: str, names: Collection[str]) -> str:

@@ -35,9 +35,11 @@ FRONT: Final = {
     "docs/README.ko.md": "index.ko.md",
     "tutorials/README.md": "tutorials/index.md",
     "tutorials/choosing_values.md": "tutorials/choosing_values.md",
+    "tutorials/interview_questions.md": "tutorials/interview_questions.md",
     "tutorials/small_broker.py": "tutorials/small_broker.md",
     "tutorials/ko/README.md": "tutorials/ko/index.md",
     "tutorials/ko/choosing_values.md": "tutorials/ko/choosing_values.md",
+    "tutorials/ko/interview_questions.md": "tutorials/ko/interview_questions.md",
 }
 """Files with a page of another name."""
 COPIED: Final = (".md", ".png", ".svg", ".css")

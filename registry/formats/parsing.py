@@ -2,10 +2,9 @@
 
 from functools import lru_cache
 from importlib import import_module
-from importlib.util import find_spec
 from typing import Final
 
-from ...installation import how_to_install
+from ...installation import how_to_install, is_installed
 from .parsed import Parsed
 
 TYPES: Final = {"JSON": "json_schema", "PROTOBUF": "protobuf", "AVRO": "avro"}
@@ -28,7 +27,7 @@ MAX_REASON_CHARACTERS: Final = 1000
 
 def missing_packages() -> str:
     """Return the end of a sentence that names the packages to install; "" if none is missing."""
-    missing = [name for name, module in PACKAGES.items() if not _is_installed(module)]
+    missing = [name for name, module in PACKAGES.items() if not is_installed(module)]
     if not missing:
         return ""
     return f"the extra `registry`, but {', '.join(missing)} is missing: {how_to_install(*missing)}"
@@ -65,10 +64,3 @@ def _parse(kind: str, text: str, dependencies: tuple[tuple[str, str], ...]) -> P
 
 _parse_small: Final = lru_cache(CACHED_SCHEMAS)(_parse)
 _parse_large: Final = lru_cache(CACHED_LARGE_SCHEMAS)(_parse)
-
-
-def _is_installed(module: str) -> bool:
-    try:
-        return find_spec(module) is not None
-    except ModuleNotFoundError:  # The parent package is missing too.
-        return False

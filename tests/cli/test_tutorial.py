@@ -95,7 +95,7 @@ def test_copy_writes_notebooks_without_output_or_dead_links(
     copies = sorted(folder.glob("*.ipynb"))
     assert [path.stem for path in copies] == [path.stem for path in notebooks.sources()]
     assert title in copies[0].read_text()
-    texts = [(folder / "choosing_values.md").read_text()]
+    texts = [page.read_text() for page in folder.glob("*.md")]
     for path, source in zip(copies, notebooks.sources(), strict=True):
         cells = nbformat.read(path, 4).cells
         code = [(cell.source, cell.outputs) for cell in cells if cell.cell_type == "code"]

@@ -19,14 +19,14 @@ def test_a_chapter_is_a_page_with_its_text_code_and_output():
 
 
 def test_every_chapter_has_both_languages():
-    for number in range(1, 14):
+    for number in range(1, 16):
         english, korean = chapter_page(number, "en"), chapter_page(number, "ko")
         assert english is not None
         assert korean is not None
         assert 'href="?language=ko">한국어' in english
         assert '<html lang="ko">' in korean
         assert ".ipynb" not in english + korean
-    assert chapter_page(14, "en") is None
+    assert chapter_page(16, "en") is None
 
 
 async def test_the_server_shows_chapters(page):
