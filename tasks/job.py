@@ -31,13 +31,19 @@ class Job:
     """One call of a task. `envelope` is what is sent: changing the other fields has no effect."""
 
     id: str
+    """Unique for each job. It stays the same through retries and repeats."""
     task: str
+    """The name of the task."""
     args: list[Any]
     kwargs: dict[str, Any]
     enqueued_at: datetime | None
+    """When the job was made; None if the sender has not said."""
     run_after: datetime | None
+    """The time for which the job was planned; None for a job without a delay."""
     metadata: dict[str, Any]
+    """What the sender has passed to `Task.using`."""
     envelope: bytes = field(repr=False, compare=False)
+    """The job as JSON, which is the value of its record."""
     queue: str | None = field(default=None, repr=False, compare=False)
     """The queue of the task that has made this job; None after `create` and `parse`."""
     origin: str = field(default="", repr=False, compare=False)

@@ -59,12 +59,16 @@ def current_job() -> Job:
 class Queue:
     """A named queue of jobs, and the tasks that its workers run.
 
+    ```py
     mail = Queue("mail")
+
 
     @mail.task
     def welcome(user_id: int) -> None: ...
 
+
     welcome.enqueue(7)
+    ```
     """
 
     @suggest_keywords
@@ -86,11 +90,24 @@ class Queue:
     ) -> None:
         """Check the options; raises ValueError or TypeError. The first job opens connections.
 
-        The workers form a share group, or a consumer group if `share` is False. `partitions`
-        applies when the topic is created. The next four options are the defaults for `task`.
-        With an `outbox` from `minikafka.tasks.sqlalchemy`, jobs can be part of a transaction. A
-        worker runs its jobs within `lifespan()`, a context manager that may be async.
-        Address and credentials default to MINIKAFKA_BOOTSTRAP and MINIKAFKA_CLIENT_CONFIG.
+        A queue also takes the options in docs/client-reference.md#tls-and-sasl. Without them, it
+        uses the credentials in the file that MINIKAFKA_CLIENT_CONFIG names.
+
+        Args:
+            share: Whether the workers form a share group. With False they form a consumer group,
+                which also works on clusters older than Kafka 4.4.
+            partitions: The number of partitions with which the queue's topic is created.
+            max_attempts: How often a failing job is tried, including the first time. A task can
+                override this option and the next three.
+            retry_backoff_s: The wait before the first retry. It doubles with each further retry.
+            retry_backoff_max_s: The longest wait before a retry.
+            timeout_s: The time limit of one attempt; see `Queue.task`.
+            enqueue_timeout_s: How long `enqueue` waits for the cluster before it raises an error.
+            outbox: An `Outbox`, with which jobs can be part of a transaction of SQLAlchemy.
+            lifespan: A function that returns a context manager, which may be async. A worker
+                enters it before its first job, and leaves it after its last one.
+            bootstrap_servers: HOST:PORT of one or more brokers. By default, the address comes from
+                MINIKAFKA_BOOTSTRAP, then from the client config, and otherwise is 127.0.0.1:9092.
         """
         _require_count("partitions", partitions)
         _require_seconds("enqueue_timeout_s", enqueue_timeout_s)
@@ -147,9 +164,9 @@ class Queue:
     ) -> Any:
         """Register a function, which may be async, under its own name or under `name`.
 
-        `max_attempts` includes the first. The wait before a retry starts at `retry_backoff_s`, and
-        doubles up to `retry_backoff_max_s`. `timeout_s` cancels an async task, and ends a task in
-        a process; in a thread, it only logs a warning. Raises ValueError if the name is taken.
+        The options `max_attempts`, `retry_backoff_s`, `retry_backoff_max_s` and `timeout_s` replace
+        those of the queue for this task. `timeout_s` cancels an async task, and ends a task in a
+        process; in a thread, it only logs a warning. Raises ValueError if the name is taken.
         """
         if unknown := own.keys() - Limits._fields:
             options = ", ".join(("name", *Limits._fields))

@@ -46,7 +46,9 @@ def default_concurrency(queue: Queue) -> Concurrency:
 class QueueWorker(Worker):
     """Runs the jobs of a queue, as `minikafka worker` does.
 
+    ```py
     QueueWorker(mail, concurrency=Threads(20)).run_forever()
+    ```
     """
 
     def __init__(
@@ -62,11 +64,21 @@ class QueueWorker(Worker):
         handler: Handler | None = None,
         sends_ticks: bool = True,
     ) -> None:
-        """The options are those of the command and of `Worker`; raises ValueError or TypeError.
+        """Check the options; raises ValueError or TypeError. The methods are those of `Worker`.
 
-        `group_protocol` and the next two apply to a queue with `share=False`. `handler`
-        replaces `queue.handle`, and has to call it. With `sends_ticks=False`, this worker leaves
-        the queue's schedules to the others.
+        Args:
+            concurrency: Where jobs run, and how many at once. By default, ten run in asyncio tasks
+                if all tasks of the queue are async, and otherwise in threads.
+            max_in_flight: The most unfinished jobs that the worker holds. The default depends on
+                `concurrency`.
+            stop_timeout_s: How long a worker that stops waits for its running jobs.
+            group_protocol: With `share=False`, the group's protocol: "classic" or "consumer".
+            session_timeout_s: With `share=False`, how long a classic group waits for a heartbeat
+                before it gives this worker's partitions to others.
+            commit_interval_ms: With `share=False`, the time between commits of finished jobs.
+            handler: A function that gets each record in place of `queue.handle`, and has to call
+                that method.
+            sends_ticks: With False, this worker leaves the queue's schedules to the others.
         """
         cluster, names = queue.cluster, queue.names
         concurrency = concurrency or default_concurrency(queue)

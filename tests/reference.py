@@ -42,6 +42,8 @@ SHARED = (AdminClient, Consumer)
 INTERNAL = {
     *("applies_to", "entry_fields", "from_message", "matches", "message_fields", "resource_fields"),
     *("get_loop", "node_id", "of", "running"),
+    *("Job.create", "Job.repeated", "Outbox.attach", "Task.import_path"),
+    *("Queue.ahandle", "Queue.cluster", "Queue.living"),
 }
 """Members of public classes that only the library itself uses."""
 FOR_THE_WORKER = re.compile(r"See `\w+Feed\.")
@@ -97,7 +99,9 @@ def methods(node: ast.ClassDef) -> Iterator[Function]:
     for each in node.body:
         if isinstance(each, Function) and (each.name == "__init__" or is_public(each.name)):
             text = docstring(each)
-            if text and not FOR_THE_WORKER.match(text):
+            is_setter = any(ast.unparse(mark).endswith(".setter") for mark in each.decorator_list)
+            is_internal = f"{node.name}.{each.name}" in INTERNAL or FOR_THE_WORKER.match(text)
+            if text and not is_setter and not is_internal:
                 yield each
 
 
@@ -164,6 +168,8 @@ def parameters(arguments: ast.arguments, owner: Any) -> Iterator[str]:
     if arguments.vararg or arguments.kwonlyargs:
         yield f"*{text(arguments.vararg) if arguments.vararg else ''}"
     yield from map(text, arguments.kwonlyargs, arguments.kw_defaults)
+    if arguments.kwarg:
+        yield f"**{text(arguments.kwarg)}"
 
 
 def annotation(node: ast.expr | None) -> str:
@@ -174,7 +180,7 @@ def annotation(node: ast.expr | None) -> str:
 def value(node: ast.expr, owner: Any) -> str:
     """A default; the value of a constant in place of its name, if it can be typed."""
     text = ast.unparse(node)
-    if isinstance(node, ast.Name | ast.BinOp):
+    if isinstance(node, ast.Name | ast.BinOp) or text.startswith("DEFAULT_"):
         found = eval(text, vars(sys.modules[owner.__module__]))  # noqa: S307
         text = text if " at 0x" in repr(found) else repr(found)
     return text.replace("'", '"')
@@ -183,7 +189,8 @@ def value(node: ast.expr, owner: Any) -> str:
 def constructor_section(node: Function, owner: type) -> Iterator[str]:
     """How a client or worker is created, and the table of its own options."""
     listed = list(parameters(node.args, owner))
-    positional = [each for each in listed[: -len(node.args.kwonlyargs)] if each != "*"]
+    keyword_count = len(node.args.kwonlyargs) + bool(node.args.kwarg)
+    positional = [each for each in listed[:-keyword_count] if each != "*"]
     yield f"```py\n{owner.__name__}({', '.join([*positional, '**options'])})\n```"
     yield docstring(node).partition("\n\nArgs:")[0]
     if meanings(owner) and owner is not AdminClient:

@@ -102,6 +102,7 @@ nav:
           - Consumers: consumer-reference.md
           - Administration: admin-reference.md
           - Worker: worker-reference.md
+          - Tasks: tasks-reference.md
       - Commands: commands.md
       - Configuration: configuration.md
       - Limits: limits.md

@@ -29,8 +29,9 @@ ATTEMPT: Final = ContextVar("attempt", default=1)
 def current_attempt() -> int:
     """In a handler, return the number of this attempt for its record: 1, 2 and so on.
 
-    The count starts again when the record is read again, as after a restart. Outside of a worker,
-    such as in a test that calls the handler itself, the result is 1.
+    A job of a queue keeps its count through restarts. For other records, the count starts again
+    when the record is read again. Outside of a worker, such as in a test that calls the handler
+    itself, the result is 1.
     """
     return ATTEMPT.get()
 

@@ -34,6 +34,9 @@ class Outbox:
         """Add the table to `metadata`, where `create_all` and Alembic find it; nothing connects.
 
         Raises TypeError for another kind of engine, and ValueError for SQLite in memory.
+
+        Args:
+            table: The name of the table.
         """
         self._engine = _sync_engine_of(engine)
         self.table = _table_in(metadata, table)
