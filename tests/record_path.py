@@ -16,11 +16,13 @@ from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import reduce
 from pathlib import Path
-from random import Random
 from types import FrameType
 from typing import Any
+from unittest.mock import patch
 
-from minikafka import Consumer, ConsumerRecord, NewTopic, Worker
+from minikafka import NewTopic
+from minikafka.tasks import Queue, QueueWorker
+from minikafka.tasks.sending import Sender
 
 from .broker.in_process import batch_of, fetch_request, produce_request, serving
 from .sim.process import PROCESS
@@ -69,20 +71,13 @@ FAILOVER = [
     *steps("new leader", "ReplicaHost.apply", "Partition.lead"),
     *steps("producer", "Metadata.update", "Sender._send"),
 ]
-JOB = steps(
-    "worker",
-    "PartitionSource.turn",
-    "WorkLedger.admit",
-    "Dispatcher.dispatch",
-    "TaskRunner.run",
-    "Dispatcher._failed",
-    "WorkQueue.retry",
-    "TaskRunner.run",
-    "Dispatcher.give_up",
-    "LetterWriter.send",
-    "WorkLedger.done",
-    "WorkCommits.finish",
-)
+JOB = [
+    *steps("application", "Job.create", "Sender.send", "Producer.send"),
+    *steps("broker", "produce.handle", "Window.acquire"),
+    *steps("worker", "Dispatcher.dispatch", "Job.parse", "Queue.call"),
+    *steps("broker", "Window.acknowledge", "ShareShard.store"),
+    *steps("worker", "Upkeep.sweep"),
+]
 
 
 class Recording:
@@ -95,7 +90,7 @@ class Recording:
 
     @contextmanager
     def watching(self, hosts: Mapping[str, str] | None = None) -> Generator[None]:
-        """Watch the calls of this thread; `hosts` has the simulated host of each role."""
+        """Watch the calls of this thread; `hosts` has the simulated host of a role that has one."""
         self._hosts, previous = hosts or {}, sys.getprofile()
         sys.setprofile(self._note)
         try:
@@ -111,7 +106,7 @@ class Recording:
         if not module.startswith("minikafka.") or not f"{module}.{qualified}".endswith(f".{name}"):
             return
         process = PROCESS.get()
-        if not role or (process and process.host == self._hosts[role]):
+        if role not in self._hosts or (process and process.host == self._hosts[role]):
             self._functions.append(reduce(getattr, qualified.split("."), sys.modules[module]))
 
     def table(self) -> str:
@@ -183,34 +178,24 @@ async def _fail_over(cluster: ThreeNodes, recording: Recording) -> None:
 
 
 def job_path() -> str:
-    """Return the table for a job that fails twice, and becomes a dead letter."""
-    return _simulated(JOB, _fail_job)
+    """Return the table for a job of a queue, from its creation to its deletion."""
+    return _simulated(JOB, _run_job)
 
 
-async def _fail_job(cluster: ThreeNodes, recording: Recording) -> None:
-    async def handle(record: ConsumerRecord) -> None:
-        raise ValueError(f"there are no {record.value}")
+async def _run_job(cluster: ThreeNodes, recording: Recording) -> None:
+    mail = Queue("mail", partitions=1, bootstrap_servers=cluster.bootstrap)
 
-    await _create_orders(cluster, replicas=3)
-    await cluster.producer.send_and_wait("orders", b"apples")
-    consumer = Consumer(
-        "orders",
-        bootstrap_servers=cluster.bootstrap,
-        group_id="shop",
-        auto_offset_reset="earliest",
-        random=Random(1),
-    )
-    worker = Worker(
-        consumer,
-        handle,
-        max_attempts=2,
-        dead_letter_topic="failed",
-        producer=cluster.producer,
-        random=Random(1),
-    )
-    async with worker:
-        with recording.watching({"worker": CLIENT_HOST}):
-            await worker.run(until=lambda statistics: statistics.failed == 1)
+    @mail.task
+    async def welcome(user_id: int) -> None: ...
+
+    # `enqueue` would run the sender in another thread, outside the simulated network.
+    sender = Sender(mail.cluster, mail.topic, timeout_s=30, is_share=True)
+    hosts = {"application": CLIENT_HOST, "worker": CLIENT_HOST}
+    with patch("time.time", lambda: cluster.now_ms / 1000), recording.watching(hosts):
+        await sender.send([welcome.job(7)])
+        await sender.close()
+        async with QueueWorker(mail) as worker:
+            await worker.run(until=lambda statistics: statistics.done == 1)
 
 
 def _simulated(
