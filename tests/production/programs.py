@@ -23,6 +23,7 @@ def write_program(path: Path, command: str) -> None:
 def install_minikafka(environment: Path) -> None:
     write_program(environment / "bin/minikafka", f"{sys.executable} -m minikafka.cli.main")
     write_program(environment / "bin/pip", "true")
+    write_program(environment / "bin/python", sys.executable)
 
 
 def is_running(pid_file: Path) -> bool:

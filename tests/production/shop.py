@@ -1,33 +1,34 @@
-"""The user's program: a handler, and a thread that sends jobs for as long as the worker runs."""
+"""The user's program: a task, and a thread that sends jobs for as long as the worker runs."""
 
-import os
+import sys
 import threading
 import time
 import uuid
 
-from minikafka import Reject, read_client_config
-from minikafka.sync import Producer
+from minikafka.tasks import Queue, Reject
+
+orders = Queue("orders", enqueue_timeout_s=120)  # One rotation stops the whole cluster.
 
 
-def note(file: str, job: bytes) -> None:
+def note(file: str, order: str) -> None:
     with open(file, "ab", buffering=0) as lines:
-        lines.write(job + b"\n")
+        lines.write(f"{order}\n".encode())
 
 
-def charge(record) -> None:
-    if record.value == b"bad":
+@orders.task
+def charge(order: str) -> None:
+    if order == "bad":
         raise Reject("declined")
-    note("done", record.value)
+    note("done", order)
 
 
 def send_jobs() -> None:
-    with Producer.from_config(read_client_config()) as producer:
-        while True:
-            job = uuid.uuid4().hex.encode()
-            producer.send_and_wait("orders", job)
-            note("acknowledged", job)
-            time.sleep(0.05)
+    while True:
+        order = uuid.uuid4().hex
+        charge.enqueue(order)
+        note("acknowledged", order)
+        time.sleep(0.05)
 
 
-if "MINIKAFKA_CLIENT_CONFIG" in os.environ:
+if "shop:orders" in sys.argv:
     threading.Thread(target=send_jobs, daemon=True).start()

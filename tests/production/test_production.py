@@ -22,7 +22,7 @@ import pytest
 
 from minikafka import UnknownAuthority, WrongCredentials, read_client_config
 from minikafka.broker.metrics.families import CERTIFICATE_EXPIRY
-from minikafka.sync import AdminClient, Producer
+from minikafka.sync import AdminClient
 from minikafka.testing.ports import ReservedPorts
 
 from ..waiting import DEADLINE_S, block_until
@@ -32,7 +32,27 @@ ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/production.md").read_text()
 BLOCK = re.compile(r"```\w+\n# (?:(/\S+), )?on (each machine|10\.0\.0\.1)\n(.*?)```", re.DOTALL)
 """Groups: the file, or nothing for commands; where; the text."""
+_, SENDER = re.findall(r"```py\n(.*?)```", PAGE, re.DOTALL)
 ADMIN = "var/lib/minikafka/security/client.properties"
+DJANGO_PROJECT = {
+    "manage.py": """
+import os
+from django.core.management import execute_from_command_line
+os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
+execute_from_command_line()
+""",
+    "settings.py": """
+INSTALLED_APPS = ["django_tasks", "minikafka.django_backend", "billing"]
+DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}
+TASKS = {"default": {"BACKEND": "minikafka.django_backend.backend.KafkaBackend"}}
+""",
+    "billing/tasks.py": """
+from django_tasks import task
+@task
+def mail():
+    open("mailed", "w").close()
+""",
+}
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the page is about Linux")
 
@@ -96,6 +116,12 @@ class Machines:
         assert done.returncode == 0, f"{commands}{done.stdout}{done.stderr}{self.logs()}"
         self._exports[root] += "".join(re.findall(r"(?m)^export .*\n", script))
         return done.stdout
+
+    def run_in_shop(self, program: str) -> None:
+        """Run Python code with the shop's module and credentials."""
+        (self.shop / "program.py").write_text(program)
+        credentials = "MINIKAFKA_CLIENT_CONFIG=/etc/shop/client.properties"
+        self.run(f"{credentials} /opt/shop/.venv/bin/python /opt/shop/program.py")
 
     def _write(self, root: Path, file: str, text: str) -> None:
         if file.endswith(".toml"):
@@ -166,22 +192,45 @@ def test_the_set_up_takes_at_most_15_commands():
     assert sum(len(text.splitlines()) for file, _, text in blocks if not file) <= 15
 
 
-def test_the_queue_runs_jobs_on_three_replicas(machines: Machines, monkeypatch):
-    monkeypatch.setenv(
-        "MINIKAFKA_CLIENT_CONFIG", str(machines.first / "etc/shop/client.properties")
-    )
-    exec(re.search(r"```py\n(.*?)```", PAGE, re.DOTALL)[1], {})  # noqa: S102
+def test_the_queue_runs_jobs_on_three_replicas(machines: Machines):
+    machines.run_in_shop(SENDER)
     machines.wait_for("apples", "reminder")
     assert len(machines.settings()["bootstrap.servers"].split(",")) == 3
     with AdminClient.from_config(machines.settings(ADMIN)) as admin:
         assert {len(p.replicas) for t in admin.describe_topics() for p in t.partitions} == {3}
 
 
-def test_systemd_accepts_the_units(machines: Machines):
-    units = sorted(machines.first.glob("etc/systemd/system/*"))
+def check_units(machines: Machines, *names: str) -> None:
+    units = [machines.first / f"etc/systemd/system/{name}.service" for name in names]
     done = subprocess.run([need("systemd-analyze"), "verify", *units], capture_output=True)
     complaints = [each for each in units if each.name.encode() in done.stderr]
-    assert (len(units), done.returncode, complaints) == (2, 0, []), done.stderr
+    assert (done.returncode, complaints) == (0, []), done.stderr
+
+
+def test_systemd_accepts_the_units(machines: Machines):
+    check_units(machines, "minikafka", "shop-worker")
+
+
+def test_systemd_sends_no_sigterm_to_the_programs_of_jobs():
+    units = [text for file, _, text in BLOCK.findall(PAGE) if file.endswith("worker.service")]
+    assert ["\nKillMode=mixed\n" in each for each in units] == [True, True]
+
+
+@pytest.mark.long
+def test_the_django_worker_runs_a_job(machines: Machines):
+    project = machines.first / "opt/invoices"
+    programs.install_minikafka(project / ".venv")
+    (project / "billing").mkdir()
+    for name, text in DJANGO_PROJECT.items():
+        (project / name).write_text(text)
+    machines.follow("A Django worker")
+    machines.run(
+        "cd /opt/invoices; MINIKAFKA_CLIENT_CONFIG=/etc/invoices/client.properties "
+        ".venv/bin/python manage.py shell -c 'from billing.tasks import mail; mail.enqueue()'"
+    )
+    block_until((project / "mailed").exists, machines.logs)
+    machines.run("systemctl stop invoices-worker")
+    check_units(machines, "invoices-worker")
 
 
 def test_prometheus_accepts_the_alerts_and_finds_the_nodes(machines: Machines):
@@ -196,22 +245,19 @@ def test_prometheus_accepts_the_alerts_and_finds_the_nodes(machines: Machines):
 @pytest.mark.long
 def test_a_restore_has_the_unfinished_jobs_and_repeats_no_other(machines: Machines):
     def dead_letters() -> list[str]:
-        topics = machines.run("minikafka topic list")
-        listing = "minikafka dead-letters list orders.dead -o json"
-        return machines.run(listing).splitlines() if "orders.dead" in topics else []
+        return machines.run("minikafka dead-letters list orders -o json").splitlines()
 
-    with Producer.from_config(machines.settings()) as producer:
-        producer.send_and_wait("orders", b"bad")
-        block_until(dead_letters)
-        machines.wait_for()
-        machines.run("systemctl stop shop-worker")
-        producer.send_and_wait("orders", b"waiting")
-        producer.send_later("orders", b"delayed", delay_s=1).result()
+    machines.run_in_shop("import shop; shop.charge.enqueue('bad')")
+    block_until(dead_letters)
+    machines.wait_for()
+    machines.run("systemctl stop shop-worker")
+    machines.run_in_shop(SENDER.replace("apples", "waiting").replace("reminder", "delayed"))
     finished, letters = {*machines.jobs("done")}, dead_letters()
     machines.follow("Back up")
     machines.wait_for("waiting", "delayed")
 
-    machines.run("systemctl stop shop-worker; minikafka topic delete orders orders.dead")
+    machines.run("systemctl stop shop-worker")
+    machines.run("minikafka topic delete minikafka-queue.orders dlq.minikafka-queue.orders")
     for file in ("done", "acknowledged"):
         (machines.shop / file).unlink()
     machines.follow("Restore")
