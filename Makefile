@@ -53,12 +53,14 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format run demo burst test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-queue mutants hostile clients labs \
+.PHONY: help check format install run demo burst test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-queue mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers pyodide mermaid
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+install: $(VENV)/.runtime ## install the command `minikafka` and the client library in .venv
 
 run: $(VENV)/.runtime ## start a broker on 127.0.0.1:9092 (options of `minikafka serve`: ARGS="--flush os")
 	$(BIN)/minikafka serve $(ARGS)
