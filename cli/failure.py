@@ -13,7 +13,7 @@ from typing import Final
 
 import click
 
-from ..monitoring.printable import printable
+from ..hosting.printable import printable
 
 DONE: Final = 0
 FAILED: Final = 1

@@ -14,7 +14,7 @@ from typing import Final
 
 import click
 
-from ..installation import how_to_install
+from ..hosting.installation import how_to_install
 from ..tutorials.checks.check import check as run_checks
 from ..tutorials.checks.missing import Missing
 from ..tutorials.course_copy import LANGUAGES, copy_course, missing_packages

@@ -1,6 +1,6 @@
-"""Runs the registry in a process of its own, beside a node or a cluster; see `side_server`."""
+"""Runs the registry in a process of its own, beside the nodes; see `hosting/side_server.py`."""
 
-from ..side_server import ServerProcess
+from ..hosting.side_server import ServerProcess
 from .settings import Listener, Settings
 
 

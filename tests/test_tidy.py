@@ -33,7 +33,7 @@ ROOT = Path(__file__).parent.parent
 PACKAGES = (
     "protocol",
     "transport",
-    "monitoring",
+    "hosting",
     "broker",
     "client",
     "cli",
@@ -376,7 +376,7 @@ def test_whatever_is_imported_is_required():
     runtime, for_labs, for_metrics, for_ui, for_registry, for_django, everything = required()
     installed = dict.fromkeys(sources(), runtime)
     installed |= dict.fromkeys(under("tutorials/labs", "py"), runtime | for_labs)
-    installed |= dict.fromkeys(under("monitoring", "py"), runtime | for_metrics)
+    installed |= dict.fromkeys(under("hosting", "py"), runtime | for_metrics)
     installed |= dict.fromkeys(under("ui", "py"), runtime | for_ui)
     installed |= dict.fromkeys(under("registry/formats", "py"), runtime | for_registry)
     installed |= dict.fromkeys(under("django_backend", "py"), runtime | for_django)

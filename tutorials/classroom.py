@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Final
 
 from ..client.work.runners import Threads
-from ..side_server import CannotServe
+from ..hosting.side_server import CannotServe
 from ..sync import Consumer
 from ..tasks import Queue, QueueWorker
 from ..testing.broker import HOST

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from ..installation import is_installed
+from ..hosting.installation import is_installed
 from ..registry.formats.parsing import PACKAGES as REGISTRY_PACKAGES
 
 LANGUAGES: Final = {"en": Path(__file__).parent, "ko": Path(__file__).parent / "ko"}

@@ -7,8 +7,8 @@ import importlib.util
 import secrets
 from typing import Final
 
-from ..installation import how_to_install
-from ..side_server import CannotServe, host_in_url, listen, parse_address
+from ..hosting.installation import how_to_install
+from ..hosting.side_server import CannotServe, host_in_url, listen, parse_address
 from ..transport.addresses import format_address, is_loopback
 
 TOKEN_BYTES: Final = 18

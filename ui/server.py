@@ -58,7 +58,7 @@ from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
 from ..client.admin import ConfigResource
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
-from ..monitoring.page_server import PROMETHEUS_TEXT
+from ..hosting.page_server import PROMETHEUS_TEXT
 from ..protocol.errors import ErrorCode
 from ..registry.decoding import Decoder
 from ..registry.formats.parsing import missing_packages

@@ -11,5 +11,5 @@ request_times    counts and times the requests of clients
 
 The metrics are computed when Prometheus requests them, from counters and objects that the broker
 has anyway. Only the durations of requests are measured on the way, and only with `--metrics`.
-The text format and the server are in monitoring/.
+The text format and the server are in hosting/.
 """

@@ -20,7 +20,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from ...monitoring.exposition import Family, Page, format_labels
+from ...hosting.exposition import Family, Page, format_labels
 from ...protocol.batch import HEADER_BYTES, read_header
 from ..group.lag import lag_of
 from ..group.shard import GroupState

@@ -12,7 +12,7 @@ import asyncio
 from http import HTTPStatus
 from typing import Final
 
-from ...monitoring.page_server import PROMETHEUS_TEXT, PageServer
+from ...hosting.page_server import PROMETHEUS_TEXT, PageServer
 from ...transport.addresses import Address
 from ...transport.connector import Connector
 from ...transport.http_server import Response

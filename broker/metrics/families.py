@@ -14,7 +14,7 @@ process, such as `process_cpu_seconds_total`.
 from collections.abc import Iterator, Mapping
 from typing import Final, cast
 
-from ...monitoring.exposition import Family
+from ...hosting.exposition import Family
 
 
 def _counter(name: str, meaning: str, *labels: str) -> Family:

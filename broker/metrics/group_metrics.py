@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
-from ...monitoring.exposition import Page, format_labels
+from ...hosting.exposition import Page, format_labels
 from ..group.shard import GroupState
 from ..metadata.image import Image
 from . import families

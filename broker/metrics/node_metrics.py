@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Final
 
-from ...monitoring.durations import Durations
-from ...monitoring.exposition import Family, Page, format_labels
+from ...hosting.durations import Durations
+from ...hosting.exposition import Family, Page, format_labels
 from ...protocol.api.describe_quorum import missing_votes
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener

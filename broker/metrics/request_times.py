@@ -6,7 +6,7 @@ With `--metrics`, `RequestTimes.add` is an after hook of the node's dispatcher.
 from collections import Counter, defaultdict
 from typing import Final
 
-from ...monitoring.durations import Durations
+from ...hosting.durations import Durations
 from ...protocol.api import ApiKey, api_name
 from ..replica.fetcher import CLIENT_ID_END
 from ..requests.exchange import Exchange

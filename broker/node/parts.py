@@ -31,7 +31,7 @@ from functools import cached_property
 from random import Random
 from typing import TYPE_CHECKING, cast
 
-from ...installation import how_to_install
+from ...hosting.installation import how_to_install
 from ...protocol.control import Forward, RegisterBroker, SupportedFeature
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret

@@ -21,7 +21,7 @@ from functools import partial
 from math import inf
 from typing import NamedTuple, Protocol
 
-from ...monitoring.durations import Durations
+from ...hosting.durations import Durations
 from ...protocol.batch import HEADER_BYTES, BatchHeader, read_header
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import Buffer

@@ -29,7 +29,7 @@ from ...client.administration.resets import PartitionReset, apply_reset, plan_re
 from ...client.administration.start_position import AtOffset, StartPosition
 from ...client.network.metadata import TopicInfo
 from ...client.queues.names import is_delay_name
-from ...monitoring.printable import printable
+from ...hosting.printable import printable
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap

@@ -23,7 +23,7 @@ from ...client.cluster import Cluster, Segment
 from ...client.network.metadata import NO_LEADER, TopicInfo
 from ...client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp
 from ...client.queues.names import is_delay_name
-from ...monitoring.printable import printable
+from ...hosting.printable import printable
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap

@@ -23,7 +23,7 @@ from ...history.event import MalformedHistory, parse_events
 from ...history.evidence import Promises
 from ...history.finding import Finding
 from ...history.timeline import describe
-from ...installation import how_to_install
+from ...hosting.installation import how_to_install
 from ...transport.text_encoding import START_BYTES, encoding_of
 from ...tutorials.labs import pictures
 from ..command import output_option

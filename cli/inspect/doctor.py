@@ -30,7 +30,7 @@ from ...broker.raft.peers import ForeignDirectory
 from ...client.cluster import Cluster
 from ...client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
 from ...client.options.config import parse_servers
-from ...installation import how_to_install
+from ...hosting.installation import how_to_install
 from ...protocol.api import api_name, request_class
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.api.produce import ProduceRequest

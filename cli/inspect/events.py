@@ -16,7 +16,7 @@ import click
 
 from ...client.cluster import Cluster
 from ...client.node_events import NodeEventReader, chapter_of
-from ...monitoring.printable import printable
+from ...hosting.printable import printable
 from ...protocol.control import NodeEvent
 from .. import command
 from ..command import Bootstrap

@@ -12,7 +12,7 @@ from typing import Any, Final, TypeVar
 
 import click
 
-from ...installation import how_to_install
+from ...hosting.installation import how_to_install
 from ...tutorials.labs import pictures
 from ...tutorials.labs.child import ChildFailed
 from .. import command

@@ -4,7 +4,7 @@ import logging
 
 import click
 
-from ...monitoring.log_format import formatter_of
+from ...hosting.log_format import formatter_of
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure

@@ -17,7 +17,7 @@ import click
 
 from ...broker.config.broker import BrokerConfig
 from ...broker.config.options import ConfigError
-from ...monitoring.log_format import formatter_of
+from ...hosting.log_format import formatter_of
 from ..failure import Failure
 from .node_options import build_config, read_pairs
 from .registry_option import registry_option

@@ -22,7 +22,7 @@ from typing import Any, Final, cast
 
 import click
 
-from ...monitoring.printable import printable
+from ...hosting.printable import printable
 
 UNLIMITED: Final = 10_000
 """Width of a line that is not written to a terminal."""

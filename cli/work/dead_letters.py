@@ -18,7 +18,7 @@ from ...client.queues.envelope import call_in
 from ...client.queues.names import TASK_PREFIX
 from ...client.work.dead_letters.letter import DeadLetter
 from ...client.work.dead_letters.topic import DeadLetterTopic
-from ...monitoring.printable import printable
+from ...hosting.printable import printable
 from ...protocol.dead_letters import TOPIC_PREFIX
 from .. import command
 from ..command import Bootstrap, Command

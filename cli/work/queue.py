@@ -19,7 +19,7 @@ from ...client.queues.search import STATES, FoundJob, JobQuery, Search
 from ...client.queues.state import JobSummary, QueueState, cut
 from ...client.queues.ticks import ScheduleState
 from ...client.reading import ScanProgress
-from ...monitoring.printable import printable
+from ...hosting.printable import printable
 from ...protocol.errors import KafkaError
 from .. import command
 from ..command import Bootstrap, Command

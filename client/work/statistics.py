@@ -4,7 +4,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Final
 
-from ...monitoring.durations import Durations
+from ...hosting.durations import Durations
 
 MAX_FAILURE_KINDS: Final = 500
 MAX_NAME_CHARACTERS: Final = 200

@@ -4,7 +4,7 @@ from functools import lru_cache
 from importlib import import_module
 from typing import Final
 
-from ...installation import how_to_install, is_installed
+from ...hosting.installation import how_to_install, is_installed
 from .parsed import Parsed
 
 TYPES: Final = {"JSON": "json_schema", "PROTOBUF": "protobuf", "AVRO": "avro"}

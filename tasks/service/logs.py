@@ -13,7 +13,7 @@ import sys
 from collections.abc import Generator
 from typing import Final
 
-from ...monitoring.log_format import formatter_of
+from ...hosting.log_format import formatter_of
 
 FORMATS: Final = ("text", "json")
 LEVELS: Final = ("debug", "info", "warning", "error")

@@ -9,9 +9,9 @@ from http import HTTPStatus
 from typing import Final
 
 from ...client.worker import Worker
-from ...monitoring.durations import Durations
-from ...monitoring.exposition import Family, Page, format_labels
-from ...monitoring.page_server import PROMETHEUS_TEXT
+from ...hosting.durations import Durations
+from ...hosting.exposition import Family, Page, format_labels
+from ...hosting.page_server import PROMETHEUS_TEXT
 from ...transport.http_server import Response
 
 PERCENTILES: Final = (50, 99)

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from ...client.lifecycle.signals import STOP_SIGNALS
-from ...installation import how_to_install
+from ...hosting.installation import how_to_install
 from .options import ServiceFailed
 
 PIPE_VARIABLE: Final = "_MINIKAFKA_RELOAD_PIPE"

@@ -12,7 +12,7 @@ from ...client.network.reaching import reach_cluster
 from ...client.work.failure_report import LoggedNote, describe
 from ...client.work.service import default_client_id
 from ...client.worker import Worker
-from ...installation import how_to_install
+from ...hosting.installation import how_to_install
 from ...transport.addresses import Address, format_address
 from ..cluster import QueueCluster
 from .options import ServiceFailed
@@ -73,7 +73,7 @@ async def _metrics_port(
         yield
         return
     try:
-        from ...monitoring.page_server import PageServer
+        from ...hosting.page_server import PageServer
         from .metrics import page  # Imported on use: its package is optional.
     except ModuleNotFoundError as error:
         remedy = how_to_install("prometheus-client")

@@ -6,9 +6,9 @@ import pytest
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
 from minikafka import Acl, sync
+from minikafka.hosting.side_server import CannotServe
 from minikafka.registry import access, server, settings
 from minikafka.registry.settings import Listener, Settings
-from minikafka.side_server import CannotServe
 from minikafka.testing import Broker, Registry
 from minikafka.testing.registry import settings_for
 

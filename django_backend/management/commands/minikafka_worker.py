@@ -14,7 +14,7 @@ from django.db import connections
 from ....client.blocking.background_loop import new_loop
 from ....client.errors import AuthenticationFailed, CannotConnect, KafkaError, WrongSecurityProtocol
 from ....client.work.service import HANDLERS, STOP_TIMEOUT_S
-from ....monitoring.printable import printable
+from ....hosting.printable import printable
 from ....tasks.cluster import ClusterOptions
 from ....tasks.service.first_process import fork_and_serve_as_init
 from ....tasks.service.logs import FORMATS, LEVELS

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.monitoring.page_server import PageServer
+from minikafka.hosting.page_server import PageServer
 from minikafka.protocol.control import WhoVotes
 from minikafka.protocol.control_frame import encode
 

@@ -12,8 +12,8 @@ from minikafka.cli.command import Bootstrap
 from minikafka.cli.failure import Failure
 from minikafka.cli.main import cli
 from minikafka.cli.terminal import completion
-from minikafka.monitoring.log_format import TextFormatter
-from minikafka.monitoring.printable import printable
+from minikafka.hosting.log_format import TextFormatter
+from minikafka.hosting.printable import printable
 from minikafka.testing.broker import Broker
 
 from ..conftest import Command

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from minikafka.broker.metrics import families
-from minikafka.monitoring import exposition
-from minikafka.monitoring.exposition import Page, format_labels
+from minikafka.hosting import exposition
+from minikafka.hosting.exposition import Page, format_labels
 
 from ..broker.metrics.pages import Samples
 

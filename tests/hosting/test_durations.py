@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from minikafka.monitoring.durations import BUCKETS, WINDOW_S, Durations
+from minikafka.hosting.durations import BUCKETS, WINDOW_S, Durations
 
 
 def test_a_quantile_is_at_most_5_percent_too_high():

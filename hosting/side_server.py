@@ -19,8 +19,8 @@ import sys
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, Final, Self
 
-from .transport.addresses import EVERY_INTERFACE, format_address, host_and_port
-from .transport.shared_port import refuse_shared_port
+from ..transport.addresses import EVERY_INTERFACE, format_address, host_and_port
+from ..transport.shared_port import refuse_shared_port
 
 STOP_TIMEOUT_S: Final = 5.0
 

@@ -7,7 +7,7 @@ from http import HTTPStatus
 import pytest
 import pytest_asyncio
 
-from minikafka.monitoring.page_server import LIMITS, PageServer
+from minikafka.hosting.page_server import LIMITS, PageServer
 from minikafka.transport import http_server
 from minikafka.transport.http_server import Response
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import installation
+from minikafka.hosting import installation
 
 
 @pytest.mark.parametrize(

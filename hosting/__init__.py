@@ -1,0 +1,10 @@
+"""What nodes, workers and other servers need to run on a machine, and to report on themselves.
+
+durations     how long repeated operations took
+exposition    Prometheus' text format
+page_server   serves metrics and health checks over HTTP
+log_format    log lines as text or as JSON
+printable     escapes control characters in names that clients chose
+side_server   runs the web UI or the Schema Registry beside a node
+installation  finds optional packages, and names the command that installs them
+"""
