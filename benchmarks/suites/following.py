@@ -89,6 +89,8 @@ def _ticks(unused: Cluster, effort: Effort) -> Rounds:
                     other = stack.enter_context(start())
                     late = [_next_ms(sender.pipe, other.pipe) for _ in range(effort.count(TICKS))]
                     time.sleep(0.5)  # The end of the block kills the sender between two ticks.
+                while other.pipe.poll():
+                    other.receive()
                 after_kill_ms = other.receive()
             yield {
                 "median, ms": median(late),
