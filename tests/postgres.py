@@ -31,7 +31,8 @@ def programs() -> Path | None:
 
 
 class Postgres:
-    def __init__(self, binaries: Path, directory: str) -> None:
+    def __init__(self, binaries: Path, directory: str, has_fsync: bool) -> None:
+        self._fsync = f"--fsync={has_fsync}"
         self._binaries, self._directory = binaries, directory
         self._ports = ReservedPorts(1)
         [self.port] = self._ports.numbers
@@ -46,7 +47,9 @@ class Postgres:
         )
 
     def start(self) -> None:
-        self._server = self._run("postgres", "-F", "-h", HOST, "-p", str(self.port), "-k", "")
+        self._server = self._run(
+            "postgres", self._fsync, "-h", HOST, "-p", str(self.port), "-k", ""
+        )
         block_until(self._answers)
 
     def crash(self) -> None:
@@ -80,14 +83,14 @@ class Postgres:
 
 
 @contextmanager
-def running_postgres() -> Iterator[Postgres]:
+def running_postgres(has_fsync: bool = False) -> Iterator[Postgres]:
     """Run a new server, or skip the test."""
     if (binaries := programs()) is None:
         pytest.skip("PostgreSQL is not installed (Debian: apt-get install postgresql)")
     with tempfile.TemporaryDirectory() as directory:  # Other users cannot enter those of pytest.
         if USER:
             shutil.chown(directory, USER)
-        server = Postgres(binaries, directory)
+        server = Postgres(binaries, directory, has_fsync)
         server.start()
         try:
             yield server

@@ -39,6 +39,7 @@ COPIED = (
     "broker",
     "client",
     "tasks",
+    "django_backend",
     "cli",
     "history",
     "testing",

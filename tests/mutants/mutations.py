@@ -58,6 +58,7 @@ STORE_FIRST = "tests/queue_sim/test_store_first.py"
 FAILED_JOB = f"{STORE_FIRST}::test_a_failed_job_is_finished_only_when_its_copy_is_stored"
 RUNNING_JOB = f"{STORE_FIRST}::test_a_running_job_is_neither_acknowledged_nor_deleted"
 NEW_TOPIC = f"{STORE_FIRST}::test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one"
+RELAY = "tests/outbox/test_relay.py"
 SASL = "tests/broker/security/test_authentication.py"
 SHARE_CONSUMER = "tests/client/test_share_consumer_sessions.py"
 TLS = "tests/broker/security/test_tls.py"
@@ -1309,6 +1310,55 @@ MUTATIONS = (
         'acknowledge(work.delivery, "release")',
         'acknowledge(work.delivery, "accept")',
         f"{WORKER_SHARES}::test_a_stop_finishes_running_jobs_and_releases_the_others_at_once",
+    ),
+    _mutation(
+        "outbox: a row is deleted although its job was not stored",
+        "tasks/outbox/relay.py",
+        "for key in jobs if key not in errors",
+        "for key in jobs",
+        f"{RELAY}::test_in_an_outage_a_sender_waits_once_and_keeps_its_rows[django-sqlite]",
+    ),
+    _mutation(
+        "outbox: the commit hook sends a job without reading it back",
+        "django_backend/queue.py",
+        "self._store.add(job, self._relay.hand_over)",
+        "self._store.add(job, lambda _: self.enqueue_many([job]))",
+        f"{RELAY}::test_the_jobs_that_run_are_those_whose_data_is_committed[django-sqlite]",
+    ),
+    _mutation(
+        "outbox: a row that stays is not marked as sent",
+        "tasks/outbox/relay.py",
+        "hold.until_us, SENT_US)",
+        "hold.until_us, hold.until_us)",
+        f"{RELAY}::test_a_row_that_cannot_be_deleted_is_sent_once[django-sqlite-False]",
+    ),
+    _mutation(
+        "outbox: the relay forgets what it could not delete",
+        "tasks/outbox/relay.py",
+        "self._undeleted[id(hold)] = hold",
+        "pass",
+        f"{RELAY}::test_a_relay_deletes_what_it_has_sent_before_it_sends_more[django-sqlite]",
+    ),
+    _mutation(
+        "outbox: a hold ends while a slow link carries its jobs",
+        "tasks/outbox/relay.py",
+        "self._renew(hold)",
+        "pass",
+        f"{RELAY}::test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold[django-sqlite]",
+    ),
+    _mutation(
+        "outbox: a late delete takes a new row with the same key",
+        "tasks/sqlalchemy/store.py",
+        "delete().where(is_named, is_held)",
+        "delete().where(is_named)",
+        f"{RELAY}::test_a_late_delete_spares_another_job_with_the_same_key[session-sqlite]",
+    ),
+    _mutation(
+        "outbox: a worker does not sweep",
+        "tasks/working.py",
+        "if self.queue.relay is not None:",
+        "if False:",
+        f"{RELAY}::test_any_worker_relays_the_rows_of_its_queue[django-sqlite]",
     ),
     _mutation(
         "worker: it starts without the broker's dead letters",

@@ -12,6 +12,8 @@ from types import ModuleType
 
 import pytest
 
+from minikafka import Processes
+from minikafka.tasks import QueueWorker
 from minikafka.testing import Broker, Queues
 from minikafka.testing.ports import ReservedPorts
 
@@ -20,10 +22,17 @@ from ..conftest import Command
 from .test_worker import Running, Start
 
 APP = """
-import os, time
+import contextlib, os, time
 from minikafka.tasks import Queue, current_attempt
 
+@contextlib.asynccontextmanager
+async def lifespan():
+    print("opened in", os.getpid())
+    yield
+    print("closed in", os.getpid())
+
 mail = Queue("mail-SUFFIX", partitions=1)
+pooled = Queue("pooled-SUFFIX", partitions=1, lifespan=lifespan)
 reports = Queue("reports-SUFFIX", share=False)
 again = Queue("mail-SUFFIX")
 elsewhere = Queue("elsewhere", bootstrap_servers="127.0.0.1:1")
@@ -57,6 +66,10 @@ def long(name):
 @mail.task
 def short(number):
     print(f"short {number}\\n", end="")
+
+@pooled.task
+def query():
+    print("ran in", os.getpid())
 
 def function(record):
     pass
@@ -114,6 +127,23 @@ def test_in_a_process_a_task_may_crash_or_hang_and_finds_the_cluster(
     [letter] = queues.dead_letters(app.mail)
     assert (letter.error.partition(":")[0], letter.attempts) == ("HandlerTimeout", 2)
     assert [job.args for job in queues.enqueued(app.reports)] == [["alice"]]
+
+
+@pytest.mark.long_except("command")
+@pytest.mark.parametrize("way", ["command", "program"])
+async def test_only_a_child_process_enters_the_lifespan(app, start: Start, capfd, way: str):
+    app.query.enqueue()
+    if way == "command":
+        worker = start("app:pooled", "--processes", "1")
+        worker.wait_for("ran in")
+        assert worker.stop() == 0
+        output = worker.output
+    else:
+        async with QueueWorker(app.pooled, concurrency=Processes(1)) as worker:
+            await worker.run(until=lambda statistics: statistics.done)
+        output = capfd.readouterr().out
+    steps, processes = zip(*re.findall(r"(?m)^(\w+) in (\d+)$", output), strict=True)
+    assert (steps, len(set(processes))) == (("opened", "ran", "closed"), 1)
 
 
 def test_the_application_may_name_its_cluster_while_it_is_imported(

@@ -1,0 +1,74 @@
+"""The outbox for SQLAlchemy beside Procrastinate; PostgreSQL and the broker use fsync."""
+
+import uuid
+from collections.abc import Generator
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from minikafka.tests import postgres
+
+from ..cluster import Cluster
+from ..jobs import outbox
+from ..jobs.outbox import Place
+from ..process import call, child, memory_bytes
+from ..suite import Case, Effort, Rounds, Suite, percentiles
+from ..targets import FSYNC, Target, installed
+
+JOBS_PER_SECOND: Final = 50
+DRAIN_LIMIT_S: Final = 20.0
+
+
+def _version(library: str) -> str | None:
+    return installed(library) if postgres.programs() else None
+
+
+@contextmanager
+def _new_database(cluster: Cluster, backlog: int) -> Generator[Place]:
+    with postgres.running_postgres(has_fsync=True) as server:
+        url = f"postgresql://{postgres.NAME}@127.0.0.1:{server.port}/{postgres.NAME}"
+        place = Place(cluster.target.library, cluster.bootstrap, url, uuid.uuid4().hex[:12])
+        call(cluster.target.python, outbox.fill, place, backlog)
+        yield place
+
+
+def _latency(cluster: Cluster, effort: Effort) -> Rounds:
+    """Commit one job at a time for a worker that is idle; only one round."""
+    python, count = cluster.target.python, 1 + effort.count(10 * JOBS_PER_SECOND)
+    with (
+        _new_database(cluster, 0) as place,
+        child(python, outbox.note_starts, place, count) as worker,
+        child(python, outbox.commit_evenly, place, count, JOBS_PER_SECOND) as sender,
+    ):
+        sender.pipe.send(worker.receive())
+        commits_s, starts_s = sender.receive(), worker.receive()
+    yield percentiles([(starts_s[n] - commits_s[n]) * 1000 for n in range(1, count)], "ms")
+
+
+def _backlog(rows: int, cluster: Cluster, effort: Effort) -> Rounds:
+    """Start one worker beside a full table; only one round."""
+    python, count = cluster.target.python, effort.count(rows)
+    with (
+        _new_database(cluster, count) as place,
+        child(python, outbox.drain, place, count, DRAIN_LIMIT_S) as worker,
+    ):
+        rate, peak_bytes = worker.receive(), memory_bytes(worker.pid, is_peak=True)
+    yield {"jobs/s": rate, "peak memory of the worker, MB": peak_bytes / 1e6}
+
+
+SUITE: Final = Suite(
+    "outbox",
+    [
+        replace(FSYNC, name="minikafka", version=partial(_version, "minikafka")),
+        Target("Procrastinate", None, partial(_version, "Procrastinate"), library="Procrastinate"),
+    ],
+    [
+        Case("from commit to start (one round)", _latency, warm_up_s=None),
+        *(
+            Case(f"{rows:,} rows wait (one round)", partial(_backlog, rows), warm_up_s=None)
+            for rows in (10_000, 100_000)
+        ),
+    ],
+    packages=["SQLAlchemy", "psycopg"],
+)
