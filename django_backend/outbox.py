@@ -9,7 +9,7 @@ from django.db.models import QuerySet
 from django.db.models.functions import Length
 
 from ..tasks.job import Job
-from ..tasks.outbox.relay import after_us
+from ..tasks.outbox.relay import never_held_us
 from ..tasks.outbox.store import TABLE, Entry, remedy_for
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class DjangoStore:
         """Insert a job in the current transaction, and name its row in Django's commit hook."""
         try:
             row = self._all().create(
-                **self._owner, envelope=job.envelope, held_until_us=after_us(0)
+                **self._owner, envelope=job.envelope, held_until_us=never_held_us()
             )
         except DatabaseError as error:
             if remedy := remedy_for(error, self.table, self.how_to_create):

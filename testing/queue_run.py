@@ -189,5 +189,6 @@ def _is_in_loop() -> bool:
 @functools.cache
 def _runner_of(process_id: int, thread_id: int) -> asyncio.Runner:
     runner = asyncio.Runner(loop_factory=asyncio.new_event_loop)  # It sets no current loop.
-    atexit.register(runner.get_loop().close)
+    loop = runner.get_loop()
+    atexit.register(lambda: os.getpid() == process_id and loop.close())  # not in a forked child
     return runner

@@ -77,6 +77,11 @@ def after_us(seconds: float) -> int:
     return round((now_s() + seconds) * 1_000_000)
 
 
+def never_held_us() -> int:
+    """Return the value for a new row: it keeps the order of rows, and has passed by any clock."""
+    return after_us(0) // 1000
+
+
 class Relay:
     """Moves the jobs of one queue from a store to the cluster; any thread may use it."""
 

@@ -4,7 +4,7 @@ id             the key of a row. Keys do not commit in order, so there is no cur
 queue          the name of the job's queue
 envelope       the job
 held_until_us  microseconds since 1970. Until then, only the relay that has set this value sends
-               the job. A new row has the present time
+               the job. A new row has a time long ago
 """
 
 from collections.abc import Sequence

@@ -17,7 +17,7 @@ from sqlalchemy.pool import ConnectionPoolEntry
 from ..cluster import Overrides
 from ..job import MAX_ENVELOPE_BYTES, Job
 from ..outbox.courier import MAX_WAITING, Courier
-from ..outbox.relay import Relay, Senders, after_us
+from ..outbox.relay import Relay, Senders, never_held_us
 from ..outbox.store import TABLE, Entry, remedy_for
 from .store import HOW_TO_CREATE, AlchemyStore
 
@@ -86,7 +86,7 @@ class Outbox:
                 f"the job of {job.task!r} is not for a queue with this outbox: pass the outbox to "
                 "Queue(outbox=...), and make the job with task.job(...)"
             )
-        return {"queue": job.queue, "envelope": job.envelope, "held_until_us": after_us(0)}
+        return {"queue": job.queue, "envelope": job.envelope, "held_until_us": never_held_us()}
 
     def _connection_of(self, session: object) -> sa.Connection:
         """Return the connection, unless the relay would never see the rows that it inserts."""

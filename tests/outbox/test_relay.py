@@ -135,7 +135,7 @@ def play(app, steps, numbers) -> None:
                     play(app, inner, numbers)
 
 
-@pytest.mark.long_except("django-*", "session-*asyncpg", "connection-sqlite")
+@pytest.mark.long_except("django-postgres*", "session-*asyncpg", "connection-sqlite")
 def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_broker):
     numbers = itertools.count()
 
@@ -164,7 +164,7 @@ def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_b
     assert set(calls) == set(app.sql("SELECT number FROM orders"))
 
 
-@both_stores
+@pytest.mark.long_except("django-sqlite", "session-*asyncpg")
 def test_any_worker_relays_the_rows_of_its_queue(app):
     async def work():
         async with QueueWorker(app.queue, concurrency=Threads(1)) as worker:
@@ -226,6 +226,14 @@ def test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold(app, sent, shared_bro
                 holds.update(app.sql("SELECT held_until_us FROM minikafka_outbox"))
     sweeping.result()
     assert (len(holds), sent(), app.rows()) == (3, [1], [])
+
+
+@both_stores
+def test_a_sender_whose_clock_is_ahead_delays_no_job(app, sent):
+    with mock.patch.object(relay, "now_s", return_value=relay.now_s() + 3600):
+        app.leave(1)
+    app.drain()
+    assert sent() == [1]
 
 
 @both_stores
@@ -296,7 +304,7 @@ def test_invalid_and_refused_rows_stay_and_hold_up_no_other(app, sent, caplog):
     assert (sent(), app.rows(), len(errors(caplog))) == (["a", "b"], [*keys[:2], keys[3]], 2)
 
 
-@pytest.mark.long_except("django-*", "session-*")
+@pytest.mark.long_except("django-*", "session-postgres*")
 def test_a_missing_table_or_permission_names_its_remedy(app, caplog):
     if app.is_postgres:
         app.sql("REVOKE INSERT ON minikafka_outbox FROM shop")
