@@ -116,7 +116,7 @@ class AlchemyApplication(Application):
         self._is_async, self._has_session = url.get_dialect().is_async, has_session
         self._runner = stack.enter_context(asyncio.Runner(loop_factory=asyncio.new_event_loop))
         create = create_async_engine if self._is_async else sa.create_engine
-        self.engine = create(url, pool_size=1, max_overflow=0)
+        self.engine = create(url)
         stack.callback(lambda: self._wait(self.engine.dispose()))
         self.outbox = Outbox(self.engine, sa.MetaData())
         self.outbox.table.create(self.admin)
