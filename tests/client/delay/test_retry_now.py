@@ -55,7 +55,7 @@ async def test_retries_run_now_and_once_while_other_jobs_keep_their_times(server
         await send.aenqueue("fails")
         assert await admin.retry_now(await shop.state(waiting=0, retrying=1)) == 1
         await until(lambda: ("fails", 2) in calls)
-    assert (await shop.state()).delayed >= 3
+    assert ('"planned"', 1) in [(e.arguments, e.attempt) for e in (await shop.state()).delayed_jobs]
     retry, *rest = await jobs(delayed=3, retrying=1)
     assert (retry[:3], rest) == (("retrying", '"fails"', 3), others)
     assert await admin.retry_now(await shop.state(workers=0)) == 1
