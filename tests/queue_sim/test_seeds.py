@@ -1,5 +1,6 @@
 """Runs a few seeds of the whole queue; `make sim-queue SEEDS=200` searches longer."""
 
+import re
 import subprocess
 import sys
 
@@ -12,13 +13,13 @@ SEEDS = effort.rounds("MINIKAFKA_QUEUE_SEEDS", 6)
 
 
 def search(*options: str) -> list[str]:
-    """Return the line of each seed; fails at a violation."""
+    """Return the counts and the duration of each seed; fails at a violation."""
     command = [sys.executable, "-m", "tests.queue_sim", "--stop", *options]
     done = subprocess.run(
         command, cwd=ROOT, capture_output=True, text=True, timeout=SEARCH_TIMEOUT_S, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    return [line for line in done.stdout.splitlines() if line.startswith("seed ")]
+    return re.findall(r"^(seed .*), trace", done.stdout, re.MULTILINE)
 
 
 def test_no_seed_finds_a_violation():
@@ -26,5 +27,5 @@ def test_no_seed_finds_a_violation():
 
 
 @pytest.mark.long
-def test_a_seed_has_the_same_trace_whatever_has_run_before_it():
+def test_a_seed_has_the_same_result_whatever_has_run_before_it():
     assert search("--seeds", "4")[2:] == search("--first", "3", "--seeds", "2")

@@ -44,8 +44,10 @@ class WaitCheck:
             self._look_at_workers(now_s)
             idle = min(self._idle_from_s, key=self._idle_from_s.__getitem__, default=None)
             free_from_s = max(self._idle_from_s.get(idle, math.inf), world.calm_from_s)
+            # A call that has lost its lock may fail while the job runs in another worker.
+            running = {job for worker in world.workers for job in worker.running}
             for job in owed:
-                if job.due_s is None or self._is_excused(job, now_s):
+                if job.due_s is None or job in running or self._is_excused(job, now_s):
                     continue
                 if (waited_s := now_s - max(job.due_s, free_from_s)) > MAX_WAIT_S:
                     world.violation(f"waits: {job} for {waited_s:.1f} s beside the idle {idle}")
