@@ -75,6 +75,9 @@ class Job:
             if (problem := _why_not_json(value, MAX_DEPTH)) is not None:
                 raise TypeError(f"{task}(): argument {name}{problem}")
         job.envelope = job._encoded()
+        if len(job.envelope) > MAX_ENVELOPE_BYTES:  # The origin takes no room from the arguments.
+            job.origin = ""
+            job.envelope = job._encoded()
         if len(job.envelope) > MAX_ENVELOPE_BYTES:
             name, _ = max(job._arguments(names), key=lambda each: len(_encode(each[1])))
             raise ValueError(

@@ -15,8 +15,8 @@ from typing import Final
 
 from ..client.admin import AdminClient
 from ..client.administration import share_offsets
-from ..client.administration.configs import ConfigChange, ConfigResource, ConfigSource
-from ..client.administration.durability import keep_all, make_durable
+from ..client.administration.configs import ConfigResource, ConfigSource
+from ..client.administration.durability import keep_all, make_durable, set_config
 from ..client.administration.side_topics import ensure_topic
 from ..client.administration.topics import delete_records_once
 from ..client.group.coordinator import Coordinator
@@ -147,7 +147,7 @@ class Upkeep(AdminClient):
         log.info("%s; the new group continues where that one has stopped", old)
 
     async def _configure_share_group(self) -> None:
-        group = ConfigResource.group(self._group)
+        network, group = self._require_running(), ConfigResource.group(self._group)
         found = (await self.describe_configs([group]))[group]
         for name, value in RAISED.items():
             entry = found.get(name)
@@ -155,8 +155,8 @@ class Upkeep(AdminClient):
                 continue
             try:
                 if int(entry.value or 0) < int(value):
-                    await self.incremental_alter_configs({group: [ConfigChange(name, value)]})
+                    await set_config(network, group, name, value, self._timeout_ms)
             except KafkaError as error:
                 log.warning("%s keeps %s=%s: %s", group, name, entry.value, error)
         if COPY in found and found[COPY].value != "true":
-            await self.incremental_alter_configs({group: [ConfigChange(COPY, "true")]})
+            await set_config(network, group, COPY, "true", self._timeout_ms)

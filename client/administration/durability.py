@@ -1,6 +1,6 @@
 """Repairs the configs of an existing topic that has the only copy of its jobs (see side_topics).
 
-Both functions change only what is wrong, so only then do they need the permission AlterConfigs.
+A repair changes only what is wrong, so only then does it need the permission AlterConfigs.
 """
 
 import logging
@@ -25,7 +25,7 @@ async def keep_all(network: Network, topic: str, timeout_ms: int) -> None:
         if name not in present or present[name].value == value:
             continue
         try:
-            await _set(network, topic, name, value, timeout_ms)
+            await set_config(network, ConfigResource.topic(topic), name, value, timeout_ms)
         except KafkaError as error:
             if error.code not in CONFIG_REFUSED or not name.startswith("retention."):
                 raise
@@ -45,14 +45,16 @@ async def make_durable(network: Network, topics: Iterable[str], timeout_ms: int)
             if name not in present or present[name].source == ConfigSource.DYNAMIC_TOPIC_CONFIG:
                 continue
             try:
-                await _set(network, topic, name, value, timeout_ms)
+                await set_config(network, ConfigResource.topic(topic), name, value, timeout_ms)
             except KafkaError as error:
                 log.warning("topic %r would be safer with %s=%s: %s", topic, name, value, error)
 
 
-async def _set(network: Network, topic: str, name: str, value: str, timeout_ms: int) -> None:
-    changes = {ConfigResource.topic(topic): [ConfigChange(name, value)]}
-    request = configs.incremental_alter_request(changes, False)
+async def set_config(
+    network: Network, resource: ConfigResource, name: str, value: str, timeout_ms: int
+) -> None:
+    """Set one config, and repeat that if the outcome is unknown; raises KafkaError."""
+    request = configs.incremental_alter_request({resource: [ConfigChange(name, value)]}, False)
 
     async def attempt(left_ms: int) -> None:
         response = await network.request(request, IncrementalAlterConfigsResponse, left_ms)

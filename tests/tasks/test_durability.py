@@ -57,9 +57,15 @@ async def test_a_limit_of_the_retention_is_a_warning_but_compaction_an_error(
     assert raised.value.code is ErrorCode.POLICY_VIOLATION
 
 
-async def test_the_first_worker_waits_until_its_broker_knows_the_new_topic(queue, shared_broker):
-    with shared_broker.faults.error(
-        "DescribeConfigs", "UNKNOWN_TOPIC_OR_PARTITION", count=2
-    ) as fault:
+@pytest.mark.parametrize(
+    ("api", "error"),
+    [
+        ("DescribeConfigs", "UNKNOWN_TOPIC_OR_PARTITION"),
+        ("IncrementalAlterConfigs", "REQUEST_TIMED_OUT"),
+    ],
+    ids=["the topic is new", "the controller changes"],
+)
+async def test_the_first_worker_starts_on_a_busy_cluster(queue, shared_broker, api, error):
+    with shared_broker.faults.error(api, error, count=3) as fault:
         async with QueueWorker(queue):
-            assert fault.fired == 2
+            assert fault.fired == 3

@@ -120,3 +120,8 @@ def test_a_method_of_celery_names_ours(name):
     with pytest.raises(AttributeError) as raised:
         getattr(send, name)
     assert (raised.value.name, "enqueue" in str(raised.value)) == (name, name != "other")
+
+
+def test_the_origin_takes_no_room_from_the_arguments():
+    room = 1_000_000 - len(Job.create("note", [""]).envelope) - 10
+    assert Job.create("note", ["x" * room], origin="a.module.with.a.long.name").origin == ""

@@ -22,6 +22,7 @@ from ....transport.errors import UnsupportedByCluster
 from ...admin import AdminClient
 from ...administration import configs
 from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
+from ...administration.durability import set_config
 from ...administration.side_topics import ensure_topic
 from ...feed import Feed
 from ...network import requests
@@ -182,7 +183,7 @@ class _Setup(AdminClient):
             if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                 raise
         try:
-            await self._set(topic, {TOPIC_ENABLED: "true"})
+            await self.incremental_alter_configs({topic: [ConfigChange(TOPIC_ENABLED, "true")]})
         except KafkaError as error:
             if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
                 raise
@@ -191,18 +192,13 @@ class _Setup(AdminClient):
 
     async def _set_if_allowed(self, name: str, value: str) -> bool:
         try:
-            await self._set(self.group, {name: value})
+            await set_config(self._require_running(), self.group, name, value, self._timeout_ms)
         except KafkaError as error:
             if not _is_denied(error):
                 raise
             return False
         self._expected.add(name)
         return True
-
-    async def _set(self, resource: ConfigResource, values: dict[str, str]) -> None:
-        if values:
-            changes = [ConfigChange(*each) for each in values.items()]
-            await self.incremental_alter_configs({resource: changes})
 
     async def _wait_for(self, node_id: int) -> None:
         network = self._require_running()
