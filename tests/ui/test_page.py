@@ -616,9 +616,20 @@ def test_links_between_nodes_can_be_cut(ui, cluster):
     expect(cut).to_be_visible()
 
 
+def test_the_overview_names_topics_with_one_replica(ui, cluster):
+    cluster.recover()
+    cluster.create_topic("solitary", 1, replicas=1)
+    page = ui.open(locale="ko")
+    expect(page.locator(".health")).to_contain_text(re.compile("복제본이 하나뿐인 토픽.*solitary"))
+
+
 @pytest.mark.parametrize("is_controller", [True, False], ids=["controller", "majority"])
 def test_a_cluster_without_a_controller_is_not_well(ui, cluster, is_controller):
     cluster.recover()
+    with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
+        for topic in admin.describe_topics():
+            if len(topic.partitions[0].replicas) == 1:  # Of other tests; the page warns of them.
+                admin.delete_topics([topic.name])
     page = ui.open()
     expect(page.get_by_text("All 3 nodes run")).to_be_visible()
 
