@@ -22,6 +22,7 @@ from ..client.administration.topics import delete_records_once
 from ..client.group.coordinator import Coordinator
 from ..client.lifecycle.tasks import all_of
 from ..client.network.metadata import NO_LEADER
+from ..client.network.network import ANY_NODE
 from ..client.work.progress import Progress, group_kind, progress_of
 from ..client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
 from ..client.work.supervisor import SideTask, Supervisor
@@ -49,11 +50,14 @@ class Upkeep(AdminClient):
 
     async def prepare(self) -> None:
         """Make topic and group ready for a worker; raises KafkaError."""
+        network, names = self._require_running(), self._queue.names
+        await network.connection(ANY_NODE, self._timeout_ms)  # A connection knows the features.
         if self._queue.share:
             self._require_share_groups()
-        network, names = self._require_running(), self._queue.names
         await ensure_topic(network, self._queue.topic, self._timeout_ms)
-        await keep_all(network, self._topic, self._timeout_ms)
+        if not await keep_all(network, self._topic, self._timeout_ms):
+            text = f"cannot check the retention of topic {self._topic!r}: allow DescribeConfigs"
+            raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, text)
         topics = self._topic, names.delay_topic, names.dead_letter_topic
         await make_durable(network, topics, self._timeout_ms)
         await self._replace_other_kind()

@@ -18,8 +18,11 @@ from .side_topics import CONFIG_REFUSED, KEEP_ALL, configs_of, durable_configs, 
 log = logging.getLogger(__name__)
 
 
-async def keep_all(network: Network, topic: str, timeout_ms: int) -> None:
-    """Give a topic unlimited retention, or warn if the cluster allows none; raises KafkaError."""
+async def keep_all(network: Network, topic: str, timeout_ms: int, least_ms: int = 0) -> bool:
+    """Give a topic unlimited retention; return False if this client may not read its configs.
+
+    If the cluster refuses, a retention of `least_ms` or more causes a warning. Raises KafkaError.
+    """
     [present] = await configs_of(network, [topic], timeout_ms)
     for name, value in KEEP_ALL.items():
         if name not in present or present[name].value == value:
@@ -29,8 +32,11 @@ async def keep_all(network: Network, topic: str, timeout_ms: int) -> None:
         except KafkaError as error:
             if error.code not in CONFIG_REFUSED or not name.startswith("retention."):
                 raise
+            if name == "retention.ms" and int(present[name].value or 0) < least_ms:
+                raise
             text = "topic %r keeps %s=%s, so jobs that wait beyond this limit are lost: %s"
             log.warning(text, topic, name, present[name].value, error)
+    return bool(present)
 
 
 async def make_durable(network: Network, topics: Iterable[str], timeout_ms: int) -> None:

@@ -33,6 +33,8 @@ from .steps import PARTITION_COUNT, Job, delay_topic_of
 
 SEGMENT_BYTES: Final = 16 << 20
 """Small, because deleted records free the disk only in whole segments."""
+MIN_RETENTION_MS: Final = 2 * 24 * 3600 * 1000
+"""For a cluster that limits retention: a job stays in one step for up to 36 hours."""
 MAX_JOB_BYTES: Final = MAX_DECOMPRESSED_BYTES - 1024
 """A worker could not read a larger job with its ticket, nor the jobs behind it."""
 
@@ -119,7 +121,7 @@ async def repair(network: Network, name: str, timeout_ms: int) -> bytes:
         found = (await look_up(network, [name], left_ms))[name]
         raise_first([topic_outcome(name, found.error_code, None)])
         try:
-            await keep_all(network, name, left_ms)
+            await keep_all(network, name, left_ms, MIN_RETENTION_MS)
             await _add_partitions(network, name, len(found.partitions), left_ms)
         except KafkaError as error:
             if error.code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED:

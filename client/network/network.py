@@ -219,7 +219,8 @@ class Network:
         `wait_ms` is how long the broker may hold the request.
         """
         patience_ms, heard_s = self.settings.idle_patience_ms, connection.heard_s
-        if patience_ms is not None and self.loop.time() > heard_s + IDLE_S:
+        is_only_request = connection.waiting_count <= 1
+        if patience_ms is not None and is_only_request and self.loop.time() > heard_s + IDLE_S:
             self.loop.call_later(patience_ms / 1000, self._drop_if_forgotten, connection, heard_s)
         return Watch(self.loop, partial(self._request_is_late, connection, partitions), wait_ms)
 

@@ -506,11 +506,11 @@ class Accumulator:
             return False
         return not any(batch.has_number for batch in self.batches())
 
-    def give_up_id(self) -> None:
-        """Need a new producer id; waiting batches must be unknown to the cluster, or unnumbered."""
+    def give_up_id(self, *, drops_numbers: bool) -> None:
+        """Need a new producer id; with `drops_numbers`, also for batches that wait for a retry."""
         self._needs_new_id = True
         for batch in self.batches():
-            if batch.has_number and batch.state is not IN_FLIGHT:
+            if drops_numbers and batch.state is not IN_FLIGHT:
                 batch.drop_number()
 
     def set_producer(self, producer_id: int, producer_epoch: int) -> None:

@@ -160,14 +160,12 @@ class Sender:
         """
         network, accumulator = self._network, self._accumulator
         (cluster_id, outage_count), settings = self._id_origin, accumulator.settings
-        if not settings.is_idempotent or settings.is_transactional:
+        if not settings.is_idempotent or settings.is_transactional or settings.is_gapless:
             return
-        if network.metadata.cluster_id != cluster_id or (
-            settings.renews_id
-            and network.outage_count != outage_count
-            and not any(batch.has_number for batch in accumulator.batches())
-        ):
-            accumulator.give_up_id()
+        if network.metadata.cluster_id != cluster_id:
+            accumulator.give_up_id(drops_numbers=True)
+        elif settings.renews_id and network.outage_count != outage_count:
+            accumulator.give_up_id(drops_numbers=False)
 
     def _network_changed(self) -> None:
         """Retry at once if the partition has a new leader (KAFKA-15415)."""

@@ -193,6 +193,10 @@ class ShareFetcher:
     ) -> Collection[TopicPartition]:
         if not self._settings.reads_everywhere or now_ms < self._assigned_only_until_ms:
             return assigned
+        sessions = (each.session for each in self._leaders.values())
+        if self._assigned_only_until_ms and any(each.holds_any(now_ms) for each in sessions):
+            return assigned  # Another refusal could end the session, and release these records.
+        self._assigned_only_until_ms = 0
         known = self._network.metadata.topics
         topics = {name.topic for name in assigned} & known.keys()
         return sorted(

@@ -76,7 +76,8 @@ class Pauses(Generic[W]):
     @property
     def first_try_at_s(self) -> float:
         """In an outage, the earliest time for a probe with a record that has never raised Pause."""
-        return max(self._held_until_s, self._untried.at_s)
+        probes_end_s = (at_s + PROBE_S for work, at_s in self._probes.items() if work.is_running)
+        return max(self._held_until_s, self._untried.at_s, *probes_end_s)
 
     def take_probe(self, now_s: float) -> W | None:
         """While paused, return the record to probe with, if it is time for one."""

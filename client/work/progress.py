@@ -49,7 +49,8 @@ async def progress_of(
         # Before the lag: a record that arrives in between must not look like a finished one.
         ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
         for name, (start, lag) in (await admin.list_share_group_offsets(group_id, names)).items():
-            if start is not None and lag == 0:  # Kafka's start offset trails the last acceptances.
+            if start is not None and start >= firsts[name].offset and lag == 0:
+                # Kafka's start offset trails the last acceptances.
                 starts[name] = ends[name].offset, 0
             elif start is not None:
                 starts[name] = start, 0 if lag is None else ends[name].offset - start - lag

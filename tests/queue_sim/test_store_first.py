@@ -189,3 +189,20 @@ def test_the_progress_in_a_deleted_delay_topic_deletes_no_job_of_the_new_one():
             worker.process.resume()
 
     play(story, sweep_every_s=60)
+
+
+@both_groups
+def test_a_stop_during_an_outage_lets_the_running_job_finish(share):
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        await SenderProgram(world).send(job := world.job(duration_s=8))
+        await world.until(lambda: worker.running)
+        with world.disturbed():
+            world.machines[0].kill()
+            await asyncio.sleep(0.5)
+            worker.stop()
+            await world.until(lambda: not world.workers)
+            assert job.successes == 1
+            await world.heal()
+
+    play(story, share)

@@ -69,3 +69,13 @@ async def test_the_first_worker_starts_on_a_busy_cluster(queue, shared_broker, a
     with shared_broker.faults.error(api, error, count=3) as fault:
         async with QueueWorker(queue):
             assert fault.fired == 3
+
+
+def test_no_delayed_job_enters_a_topic_whose_retention_is_shorter_than_a_step(queue, shared_broker):
+    shared_broker.create_topic(queue.names.delay_topic, configs={"retention.ms": "86400000"})
+    with (
+        shared_broker.faults.error("IncrementalAlterConfigs", "POLICY_VIOLATION"),
+        pytest.raises(KafkaError) as raised,
+    ):
+        queue.enqueue_many([Job.create("note", run_after=timedelta(days=2))])
+    assert raised.value.code is ErrorCode.POLICY_VIOLATION

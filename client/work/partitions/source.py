@@ -324,7 +324,9 @@ class PartitionSource:
         loop = asyncio.get_running_loop()
         retire_at_s = loop.time() + RETIRE_AFTER_S
         # A stop also waits for the handlers of partitions that are lost meanwhile.
-        awaited = ledger.unfinished(names) if is_stop else ()
+        awaited = ledger.unfinished(names) if is_stop else []
+        if is_stop and self._distrusts_outages:  # These may have lost theirs in `_read_again`.
+            awaited += ledger.running
         async with self.dispatcher.waits.until(loop.time() + self._stop_timeout_s):
             while ledger.unfinished(names) or not ledger.running.isdisjoint(awaited):
                 if is_stop and loop.time() >= retire_at_s:

@@ -10,8 +10,8 @@ to be long, those behind them must not wait beside an idle worker:
 
 A job that kills its worker costs all jobs in that worker a delivery. So in the second half of its
 deliveries, a job is a suspect, and runs only when its worker holds no other. The worker keeps one
-suspect, gives back all other jobs that have not started, and waits for the running ones. If one of
-these has been delivered before, it may be the killer, so the worker keeps no suspect beside it.
+suspect, gives back all other jobs that have not started, and waits for the running ones. It keeps
+no suspect beside a job that may be the killer, or that would leave the other slots idle for long.
 
 If a copy cannot be written, the job stays, and the rules of `ShareQueue` apply to it.
 """
@@ -28,6 +28,8 @@ MAX_AHEAD_BYTES: Final = 4 << 20
 MAX_UNCONFIRMED: Final = 500
 """Beyond one for each slot, a crash repeats at most so many finished jobs."""
 HOLD_S: Final = 0.25
+LONG_S: Final = 5.0
+"""No suspect waits for a job that has run for longer."""
 
 
 class JobQueue(ShareQueue):
@@ -74,7 +76,7 @@ class JobQueue(ShareQueue):
         waiting = [work for work in self._ready if not work.began_s and work not in self._kept]
         if not self._suspects:
             surplus = [work for work in waiting if work.admitted_s <= now_s - HOLD_S]
-        elif is_active and all(work.deliveries == 1 for work in self.running):
+        elif is_active and all(_is_worth_waiting_for(work, now_s) for work in self.running):
             chosen = next((work for work in self._ready if work in self._suspects), None)
             surplus = [work for work in waiting if work is not chosen]
         else:
@@ -110,3 +112,7 @@ class JobQueue(ShareQueue):
     def _forget(self, work: ShareWork) -> None:
         self._kept.discard(work)
         super()._forget(work)
+
+
+def _is_worth_waiting_for(running: ShareWork, now_s: float) -> bool:
+    return running.deliveries == 1 and now_s - (running.began_s or now_s) < LONG_S

@@ -91,6 +91,7 @@ class ShareSource:
     async def start(self) -> None:
         """Configure the group, and start the consumer, which fetches nothing before a turn."""
         await self._consumer.start()
+        self.feed.prepared = self.feed.lifetime()
         await self._prepare()
         self._backlog, network = backlog.Backlog(), self.feed.network
         coordinator = Coordinator(network, self._consumer.group_id)
@@ -148,14 +149,13 @@ class ShareSource:
                 log.warning("records may be handled again: the cluster did not confirm them")
 
     async def _prepare(self) -> None:
-        letters, lifetime = cast(LetterWriter, self.dispatcher.letters), self.feed.lifetime()
+        letters = cast(LetterWriter, self.dispatcher.letters)
         self._queue.last_delivery, self._window, letters.brokers_topic = await prepare_group(
             self.feed,
             self._consumer.group_id,
             self._dead_letter_topic,
             self._settings.isolation_level,
         )
-        self.feed.prepared = lifetime
 
     async def _prepare_again(self) -> None:
         await self._prepare()
@@ -166,7 +166,9 @@ class ShareSource:
         while True:
             await asyncio.sleep(max(supervisor.backoff_s(task), TURN_MS / 1000))
             if self.feed.needs_preparing():
-                await supervisor.run(task, self._prepare_again())
+                lifetime = self.feed.lifetime()
+                if await supervisor.run(task, self._prepare_again()):
+                    self.feed.prepared = lifetime
 
     def _wanted(self) -> int:
         pauses = self.dispatcher.pauses

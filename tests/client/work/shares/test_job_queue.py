@@ -84,3 +84,11 @@ def test_a_job_whose_copy_has_failed_stays_and_runs(queue):
     queue.survived(suspect)
     assert queue.take_surplus(NOW_S + 1, is_active=False) == []
     assert (queue.take(), queue.has_suspects) == (suspect, True)
+
+
+def test_a_suspect_does_not_keep_slots_idle_beside_a_long_job(queue):
+    queue.admit([job(0)])
+    queue.take().began_s = NOW_S
+    queue.admit([suspect := job(1, deliveries=9)])
+    assert queue.take_surplus(NOW_S + 1, is_active=True) == []
+    assert queue.take_surplus(NOW_S + 60, is_active=True) == [suspect]
