@@ -131,15 +131,18 @@ class AlchemyApplication(Application):
 
     @contextmanager
     def transaction(self):
+        # A session whose nested savepoints have failed may not return a connection of its own.
+        self.session = connection = self._wait(self.engine.connect())
         if self._has_session:
-            self.session = (AsyncSession if self._is_async else Session)(self.engine)
-        else:
-            self.session = self._wait(self.engine.connect())
+            self.session = (AsyncSession if self._is_async else Session)(connection)
         try:
             yield
             self._wait(self.session.commit())
         finally:
-            self._wait(self.session.close())
+            try:
+                self._wait(self.session.close())
+            finally:
+                self._wait(connection.close())
 
     @contextmanager
     def savepoint(self):

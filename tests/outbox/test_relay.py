@@ -144,6 +144,7 @@ def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_b
     @example(["order", ("savepoint_by_hand", ["order", "roll back"])], None)
     @example(["order", ("savepoint", ["order"]), "roll back"], None)
     @example(["order", "error"], None)
+    @example([("savepoint", ["order", ("savepoint", ["error"])])], None)
     def check(steps, death):
         sender = app.dying_after_commit() if death else nullcontext()
         with suppress(RollBack, Died, *DATABASE_ERRORS), sender, app.transaction():

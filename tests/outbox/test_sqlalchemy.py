@@ -20,7 +20,7 @@ from ..waiting import DEADLINE_S
 
 SCRIPT = """
 import asyncio, sys, sqlalchemy
-from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from minikafka.tasks import Queue
 from minikafka.tasks.outbox import courier
 from minikafka.tasks.sqlalchemy import Outbox
@@ -31,8 +31,8 @@ outbox = Outbox(engine, sqlalchemy.MetaData())
 task = Queue(sys.argv[2], bootstrap_servers=sys.argv[3], outbox=outbox).task(print)
 
 async def main():
-    async with engine.begin() as connection:
-        await task.using(session=connection).aenqueue()
+    async with async_sessionmaker(engine).begin() as session:
+        await task.using(session=session).aenqueue()
     await engine.dispose()
 
 asyncio.run(main())
