@@ -34,6 +34,8 @@ LONG_RUN := $(BIN)/pytest --long -s -o faulthandler_timeout=0
 # The jars of Apache Kafka, for tests/kafka. They are outside the checkout, so that several checkouts
 # share them; tests/kafka/apache_kafka.py has the same default.
 export KAFKA_LIB ?= $(HOME)/.cache/minikafka/apache-kafka-4.4.0
+# The same for Java's Avro library and Confluent's client, in tests/registry/test_java.py.
+AVRO_LIB := $(HOME)/.cache/minikafka/avro-1.12.1
 # The same for kafkajs; tests/behaviour/programs.py has the same directory.
 NODE_CLIENTS := $(HOME)/.cache/minikafka/clients
 KAFKAJS := kafkajs@2.2.4 @kafkajs/confluent-schema-registry@3.9.0
@@ -55,7 +57,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DELETE_ON_ERROR:
 .PHONY: help check format install run demo burst test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-queue mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
-	check-format check-lint check-types check-imports check-tidy programs kafka kafkajs testcontainers pyodide mermaid
+	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs testcontainers pyodide mermaid
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -74,10 +76,10 @@ burst: $(VENV)/.runtime ## enqueue 5,000 jobs a second for a minute, kill a work
 test-quick: $(VENV)/.dev ## run the fast tests, which start no process, in about two minutes
 	PYTHONHASHSEED=0 $(BIN)/pytest --quick --numprocesses $(JOBS) --dist loadfile $(ARGS)
 
-test: $(VENV)/.dev programs kafka kafkajs testcontainers pyodide ## run one test of each kind (pytest options: ARGS="-k fetch -x")
+test: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run one test of each kind (pytest options: ARGS="-k fetch -x")
 	$(BIN)/pytest --numprocesses $(JOBS) --dist loadfile $(ARGS)
 
-test-long: $(VENV)/.dev programs kafka kafkajs testcontainers pyodide ## run all variants and random examples (one folder: ARGS="tests/cli")
+test-long: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run all variants and random examples (one folder: ARGS="tests/cli")
 	$(LONG_RUN) $(ARGS)
 
 check: check-format check-lint check-types check-imports check-tidy ## check format, lint, types, imports and house rules
@@ -200,11 +202,18 @@ programs:
 	@$(PROGRAMS) list
 
 # Libraries that pip cannot install. Without Maven or npm, their tests are skipped.
+fetch_jars = $(PROGRAMS) require javac mvn && mvn --quiet --batch-mode --file $(1) \
+	dependency:copy-dependencies -DoutputDirectory="$(2).part" \
+	&& mkdir -p "$(2)" && mv "$(2).part"/*.jar "$(2)" && rmdir "$(2).part"
+
+avro:
+	@ls "$(AVRO_LIB)"/flink-*.jar > /dev/null 2>&1 \
+		|| { $(call fetch_jars,tests/registry/pom.xml,$(AVRO_LIB)); } \
+		|| echo "Java's Avro library cannot be fetched: its tests will be skipped"
+
 kafka:
 	@ls "$(KAFKA_LIB)"/kafka-streams-*.jar > /dev/null 2>&1 \
-		|| { $(PROGRAMS) require javac mvn && mvn --quiet --batch-mode --file tests/kafka/pom.xml \
-			dependency:copy-dependencies -DoutputDirectory="$(KAFKA_LIB).part" \
-			&& mkdir -p "$(KAFKA_LIB)" && mv "$(KAFKA_LIB).part"/*.jar "$(KAFKA_LIB)" && rmdir "$(KAFKA_LIB).part"; } \
+		|| { $(call fetch_jars,tests/kafka/pom.xml,$(KAFKA_LIB)); } \
 		|| echo "Apache Kafka cannot be fetched: its tests will be skipped"
 
 kafkajs:

@@ -8,7 +8,9 @@ server      HTTP, TLS, and the refusal of requests from web pages
 access      checks passwords and permissions with the cluster
 routes      the REST API: paths, parameters and JSON
 rules       what a request changes: new versions, deletions, configs and modes
-formats/    Avro, Protobuf and JSON Schema: parsing, compatibility and decoding
+answers     lets the rules use the results of slow work without waiting for it
+parsers     does that work in child processes
+formats/    Avro, Protobuf and JSON Schema: parsing, compatibility, and records as JSON
 store       keeps the state up to date with the topic, and writes changes
 state       subjects, versions and ids, as the records of the topic have made them
 records     Confluent's records in the topic `_schemas`
@@ -17,6 +19,7 @@ topic       reads that topic, and appends to it if no other registry was faster
 schema      a schema and a version as values
 errors      Confluent's error codes
 decoding    shows the records of serializers as JSON, for `minikafka consume` and the web UI
+encoding    writes JSON as such records, for `minikafka produce`
 
 Left out: contexts, exporters, data contracts with their rules, and encryption.
 """

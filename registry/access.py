@@ -23,6 +23,8 @@ from .topic import TOPIC, describe
 
 CACHE_S: Final = 10.0
 """A changed password or ACL takes effect after this time at the latest."""
+RECENT_S: Final = 3600.0
+"""While the cluster is down, a login from this time before the outage still allows look-ups."""
 MAX_CACHED: Final = 1000
 MAX_LOGINS: Final = 8
 """The logins at the same time."""
@@ -55,16 +57,25 @@ class Access:
             message = f"User {user} lacks the permission {operation.name} on topic {TOPIC}"
             raise RegistryError(Code.FORBIDDEN, message)
 
+    def was_reader(self, authorization: str | None, at_s: float) -> bool:
+        """Return whether the last login allowed reading, and was recent at this loop time."""
+        found = self._cache.get(self._digest(*_credentials(authorization or "")))
+        if found is None or found.end_s + RECENT_S < at_s:
+            return False
+        return bool(found.operations >> AclOperation.code_of(AclOperation.READ) & 1)
+
+    def _digest(self, user: str, password: str) -> bytes:
+        return hmac.digest(self._key, f"{user}:{password}".encode(), "sha256")
+
     async def _operations(self, user: str, password: str) -> int:
-        digest = hmac.digest(self._key, f"{user}:{password}".encode(), "sha256")
-        now_s = asyncio.get_running_loop().time()
+        digest, now_s = self._digest(user, password), asyncio.get_running_loop().time()
         found = self._cache.get(digest)
         if found is None or found.end_s <= now_s:
             async with self._logins:
                 found = _Permissions(await self._ask(user, password), now_s + CACHE_S)
-            if len(self._cache) >= MAX_CACHED:
-                self._cache.clear()
             self._cache[digest] = found
+            if len(self._cache) > MAX_CACHED:
+                del self._cache[min(self._cache, key=lambda each: self._cache[each].end_s)]
         return found.operations
 
     async def _ask(self, user: str, password: str) -> int:
@@ -73,6 +84,7 @@ class Access:
             await network.start()
             (topic,) = (await describe(network)).topics
         except WrongCredentials as error:
+            self._cache.pop(self._digest(user, password), None)
             raise RegistryError(Code.UNAUTHORIZED, "The user or the password is wrong") from error
         except KafkaError as error:
             raise RegistryError(Code.STORE_ERROR, f"Cannot check the password: {error}") from error

@@ -17,6 +17,7 @@ from ..client.record import ConsumerRecord
 from ..transport.connector import Connector
 from . import rules
 from .errors import RegistryError
+from .formats.parsing import parse
 from .schema import Version
 from .store import TIMEOUT_S, Store
 from .topic import new_network
@@ -70,8 +71,8 @@ class Decoder:
             return None
         with suppress(ValueError, RecursionError):
             try:
-                schema = rules.parsed(state, version.schema)
-            except RegistryError:
+                schema = parse(*rules.source(state, version.schema))
+            except (RegistryError, ValueError):
                 self._invalid.add(version.guid)
                 return None
             return schema.decode(data[PREFIX_BYTES[data[:1]] :]).encode(errors="backslashreplace")

@@ -31,6 +31,7 @@ class Code(IntEnum):
     REFERENCE_EXISTS = 42206
     INVALID_SUBJECT = 42208
     SCHEMA_TOO_LARGE = 42209
+    INTERNAL_ERROR = 500
     STORE_ERROR = 50001
 
 
@@ -45,3 +46,8 @@ class RegistryError(Exception):
     def status(self) -> HTTPStatus:
         """The status of the response."""
         return HTTPStatus(int(str(self.code.value)[:3]))
+
+
+def invalid_schema(reason: ValueError) -> RegistryError:
+    """Return the error for a schema that cannot be used."""
+    return RegistryError(Code.INVALID_SCHEMA, f"Invalid schema: {reason}")

@@ -1,27 +1,25 @@
 """Confluent's REST API: paths, parameters and JSON. `ROUTES` at the end lists it.
 
-A handler takes the store and a `Call`, returns a value of JSON, and raises RegistryError.
+A handler takes the store and a `Call`, returns a value of JSON, and raises RegistryError. After
+Unanswered, it is called again.
 """
 
 import json
-import signal
-import threading
-from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar, cast
 
 from . import rules
-from .errors import Code, RegistryError
+from .answers import Answers
+from .errors import Code, RegistryError, invalid_schema
+from .formats import questions
 from .formats.parsing import TYPES
 from .records import CONTRACT_FIELDS, Fields, SettingKind, schema_fields, version_fields
-from .rules import Decision, Proposal
+from .rules import Proposal
 from .schema import Schema, Version, is_positive_int32, schema_of
 from .state import LATEST, State
 from .store import Store
 
 MAX_SUBJECT_CHARACTERS: Final = 1000
-MAX_CPU_S: Final = 5.0
-"""The limit for parsing and comparing in one request; a pattern alone can take years."""
 PATIENCE_S: Final = 2.0
 """How long a look-up waits for the cluster, before the last known state may answer it."""
 
@@ -34,6 +32,7 @@ class Call(NamedTuple):
     arguments: list[str]
     query: Mapping[str, str]
     body: bytes
+    answers: Answers
 
     @property
     def subject(self) -> str:
@@ -90,7 +89,7 @@ class Call(NamedTuple):
                 raise ValueError('"id" and "version" must be between 1 and 2^31-1')
             schema = schema_of(fields)
         except ValueError as error:
-            raise RegistryError(Code.INVALID_SCHEMA, f"Invalid schema: {error}") from error
+            raise invalid_schema(error) from error
         return Proposal(schema, self.flag("normalize"), *(max(int(each), 0) for each in numbers))
 
     def selected(self, versions: Iterable[Version]) -> list[Version]:
@@ -118,31 +117,6 @@ def _integer(text: str) -> int | None:
     return int(text) if text.isascii() and text.isdecimal() and len(text) <= 10 else None
 
 
-class _TookTooLong(BaseException):
-    """No `except Exception` of a library catches this."""
-
-
-@contextmanager
-def _time_limit() -> Generator[None]:
-    """Refuse a schema on which the block spends more than MAX_CPU_S."""
-
-    def interrupt(*_: object) -> None:
-        raise _TookTooLong
-
-    if threading.current_thread() is not threading.main_thread():  # Only that one gets signals.
-        yield
-        return
-    signal.signal(signal.SIGVTALRM, interrupt)
-    signal.setitimer(signal.ITIMER_VIRTUAL, MAX_CPU_S)
-    try:
-        yield
-    except _TookTooLong:
-        message = f"Invalid schema: it cannot be judged within {MAX_CPU_S:g} s"
-        raise RegistryError(Code.INVALID_SCHEMA, message) from None
-    finally:
-        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
-
-
 async def _find_lasting(store: Store, find: Callable[[State], T]) -> T:
     """Look up what never changes. If the last known state has it, the cluster may be down."""
     try:
@@ -156,9 +130,10 @@ async def _find_lasting(store: Store, find: Callable[[State], T]) -> T:
 
 
 def _formatted(store: Store, call: Call, schema: Schema) -> Schema:
-    if schema.type != "PROTOBUF" or call.query.get("format") != "serialized":
+    if call.query.get("format", "").lower() != questions.FORMATS.get(schema.type):
         return schema
-    return schema._replace(text=cast(Any, rules.parsed(store.state, schema)).serialized())
+    text = call.answers.get(questions.formatted, rules.source(store.state, schema))
+    return schema._replace(text=text)
 
 
 def _version_json(store: Store, call: Call, version: Version) -> Fields:
@@ -269,20 +244,14 @@ async def _referenced_by(store: Store, call: Call) -> list[int]:
 
 async def _look_up(store: Store, call: Call) -> Fields:
     proposal, state = call.proposal(), await store.read()
-    with _time_limit():
-        found = rules.look_up(state, call.subject, proposal, deleted=call.flag("deleted"))
+    found = rules.look_up(state, call.answers, call.subject, proposal, deleted=call.flag("deleted"))
     return _version_json(store, call, found)
 
 
 async def _register(store: Store, call: Call) -> Fields:
     subject, proposal = call.subject, call.proposal()
-
-    def decide(state: State) -> Decision[Version]:
-        with _time_limit():
-            return rules.register(state, subject, proposal)
-
     # Without the text: confluent-kafka would cache it, and later take it for a descriptor.
-    found = await store.write(decide)
+    found = await store.write(lambda state: rules.register(state, call.answers, subject, proposal))
     return {"id": found.id, "guid": found.guid, "subject": subject, "version": found.number}
 
 
@@ -304,8 +273,12 @@ async def _test_compatibility(store: Store, call: Call) -> Fields:
         if not state.versions(call.subject):
             raise RegistryError(Code.VERSION_NOT_FOUND, f"Version {call.number} not found.")
         old = state.require_version(call.subject, call.number)
-    with _time_limit():
-        found = rules.problems(state, call.subject, proposal.schema, old)
+    try:
+        found = rules.problems(state, call.answers, call.subject, proposal, old)
+    except RegistryError as error:
+        if error.code is not Code.INVALID_SCHEMA or not call.flag("verbose"):
+            raise
+        found = [str(error)]
     return {"is_compatible": not found} | ({"messages": found} if call.flag("verbose") else {})
 
 

@@ -1,7 +1,8 @@
 """What a request changes: new versions, deletions, configs and modes.
 
 The functions only read the state. Those for changes return a `Decision`: the records to write, and
-the result to send once these are in the log. All raise RegistryError.
+the result to send once these are in the log. All raise RegistryError, and those that take `Answers`
+also raise Unanswered.
 
     mode                          new versions                    deletions, configs
     READWRITE                     checked, with the next id       allowed
@@ -9,15 +10,15 @@ the result to send once these are in the log. All raise RegistryError.
     READONLY, READONLY_OVERRIDE   refused                         refused
 """
 
-from collections.abc import Generator, Sequence
-from contextlib import contextmanager
-from typing import Final, Generic, NamedTuple, TypeVar
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, Generic, NamedTuple, TypeVar
 
-from .errors import Code, RegistryError
-from .formats.parsed import Parsed
-from .formats.parsing import parse
+from .answers import Answers, Question
+from .errors import Code, RegistryError, invalid_schema
+from .formats import questions
+from .formats.questions import Identity, Source
 from .records import Change, Fields, IdRetired, Setting, SettingKind, SubjectDeleted, VersionRemoved
-from .schema import MAX_INT32, Schema, Version
+from .schema import MAX_INT32, Reference, Schema, Version
 from .state import LATEST, State
 
 LEVELS: Final = (
@@ -30,7 +31,6 @@ LEVELS: Final = (
     "FULL_TRANSITIVE",
 )
 MODES: Final = ("READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT")
-MAX_PROBLEMS: Final = 20
 
 T = TypeVar("T")
 
@@ -51,32 +51,37 @@ class Proposal(NamedTuple):
     number: int = 0
 
 
-def parsed(state: State, schema: Schema) -> Parsed:
-    """Parse a schema with its references; raises INVALID_SCHEMA."""
-    with _invalid_schema():
-        return parse(schema.type, schema.text, state.dependencies(schema))
+def source(state: State, schema: Schema) -> Source:
+    """Return a schema with the texts of its references; raises INVALID_SCHEMA."""
+    try:
+        used = state.dependencies(schema) if schema.references else ()
+    except ValueError as error:
+        raise invalid_schema(error) from error
+    return Source(schema.type, schema.text, used)
 
 
-def look_up(state: State, subject: str, proposal: Proposal, *, deleted: bool = False) -> Version:
+def look_up(
+    state: State, answers: Answers, subject: str, proposal: Proposal, *, deleted: bool = False
+) -> Version:
     """Return the version of a subject that has this schema, or an equivalent one."""
     versions = state.require_versions(subject, deleted=deleted)
-    normalize = _normalizes(state, subject, proposal)
-    found = _find(state, versions, _canonical(state, proposal.schema, normalize), normalize)
+    search = _Search(state, answers, subject, proposal)
+    found = search.find(versions) or search.find(versions, with_any_indexes=True)
     if found is None:
         raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
     return found
 
 
-def register(state: State, subject: str, proposal: Proposal) -> Decision[Version]:
+def register(state: State, answers: Answers, subject: str, proposal: Proposal) -> Decision[Version]:
     """Add a version to a subject, unless it has one with this schema."""
-    normalize = _normalizes(state, subject, proposal)
-    schema = _canonical(state, proposal.schema, normalize)
-    candidates = [
-        each
-        for each in state.versions(subject)
-        if proposal.id in (0, each.id) and proposal.number in (0, each.number)
-    ]
-    if found := _find(state, candidates, schema, normalize):
+    search, candidates = _Search(state, answers, subject, proposal), state.versions(subject)
+    if proposal.id or proposal.number:
+        candidates = [
+            each
+            for each in candidates
+            if proposal.id in (0, each.id) and proposal.number in (0, each.number)
+        ]
+    if found := search.find(candidates):
         return Decision([], found)
     _check_writable(state, subject)
     next_number = (
@@ -84,33 +89,38 @@ def register(state: State, subject: str, proposal: Proposal) -> Decision[Version
     )
     number = proposal.number or next_number
     if state.setting("MODE", subject)["mode"] == "IMPORT":
-        version = _imported(state, subject, number, proposal.id, schema)
+        version = _imported(state, subject, number, proposal.id, search)
+        search.identities([version])  # Spares the next registration from parsing all imports.
     else:
         if proposal.id:
             raise _not_permitted(f"Subject {subject} is not in import mode")
         if number != next_number:
             message = f"Version {number} is not the next one, which is {next_number}"
             raise RegistryError(Code.INVALID_SCHEMA, message)
-        _check_compatible(state, subject, schema)
-        same = state.by_schema.first(schema)
-        schema_id, guid = (same.id, same.guid) if same else (state.max_id + 1, schema.guid())
-        version = Version(subject, number, schema_id, guid, schema)
+        schema = search.canonical()
+        answers.get(questions.check_new, source(state, schema))
+        _check_compatible(state, answers, subject, schema)
+        if same := next(filter(None, map(state.by_schema.first, search.spellings())), None):
+            version = Version(subject, number, same.id, same.guid, same.schema)
+        else:
+            version = Version(subject, number, state.max_id + 1, schema.guid(), schema)
     if max(version.id, version.number) > MAX_INT32:
         raise _not_permitted(f"An id or a version cannot be higher than {MAX_INT32}")
     return Decision([version], version)
 
 
-def problems(state: State, subject: str, schema: Schema, old: Version | None = None) -> list[str]:
+def problems(
+    state: State, answers: Answers, subject: str, proposal: Proposal, old: Version | None = None
+) -> list[str]:
     """Return why the subject's level refuses a schema; with `old`, compare it only to that one."""
-    new = parsed(state, _with_fixed_references(state, schema))
-    level = str(state.setting("CONFIG", subject)["compatibilityLevel"])
-    if level == "NONE":
-        return []
-    versions = [old] if old else state.versions(subject)
-    for each in reversed(versions if level.endswith("_TRANSITIVE") else versions[-1:]):
-        if found := _problems_with(state, each, schema.type, new, level):
-            return found[:MAX_PROBLEMS]
-    return []
+    search = _Search(state, answers, subject, proposal)
+    schema = search.canonical()
+    try:
+        answers.get(questions.check_new, source(state, schema))
+    except RegistryError:
+        if search.find(state.versions(subject)) is None:
+            raise
+    return _problems(state, answers, subject, schema, [old] if old else state.versions(subject))
 
 
 def delete_version(state: State, subject: str, number: int, *, permanent: bool) -> Decision[int]:
@@ -170,16 +180,69 @@ def delete_setting(state: State, kind: SettingKind, subject: str | None) -> Deci
     return Decision([Setting(kind, subject, {})], state.setting(kind, subject))
 
 
-@contextmanager
-def _invalid_schema() -> Generator[None]:
-    try:
-        yield
-    except ValueError as error:
-        raise RegistryError(Code.INVALID_SCHEMA, f"Invalid schema: {error}") from error
+class _Search:
+    """Finds the schema of a request among versions.
 
+    Several versions can have the same meaning. So that each keeps its id, the same text counts
+    first, then the same canonical text, and only then the same meaning.
+    """
 
-def _normalizes(state: State, subject: str, proposal: Proposal) -> bool:
-    return proposal.normalize or state.setting("CONFIG", subject).get("normalize") is True
+    def __init__(self, state: State, answers: Answers, subject: str, proposal: Proposal) -> None:
+        self._state, self._answers, self._proposal = state, answers, proposal
+        self.sent = _with_fixed_references(state, proposal.schema)
+        is_configured = state.setting("CONFIG", subject).get("normalize") is True
+        self._normalize = proposal.normalize or is_configured
+
+    def spellings(self) -> list[Schema]:
+        """Return the forms in which the schema may be stored; raises INVALID_SCHEMA."""
+        sent, normalize = self.sent, self._normalize
+        texts = self._answers.get(
+            questions.spellings, source(self._state, sent), normalize, self._proposal.normalize
+        )
+        references = tuple(sorted(set(sent.references))) if normalize else sent.references
+        return [sent._replace(text=each, references=references) for each in texts]
+
+    def canonical(self) -> Schema:
+        """Return the form in which a new version stores the schema; raises INVALID_SCHEMA."""
+        return self.spellings()[-1]
+
+    def find(self, versions: list[Version], *, with_any_indexes: bool = False) -> Version | None:
+        """Return the best match. `with_any_indexes` lets Protobuf's entries have other places."""
+        by_text = {each.schema[:3]: each for each in versions}  # A contract does not count.
+        if found := by_text.get(self._proposal.schema[:3]):
+            return found  # This needs no parser, so it finds whatever another registry has stored.
+        for schema in self.spellings():
+            if found := by_text.get(schema[:3]):
+                return found
+        new = source(self._state, self.canonical())
+        wanted = self._answers.get(questions.identity, new, self._normalize)
+        for version, stored in self.identities(versions):
+            is_same = isinstance(stored, Identity) and stored.meaning == wanted.meaning
+            if is_same and (with_any_indexes or stored.indexes in (None, wanted.indexes)):
+                return version
+        return None
+
+    def identities(self, versions: list[Version]) -> Iterator[tuple[Version, Any]]:
+        """Return the candidates with their identities, newest first.
+
+        They have the references of the request, or any if it has none: it may write them out.
+        """
+        kind, references = self.sent.type, set(self.sent.references)
+        candidates: list[Version] = []
+        asked: list[Question] = []
+        for each in reversed(versions):
+            schema = each.schema
+            if schema.type != kind or (references and references != self._references(schema)):
+                continue
+            try:
+                asked.append((questions.identity, source(self._state, schema), self._normalize))
+            except RegistryError:  # It has lost a reference.
+                continue
+            candidates.append(each)
+        return zip(candidates, self._answers.shared(asked), strict=True)
+
+    def _references(self, schema: Schema) -> set[Reference]:
+        return set(_with_fixed_references(self._state, schema).references)
 
 
 def _with_fixed_references(state: State, schema: Schema) -> Schema:
@@ -193,35 +256,14 @@ def _with_fixed_references(state: State, schema: Schema) -> Schema:
     return schema._replace(references=tuple(references))
 
 
-def _canonical(state: State, schema: Schema, normalize: bool) -> Schema:
-    """Return the form in which equivalent schemas are equal."""
-    schema = _with_fixed_references(state, schema)
-    text = parsed(state, schema).text(normalize=normalize)
-    references = tuple(sorted(set(schema.references))) if normalize else schema.references
-    return schema._replace(text=text, references=references)
-
-
-def _find(state: State, versions: list[Version], schema: Schema, normalize: bool) -> Version | None:
-    """Return the last version with this canonical schema; stored ones may have other forms."""
-
-    def is_equivalent(stored: Schema) -> bool:
-        if stored.type != schema.type or set(stored.references) != set(schema.references):
-            return False
-        try:
-            return _canonical(state, stored, normalize).text == schema.text
-        except RegistryError:  # Another registry has accepted it.
-            return False
-
-    exact = next((each for each in reversed(versions) if each.schema == schema), None)
-    return exact or next((each for each in reversed(versions) if is_equivalent(each.schema)), None)
-
-
-def _imported(state: State, subject: str, number: int, schema_id: int, schema: Schema) -> Version:
+def _imported(state: State, subject: str, number: int, schema_id: int, search: _Search) -> Version:
     if not schema_id:
         raise _not_permitted(f"Subject {subject} is in import mode: a schema needs an id")
+    by_guid = {each.guid(): each for each in (search.sent, *search.spellings())}
+    schema = by_guid.get(state.retired.get(schema_id, ""), search.canonical())
     version = Version(subject, number, schema_id, schema.guid(), schema)
     if owner := state.by_id.first(schema_id):
-        is_taken = _find(state, [owner], schema, normalize=False) is None
+        is_taken = search.find([owner]) is None
         version = version._replace(guid=owner.guid, schema=owner.schema)
     else:
         is_taken = state.retired.get(schema_id, version.guid) != version.guid
@@ -232,8 +274,8 @@ def _imported(state: State, subject: str, number: int, schema_id: int, schema: S
     return version
 
 
-def _check_compatible(state: State, subject: str, schema: Schema) -> None:
-    if found := problems(state, subject, schema):
+def _check_compatible(state: State, answers: Answers, subject: str, schema: Schema) -> None:
+    if found := _problems(state, answers, subject, schema, state.versions(subject)):
         raise RegistryError(
             Code.INCOMPATIBLE_SCHEMA,
             "Schema being registered is incompatible with an earlier schema for subject "
@@ -241,22 +283,33 @@ def _check_compatible(state: State, subject: str, schema: Schema) -> None:
         )
 
 
-def _problems_with(state: State, version: Version, kind: str, new: Parsed, level: str) -> list[str]:
-    name = f"version {version.number}"
-    if version.schema.type != kind:
-        return [f"{name} has the type {version.schema.type}, not {kind}"]
-    found: list[str] = []
-    try:
-        old = parsed(state, version.schema)
+def _problems(
+    state: State, answers: Answers, subject: str, schema: Schema, versions: list[Version]
+) -> list[str]:
+    """Return the problems with the newest of these versions that has any."""
+    level = str(state.setting("CONFIG", subject)["compatibilityLevel"])
+    if level == "NONE":
+        return []
+    new = source(state, schema)
+    comparisons: dict[Question, tuple[int, str]] = {}
+    for each in reversed(versions if level.endswith("_TRANSITIVE") else versions[-1:]):
+        number, name = each.number, f"version {each.number}"
+        try:
+            old = source(state, each.schema)
+        except RegistryError as error:
+            return [f"the change cannot be judged because of {name}: {error}"]
         if not level.startswith("FORWARD"):
-            found += (f"it cannot read data of {name}: {each}" for each in new.problems(old))
+            comparisons[questions.problems, new, old] = number, f"it cannot read data of {name}"
         if not level.startswith("BACKWARD"):
-            found += (f"{name} cannot read its data: {each}" for each in old.problems(new))
-    except RegistryError as error:
-        return [f"the change cannot be judged because of {name}: {error}"]
-    except RecursionError:
-        return [f"the change from {name} cannot be judged: the types are nested too deeply"]
-    return found
+            comparisons[questions.problems, old, new] = number, f"{name} cannot read its data"
+    if (failed := answers.first(list(comparisons))) is None:
+        return []
+    return [
+        f"{heading}: {problem}"
+        for question, (number, heading) in comparisons.items()
+        if number == comparisons[failed][0]
+        for problem in answers.get(*question)
+    ]
 
 
 def _check_writable(state: State, subject: str | None) -> None:

@@ -5,6 +5,8 @@ from typing import Any, Final, NamedTuple, cast
 from uuid import UUID
 
 AVRO: Final = "AVRO"
+JSON: Final = "JSON"
+PROTOBUF: Final = "PROTOBUF"
 MAX_INT32: Final = 2**31 - 1
 """The highest id and the highest version."""
 

@@ -12,10 +12,10 @@ refuses all requests that a page has caused:
 import asyncio
 import json
 import logging
+import re
 import socket
 import ssl
-import sys
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
@@ -24,12 +24,14 @@ from urllib.parse import parse_qsl, unquote
 from ..transport.addresses import is_loopback, is_name, without_port
 from ..transport.http_server import HttpServer, Limits, Request, Response
 from .errors import Code, RegistryError
+from .parsers import Parsers
 from .routes import Call, Text, find_route
 from .settings import Identity, Settings
 from .store import Store
 from .topic import new_network
 
 CONTENT_TYPE: Final = "application/vnd.schemaregistry.v1+json"
+CONTENT_TYPES: Final = (CONTENT_TYPE, "application/vnd.schemaregistry+json", "application/json")
 LIMITS: Final = Limits(
     head_bytes=32 << 10,
     body_bytes=4 << 20,
@@ -39,8 +41,6 @@ LIMITS: Final = Limits(
 )
 LOCAL_NAMES: Final = ("localhost", "host.docker.internal", "host.containers.internal")
 CERTIFICATE_CHECK_S: Final = 3600
-RECURSION_LIMIT: Final = 5000
-"""The libraries take up to twenty frames for each level of a schema."""
 
 log = logging.getLogger("minikafka.registry")
 
@@ -54,6 +54,7 @@ class RegistryServer(HttpServer):
         connector = settings.connector()
         connect = partial(new_network, settings.bootstrap_servers, is_direct=settings.is_direct)
         self.store = Store(connect(connector))
+        self.parsers = Parsers()
         self._is_local, self._access = is_local, None
         if connector.login is not None:
             from .access import Access  # Imported on use, for a fast start.
@@ -63,10 +64,15 @@ class RegistryServer(HttpServer):
     async def stop(self) -> None:
         """Close the connections of clients, and those to the cluster."""
         await super().stop()
+        await self.parsers.close()
         await self.store.close()
 
     async def respond(self, request: Request) -> Response:
         """Return the response to a request, also if it fails."""
+        response = await self._respond(request)
+        return response._replace(content_type=_content_type(request.header("accept") or ""))
+
+    async def _respond(self, request: Request) -> Response:
         try:
             result = await self._handle(request)
         except RegistryError as error:
@@ -91,11 +97,23 @@ class RegistryServer(HttpServer):
         except UnicodeDecodeError as error:
             raise RegistryError(Code.BAD_REQUEST, "The path is not UTF-8") from error
         route, arguments = find_route(request.method, parts)
-        if self._access is not None and route.path:  # Health checks use "/".
-            await self._access.check(request.header("authorization"), is_write=route.is_write)
-        return await route.handler(
-            self.store, Call(arguments, dict(parse_qsl(query)), request.body)
-        )
+        call = partial(Call, arguments, dict(parse_qsl(query)), request.body)
+
+        def handle() -> Awaitable[Any]:
+            return self.parsers.run(lambda answers: route.handler(self.store, call(answers)))
+
+        if self._access is None or not route.path:  # Health checks use "/".
+            return await handle()
+        authorization, read_at_s = request.header("authorization"), self.store.read_at_s
+        if request.method != "GET" or not self._access.was_reader(authorization, read_at_s):
+            await self._access.check(authorization, is_write=route.is_write)
+            return await handle()
+        try:
+            return await handle()
+        finally:
+            # If the cluster has responded, it can check the password before the result leaves.
+            if self.store.read_at_s != read_at_s:
+                await self._access.check(authorization, is_write=False)
 
     def _refuse_pages(self, request: Request) -> None:
         if request.header("origin") or request.header("sec-fetch-site") not in (None, "none"):
@@ -117,7 +135,6 @@ async def serve(
 
     With `on_ready`, first read the topic, and raise RegistryError if that fails.
     """
-    sys.setrecursionlimit(RECURSION_LIMIT)
     logging.getLogger("minikafka.client").setLevel(logging.ERROR)  # Responses have the errors.
     server = RegistryServer(settings, is_local=is_loopback(listening.getsockname()[0]))
     tls = settings.identity.load() if settings.identity else None
@@ -143,6 +160,16 @@ def _reload(identity: Identity, tls: ssl.SSLContext) -> None:
         identity.load(tls)
     except ValueError as error:
         log.warning("the registry keeps its certificate: %s", error)
+
+
+def _content_type(accept: str) -> str:
+    """Return the type that an Accept header prefers (RFC 9110, 12.5.1), or else the usual one."""
+    weights: dict[str, float] = {}
+    for each in accept.lower().split(","):
+        weight = re.search(r";\s*q=([01](\.[0-9]*)?)", each)
+        weights[each.partition(";")[0].strip()] = float(weight[1]) if weight else 1.0
+    others = weights.get("application/*", weights.get("*/*", 0.0))
+    return max(CONTENT_TYPES, key=lambda name: (weights.get(name, others), weights.get(name, 0.0)))
 
 
 def _failure(status: HTTPStatus, code: int, message: str) -> Response:

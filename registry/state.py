@@ -100,7 +100,9 @@ class State:
         self.max_id += count
 
     def get(self, subject: str, number: int) -> Version | None:
-        """Return a version, even a soft-deleted one."""
+        """Return a version, even a soft-deleted one. LATEST is the newest that is not deleted."""
+        if number == LATEST:
+            return next(reversed(self.versions(subject)), None)
         return self.by_subject.get(subject, subject, number)
 
     def versions(self, subject: str, *, deleted: bool = False) -> list[Version]:
@@ -114,13 +116,11 @@ class State:
         raise RegistryError(Code.SUBJECT_NOT_FOUND, f"Subject '{subject}' not found.")
 
     def require_version(self, subject: str, number: int, *, deleted: bool = False) -> Version:
-        """Return a version, or the LATEST; raises SUBJECT_NOT_FOUND or VERSION_NOT_FOUND."""
+        """Return a version; raises SUBJECT_NOT_FOUND or VERSION_NOT_FOUND."""
         found = self.get(subject, number)
         if found is not None and (deleted or not found.is_deleted):
             return found
-        versions = self.require_versions(subject, deleted=deleted)
-        if number == LATEST:
-            return versions[-1]
+        self.require_versions(subject, deleted=deleted)
         raise RegistryError(Code.VERSION_NOT_FOUND, f"Version {number} not found.")
 
     def users_of(self, subject: str, numbers: set[int]) -> list[Version]:

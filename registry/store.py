@@ -52,6 +52,7 @@ class _Reading:
     """The offset after the last record that exists or was reported as missing."""
     next_sequence: int = 0
     is_compacted: bool = False
+    has_foreign_end: bool = False
 
 
 class Store:
@@ -61,6 +62,8 @@ class Store:
         """Nothing is opened before the first call."""
         self.state = State()
         """The result of the last `read` that has succeeded."""
+        self.read_at_s = 0.0
+        """The event loop's time at the end of that read."""
         self._network = network
         self._is_started = False
         self._topic = Topic(network)
@@ -70,6 +73,11 @@ class Store:
         self._reads_begun = self._last_read = 0
         self._unconfirmed: set[str] = set()
         """The tokens of the batches that writes in progress have offered, until they are read."""
+
+    @property
+    def has_foreign_end(self) -> bool:
+        """Whether another kind of registry has written the last valid record that was read."""
+        return self._reading.has_foreign_end
 
     async def close(self) -> None:
         """Close the connections."""
@@ -117,7 +125,7 @@ class Store:
         end = WriteEnded(max([reading.state.max_id, *ids]), token)
         sequence = reading.next_sequence  # Before any wait: other requests read on.
         if not reading.is_compacted:
-            await self._topic.check_compacted()
+            await self._topic.ensure_compacted(is_empty=reading.next_offset == 0)
             reading.is_compacted = True
         await self._topic.append(reading.location, sequence, list(map(encode, (*changes, end))))
 
@@ -146,6 +154,7 @@ class Store:
                 self._reads_begun += 1
                 await self._read_to_end()
                 self._last_read, self.state = self._reads_begun, self._reading.state
+                self.read_at_s = asyncio.get_running_loop().time()
 
     async def _read_to_end(self) -> None:
         if not self._is_started:
@@ -188,6 +197,7 @@ class Store:
                     "skipped the record at offset %d of %s: %s", record.offset, TOPIC, error
                 )
                 continue
+            reading.has_foreign_end = not isinstance(change, WriteEnded)
             if isinstance(change, WriteEnded):
                 self._unconfirmed.discard(change.token)
         reading.next_offset = header.next_offset

@@ -33,6 +33,7 @@ from ..protocol.api.fetch import (
     FetchRequestTopic,
     FetchResponse,
 )
+from ..protocol.api.incremental_alter_configs import IncrementalAlterConfigsResponse
 from ..protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ..protocol.api.produce import (
     ProduceRequest,
@@ -121,8 +122,11 @@ class Topic:
             [each for each in outcomes if each.error_code != int(ErrorCode.TOPIC_ALREADY_EXISTS)]
         )
 
-    async def check_compacted(self) -> None:
-        """Raise INVALID_CONFIG if the cluster would delete old schemas."""
+    async def ensure_compacted(self, *, is_empty: bool) -> None:
+        """Raise INVALID_CONFIG if the cluster would delete old schemas.
+
+        An empty topic gets the right configs instead, because a mere reader may have created it.
+        """
         resource = configs.ConfigResource.topic(TOPIC)
         request = configs.describe_request([resource], False, False)
         response = await self._network.request(request, DescribeConfigsResponse, REQUEST_TIMEOUT_MS)
@@ -131,12 +135,27 @@ class Topic:
             log.warning("cannot check that topic %s is compacted: no DESCRIBE_CONFIGS", TOPIC)
             return
         raise_first(outcomes)
-        if (policy := found[resource]["cleanup.policy"].value) != "compact":
+        policy = found[resource]["cleanup.policy"].value
+        if policy != "compact" and not (is_empty and await self._configure(resource)):
             raise KafkaError.of(
                 ErrorCode.INVALID_CONFIG,
                 f"topic {TOPIC} has cleanup.policy={policy}, so the cluster would delete old "
                 f"schemas: run `minikafka topic alter {TOPIC} -c cleanup.policy=compact`",
             )
+
+    async def _configure(self, resource: configs.ConfigResource) -> bool:
+        """Set the configs of the topic; return False if this user lacks the permission."""
+        changes = [configs.ConfigChange(*each) for each in CONFIGS.items()]
+        request = configs.incremental_alter_request({resource: changes}, False)
+        outcomes = configs.alter_outcomes(
+            await self._network.request(
+                request, IncrementalAlterConfigsResponse, REQUEST_TIMEOUT_MS
+            )
+        )
+        if outcomes[0].error_code == int(ErrorCode.TOPIC_AUTHORIZATION_FAILED):
+            return False
+        raise_first(outcomes)
+        return True
 
     async def offsets(self) -> tuple[int, int]:
         """Return the log's start and high watermark; a new leader waits until it knows the last."""

@@ -3,6 +3,7 @@
 The environment has only what users install, so this is a script and not a test of pytest.
 """
 
+import json
 import os
 import subprocess
 import sys
@@ -90,6 +91,7 @@ def check_registry() -> None:
         schema = parse(kind, text, ())
         assert schema.problems(schema) == []
         assert schema.decode(payload) == expected
+        assert schema.encoder()(json.loads(expected)) == payload
 
 
 def check_drawing(directory: str) -> None:

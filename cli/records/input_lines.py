@@ -12,6 +12,7 @@ import codecs
 import os
 import re
 import stat
+import termios
 from collections.abc import AsyncIterator
 from typing import Final
 
@@ -26,6 +27,8 @@ from ..failure import Failure
 
 READ_BYTES: Final = 128 << 10
 MAX_LINE_BYTES: Final = 16 << 20
+TERMINAL_LINE_BYTES: Final = 4095
+"""A terminal of Linux drops the rest of a longer line, and tells no program about it."""
 _LF_OR_BINARY: Final = re.compile(rb"[\n\x00-\x08]")
 
 
@@ -34,7 +37,8 @@ async def byte_lines(
 ) -> AsyncIterator[bytes]:
     """Read lines from a file descriptor, without their line ends.
 
-    Raises Failure for a line longer than `max_bytes`, or for text that cannot be decoded.
+    Raises Failure for a line longer than `max_bytes`, for one that the terminal has cut, or for
+    text that cannot be decoded.
     """
     chunks = _chunks(descriptor)
     rest = bytearray()
@@ -79,6 +83,12 @@ async def _chunks(descriptor: int) -> AsyncIterator[bytes]:
         chunk = os.read(descriptor, READ_BYTES)
         if not chunk:
             return
+        if _edits_lines(descriptor) and len(chunk.removesuffix(b"\n")) >= TERMINAL_LINE_BYTES:
+            termios.tcflush(descriptor, termios.TCIFLUSH)  # The shell would run the other lines.
+            raise Failure(
+                f"the terminal cuts a line after {TERMINAL_LINE_BYTES} bytes, so this line and the "
+                "following ones were not written: use --file or a pipe"
+            )
         yield chunk
 
 
@@ -111,6 +121,11 @@ async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
             "the input looks like UTF-16 without a byte order mark: convert it to UTF-8 "
             f"(iconv -f {encoding} -t utf-8), or write its bytes as they are with --raw"
         )
+
+
+def _edits_lines(descriptor: int) -> bool:
+    """Return whether this is a terminal in its usual mode, in which a read returns one line."""
+    return os.isatty(descriptor) and bool(termios.tcgetattr(descriptor)[3] & termios.ICANON)
 
 
 def _may_block(descriptor: int) -> bool:

@@ -3,6 +3,7 @@
     bytes -> lines -> records -> producer -> number of acknowledgements
 
 A line is text (a value, or a key and a value), or a whole record as `consume -o json` prints it.
+With a schema, the key or the value is JSON, and is written as a Schema Registry serializer would.
 
 The command reads no faster than the cluster writes, so memory is limited to MAX_IN_FLIGHT records
 and the producer's buffer. Counts go to stderr; the exit status is 1 if a record failed.
@@ -14,7 +15,7 @@ import sys
 from collections import Counter
 from collections.abc import Generator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import click
@@ -29,7 +30,16 @@ from ..terminal import completion
 from ..terminal.table import counted
 from .in_flight import InFlight
 from .input_lines import MAX_LINE_BYTES, byte_lines
-from .record_format import MAX_JSON_GROWTH, is_json_line, parse_json_line, unescape
+from .record_format import (
+    MAX_JSON_GROWTH,
+    NO_SCHEMAS,
+    Schemas,
+    is_json_line,
+    json_size_bytes,
+    parse_json,
+    parse_json_line,
+    unescape,
+)
 
 MAX_IN_FLIGHT: Final = 50_000
 SETTLE_RECORDS: Final = 500
@@ -65,6 +75,12 @@ class Task:
     max_request_bytes: int
     is_raw: bool
     input_format: str | None
+    key_schema: str | None
+    key_message: str | None
+    value_schema: str | None
+    value_message: str | None
+    schemas: Schemas = NO_SCHEMAS
+    """The encoders for the last four options, once the cluster has been asked."""
 
 
 @click.command(context_settings={"allow_extra_args": True})
@@ -105,6 +121,16 @@ class Task:
     help="A line is a value (text, the default), or a record as consume -o json prints it (json).",
 )
 @click.option("--file", metavar="FILE", help="Read this file instead of stdin.")
+@click.option(
+    "--value-schema",
+    metavar="SCHEMA",
+    help="Values are JSON, and are written with this schema: a file, SUBJECT[:VERSION] or an id.",
+)
+@click.option("--key-schema", metavar="SCHEMA", help="The same for keys.")
+@click.option(
+    "--value-message", metavar="NAME", help="Message of a Protobuf schema; default: the first."
+)
+@click.option("--key-message", metavar="NAME", help="The same for keys.")
 @command.cluster_options
 @click.pass_context
 def produce(
@@ -128,11 +154,15 @@ def produce(
     With --input-format json, records keep their key, value, headers, timestamp and partition, and
     without TOPIC also their topic. The command stops at the first invalid line.
 
+    A schema can be Avro, Protobuf or JSON Schema. A file is registered under the subject
+    TOPIC-value or TOPIC-key. The command stops at the first line that does not fit the schema.
+
     \b
     Examples:
       echo hello | minikafka produce greetings
       minikafka produce orders --file orders.txt --key-delimiter : --compression lz4
       minikafka produce --input-format json --file backup.jsonl
+      minikafka produce orders --value-schema order.avsc < orders.jsonl
     """
     is_json = options["input_format"] == "json"
     if topic is None and not is_json:
@@ -143,6 +173,7 @@ def produce(
         raise click.UsageError(_remedy_for_input(topic, file, context.args), context)
     if key is not None and key_delimiter:
         raise click.UsageError("--key and --key-delimiter cannot be used together")
+    _check_schema_options(options, has_keys=is_json or key is not None or bool(key_delimiter))
     task = Task(
         topic,
         None if key is None else key.encode(),
@@ -152,6 +183,29 @@ def produce(
     )
     with _open(file) as descriptor:
         command.run_until_terminated(_produce(bootstrap, task, descriptor))
+
+
+def _check_schema_options(options: dict[str, Any], *, has_keys: bool) -> None:
+    for part in Schemas._fields:
+        if options[f"{part}_message"] is not None and options[f"{part}_schema"] is None:
+            raise click.UsageError(f"--{part}-message needs --{part}-schema")
+    if options["key_schema"] is not None and not has_keys:
+        raise click.UsageError("--key-schema needs --key, --key-delimiter or --input-format json")
+
+
+async def _with_schemas(bootstrap: Bootstrap, task: Task) -> Task:
+    """Return the task with its encoders; raises Failure."""
+
+    async def find(part: str, schema: str | None, message: str | None) -> Any:
+        if schema is None:
+            return None
+        from .encoded import encoder  # Imported on use, for a fast start.
+
+        return await encoder(bootstrap, task.topic, part, schema, message)
+
+    key = await find("key", task.key_schema, task.key_message)
+    value = await find("value", task.value_schema, task.value_message)
+    return replace(task, schemas=Schemas(key, value))
 
 
 async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
@@ -166,6 +220,7 @@ async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
     in_flight = InFlight()
     problems: list[str] = []
     await command.check_advertised(bootstrap)
+    task = await _with_schemas(bootstrap, task)
     try:
         async with await command.connect(producer):
             try:
@@ -190,11 +245,12 @@ async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
 async def _send_lines(producer: Producer, task: Task, descriptor: int, in_flight: InFlight) -> None:
     """Send the records; raises Failure at the first line that is invalid."""
     is_json = task.input_format == "json"
-    max_bytes = max(MAX_LINE_BYTES, MAX_JSON_GROWTH * task.max_request_bytes if is_json else 0)
+    has_json = is_json or any(task.schemas)
+    max_bytes = max(MAX_LINE_BYTES, MAX_JSON_GROWTH * task.max_request_bytes if has_json else 0)
     number, warnings = 0, Counter[str]()
     async for line in byte_lines(descriptor, is_raw=task.is_raw, max_bytes=max_bytes):
         number += 1
-        if is_json and not line.strip():
+        if has_json and not line.strip():
             continue
         if number == 1 and task.input_format is None and is_json_line(line):
             click.echo(LOOKS_LIKE_JSON, err=True)
@@ -205,7 +261,7 @@ async def _send_lines(producer: Producer, task: Task, descriptor: int, in_flight
             in_flight.fail(error)
         except ValueError as error:
             stop = f"line {number}: {error}. This line and the following ones were not written"
-            raise Failure(stop if is_json else str(error)) from error
+            raise Failure(stop if has_json else str(error)) from error
         if number % SETTLE_RECORDS == 0:
             await in_flight.settle(MAX_IN_FLIGHT)
     for warning, count in warnings.items():
@@ -216,21 +272,35 @@ def _from_text(line: bytes, task: Task, warnings: Counter[str]) -> ProducerRecor
     """Return the record for a line of text, and count what is unusual about it."""
     key, value = task.key, line
     if task.key_delimiter is not None:
-        before, delimiter, after = line.partition(task.key_delimiter)
-        if delimiter:
-            key, value = before, after
+        start = json_size_bytes(line) if task.schemas.key else 0  # A key may contain the delimiter.
+        if (end := line.find(task.key_delimiter, start)) >= 0:
+            key, value = line[:end], line[end + len(task.key_delimiter) :]
         else:
             warnings[NO_DELIMITER] += 1
     if not task.is_raw and not _is_utf_8(line):
         warnings[NOT_UTF_8] += 1
     elif not task.is_raw and b"\r" in value:
         warnings[HAS_CR] += 1
-    return ProducerRecord(task.topic or "", value, key, task.headers, task.partition)
+    if task.schemas.key:
+        key = _encoded(key, "key", task)
+    data = _encoded(value, "value", task) if task.schemas.value else value
+    return ProducerRecord(task.topic or "", data, key, task.headers, task.partition)
+
+
+def _encoded(text: bytes | None, part: str, task: Task) -> bytes | None:
+    """Write the JSON of a key or a value with its schema. No text is null, as for `consume`."""
+    if not text or text.isspace():
+        return None
+    try:
+        value = parse_json(text)
+    except ValueError as error:
+        raise ValueError(f"in the {part}: {error}") from error
+    return task.schemas.encode(part, value)
 
 
 def _from_json(line: bytes, task: Task) -> ProducerRecord:
     """Return the record in a line of JSON, changed by the options; raises ValueError."""
-    record = parse_json_line(line, more_headers=task.headers)
+    record = parse_json_line(line, task.headers, task.schemas)
     if task.topic is not None:
         record = record._replace(topic=task.topic)
     elif not record.topic:

@@ -14,7 +14,8 @@ import json
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Sequence
-from typing import Any, Final, cast
+from decimal import Decimal
+from typing import Any, Final, NamedTuple, cast
 
 from ...client.record import LOG_APPEND_TIME, ConsumerRecord, ProducerRecord
 from ...protocol.records import RecordHeader
@@ -32,6 +33,25 @@ class Decoded(bytes):
     """A key or a value as JSON, in place of the `size_bytes` that a serializer has written."""
 
     size_bytes = 0
+
+
+class Schemas(NamedTuple):
+    """The functions that write a key and a value of JSON with their schemas, if they have any."""
+
+    key: Callable[[Any], bytes] | None = None
+    value: Callable[[Any], bytes] | None = None
+
+    def encode(self, part: str, value: Any) -> bytes:
+        """Return the bytes of the "key" or the "value"; raises ValueError."""
+        try:
+            return getattr(self, part)(value)
+        except ValueError as error:
+            raise ValueError(f"the {part} does not fit its schema: {error}") from error
+        except RecursionError as error:
+            raise ValueError(f"the {part} is nested too deeply") from error
+
+
+NO_SCHEMAS: Final = Schemas()
 
 
 def parse_format(text: str) -> Formatter:
@@ -57,7 +77,8 @@ def json_line(record: ConsumerRecord) -> bytes:
         "value": json_value(record.value),
         "headers": [[name, json_value(value)] for name, value in record.headers],
     }
-    text = json.dumps(fields, ensure_ascii=False)
+    has_decoded = isinstance(record.key, Decoded) or isinstance(record.value, Decoded)
+    text = _with_decoded(fields) if has_decoded else json.dumps(fields, ensure_ascii=False)
     text = _CONTROLS.sub(lambda match: rf"\u{ord(match[0]):04x}", text)
     return text.encode(errors="backslashreplace") + b"\n"
 
@@ -70,7 +91,9 @@ def is_json_line(line: bytes) -> bool:
         return False
 
 
-def parse_json_line(line: bytes, more_headers: Sequence[RecordHeader] = ()) -> ProducerRecord:
+def parse_json_line(
+    line: bytes, more_headers: Sequence[RecordHeader] = (), schemas: Schemas = NO_SCHEMAS
+) -> ProducerRecord:
     """Return the record that `json_line` has written; raises ValueError.
 
     Only "value" is required; a missing topic is "". The broker decides offset and timestamp type.
@@ -84,22 +107,46 @@ def parse_json_line(line: bytes, more_headers: Sequence[RecordHeader] = ()) -> P
     topic = fields.get("topic", "")
     if not isinstance(topic, str):
         raise ValueError('"topic" must be a string')
+    # A serializer's header would name the old schema, and readers prefer it to the id in the data.
+    outdated = [f"__{part}_schema_id" for part in schemas._fields if getattr(schemas, part)]
+    headers = [each for each in _headers_of(fields.get("headers", [])) if each[0] not in outdated]
     return ProducerRecord(
         topic,
-        _bytes_of(fields["value"], '"value"'),
-        _bytes_of(fields.get("key"), '"key"'),
-        (*_headers_of(fields.get("headers", [])), *more_headers),
+        _part_of(fields, "value", schemas),
+        _part_of(fields, "key", schemas),
+        (*headers, *more_headers),
         _number_of(fields, "partition", 0),
         _number_of(fields, "timestamp", -1),
     )
 
 
+def parse_json(text: bytes) -> Any:
+    """Return a value of JSON, with Decimal in place of float; raises ValueError."""
+    try:
+        return _JSON.decode(text.decode().removeprefix("\ufeff"))
+    except UnicodeDecodeError as error:
+        raise ValueError("not UTF-8; convert the input (iconv -f latin1 -t utf-8)") from error
+    except json.JSONDecodeError as error:
+        reason = f"{error.msg.removesuffix(' at')} at column {error.colno}"
+        raise ValueError(f"not JSON ({reason}); each line must have one whole object") from error
+    except RecursionError as error:
+        raise ValueError("the JSON is nested too deeply") from error
+    except ArithmeticError as error:
+        raise ValueError("a number has too large an exponent") from error
+
+
+def json_size_bytes(line: bytes) -> int:
+    """Return where the value of JSON at the start of a line ends; 0 if there is none."""
+    try:
+        return _JSON.raw_decode(line.decode("latin-1"), len(line) - len(line.lstrip(b" ")))[1]
+    except (ValueError, RecursionError, ArithmeticError):
+        return 0
+
+
 def json_value(data: bytes | None) -> Any:
-    """Return bytes as text if they are UTF-8, otherwise as {"base64": ...}."""
-    if data is None:
-        return None
-    if isinstance(data, Decoded):
-        return json.loads(data)
+    """Return bytes as text if they are UTF-8, otherwise as {"base64": ...}; Decoded stays."""
+    if data is None or isinstance(data, Decoded):
+        return data
     try:
         return data.decode()
     except UnicodeDecodeError:
@@ -116,16 +163,19 @@ def unescape(text: str) -> bytes:
     return _ESCAPE.sub(replacement, text.encode())
 
 
+def _with_decoded(fields: dict[str, Any]) -> str:
+    """Insert decoded parts as they are, because parsing would round their numbers."""
+
+    def text(value: Any) -> str:
+        return (
+            value.decode() if isinstance(value, Decoded) else json.dumps(value, ensure_ascii=False)
+        )
+
+    return "{" + ", ".join(f'"{name}": {text(each)}' for name, each in fields.items()) + "}"
+
+
 def _json_object(line: bytes) -> dict[str, Any]:
-    try:
-        fields: object = json.loads(line.decode(), object_pairs_hook=_unique)
-    except UnicodeDecodeError as error:
-        raise ValueError("not UTF-8; convert the input (iconv -f latin1 -t utf-8)") from error
-    except json.JSONDecodeError as error:
-        reason = f"{error.msg.removesuffix(' at')} at column {error.colno}"
-        raise ValueError(f"not JSON ({reason}); each line must have one whole object") from error
-    except RecursionError as error:
-        raise ValueError("the JSON is nested too deeply") from error
+    fields: object = parse_json(line)
     if not isinstance(fields, dict):
         raise ValueError('a record must be a JSON object, such as {"value": "apples"}')
     return cast(dict[str, Any], fields)
@@ -138,7 +188,13 @@ def _unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return fields
 
 
-def _bytes_of(value: Any, what: str) -> bytes | None:
+def _part_of(fields: dict[str, Any], part: str, schemas: Schemas) -> bytes | None:
+    if (value := fields.get(part)) is not None and getattr(schemas, part):
+        return schemas.encode(part, value)
+    return _bytes_of(value, f'"{part}"', f"; other JSON needs --{part}-schema")
+
+
+def _bytes_of(value: Any, what: str, remedy: str = "") -> bytes | None:
     """The inverse of `json_value`; raises ValueError."""
     try:
         match value:
@@ -152,7 +208,7 @@ def _bytes_of(value: Any, what: str) -> bytes | None:
                 pass
     except ValueError as error:
         raise ValueError(f"{what} is invalid: {error}") from error
-    raise ValueError(f'{what} must be a string, null or {{"base64": "..."}}')
+    raise ValueError(f'{what} must be a string, null or {{"base64": "..."}}{remedy}')
 
 
 def _headers_of(pairs: Any) -> list[RecordHeader]:
@@ -172,7 +228,8 @@ def _headers_of(pairs: Any) -> list[RecordHeader]:
 def _number_of(fields: dict[str, Any], name: str, least: int) -> int | None:
     number = fields.get(name)
     if number is not None and (type(number) is not int or number < least):
-        raise ValueError(f'"{name}" must be a whole number from {least} on, not {number!r:.50}')
+        shown = str(number) if isinstance(number, Decimal) else repr(number)
+        raise ValueError(f'"{name}" must be a whole number from {least} on, not {shown:.50}')
     return number
 
 
@@ -201,6 +258,7 @@ def _header(name: str, value: bytes | None) -> bytes:
     return name.encode() + b"=" + (value or b"")
 
 
+_JSON: Final = json.JSONDecoder(object_pairs_hook=_unique, parse_float=Decimal)
 _CONTROLS: Final = re.compile(r"[\x7f-\x9f\u2028\u2029]")
 """JSON allows these unescaped, but terminals execute them, or programs take them for line ends."""
 _PARTS: Final = re.compile(r"%(?P<token>.?)|\\(?:x(?P<hex>[0-9a-fA-F]{2})|(?P<escape>.?))|[^%\\]+")

@@ -35,7 +35,7 @@ UNCHANGEABLE: Final = {
 """Keywords that a reader may have only if the writer has the same, by type."""
 UNEVALUATED: Final = {"array": "unevaluatedItems", "object": "unevaluatedProperties"}
 DEPENDENCIES: Final = ("dependencies", "dependentRequired", "dependentSchemas")
-_UNCHECKED: Final = (Unresolvable, re.error, ArithmeticError, TypeError, AttributeError, ValueError)
+UNCHECKED: Final = (Unresolvable, re.error, ArithmeticError, TypeError, AttributeError, ValueError)
 """A `$ref` can lead to a part that the draft does not check, and the rules fail on it like this."""
 
 
@@ -52,8 +52,8 @@ class Node(NamedTuple):
 
     def child(self, schema: Any) -> "Node":
         """Return a part of this schema."""
-        resource = DRAFT202012.create_resource(schema)
-        has_id = isinstance(schema, dict) and "$id" in schema
+        resource: Any = DRAFT202012.create_resource(schema)
+        has_id = isinstance(schema, dict) and not resource.contents.get("$id", "#").startswith("#")
         return Node(schema, self.resolver.in_subresource(resource) if has_id else self.resolver)
 
     def parts(self) -> list["Node"]:
@@ -80,7 +80,7 @@ def problems(reader: Node, writer: Node) -> list[str]:
     """Return why the reader may refuse a value of the writer."""
     try:
         return _Comparison().compare(reader, writer, "")
-    except _UNCHECKED as error:
+    except UNCHECKED as error:
         return [f"the change cannot be judged: {error}"]
 
 
@@ -93,6 +93,7 @@ class _Comparison:
         if (
             reader.schema is True
             or writer.schema is False
+            or reader.schema is writer.schema
             or _is_same(reader.schema, writer.schema)
         ):
             return []
@@ -103,7 +104,8 @@ class _Comparison:
         cases = _cases([], [], writer)
         found = [each for case in cases for each in self._compare_case(reader, *case, path)]
         if found:  # What was accepted meanwhile may rest on this pair.
-            self._results = dict(list(self._results.items())[:count])
+            results = enumerate(self._results.items())
+            self._results = {key: each for index, (key, each) in results if index < count or each}
         self._results[pair] = found = list(dict.fromkeys(found))
         return found
 
@@ -113,8 +115,8 @@ class _Comparison:
             if kind not in _types(part):
                 what = "it" if part.schema is False else f"the type {kind}"
                 return [f"{_name(path)}: the writer allows {what}, but the reader does not"]
-            for rule in self._rules(kind):
-                found += min((list(rule(part, each, kind, path)) for each in case), key=len)
+            for rule in self._rules(kind):  # The target of a `$ref` is likeliest to fit.
+                found += _fewest(list(rule(part, each, kind, path)) for each in reversed(case))
             for branches in part.unions():
                 fitting = [each for each in branches if kind in _types(*each.parts())] or branches
                 found += _fewest(self._compare_case(each, case, kind, path) for each in fitting)
@@ -283,11 +285,17 @@ def _size(reader: Node, writer: Node, kind: str, path: str) -> Iterator[str]:
 
 
 def _required(reader: Node, writer: Node, kind: str, path: str) -> Iterator[str]:
-    written = set(writer.keywords.get("required", ()))
-    for name in reader.keywords.get("required", ()):
+    written = set(_required_names(writer))
+    for name in _required_names(reader):
         declared = reader.child(reader.keywords.get("properties", {}).get(name, True))
         if name not in written and "default" not in declared.keywords:
             yield f"{_name(f'{path}.{name}')}: only the reader requires it, and has no default"
+
+
+def _required_names(node: Node) -> list[str]:
+    """A stored schema may have the boolean of draft 3 here."""
+    names = node.keywords.get("required", [])
+    return [] if isinstance(names, bool) else names
 
 
 def _items(node: Node) -> list[Node]:

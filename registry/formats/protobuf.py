@@ -13,18 +13,20 @@ Protobuf's guide "Updating A Message Type", and Confluent's for names:
 import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterator
+from copy import deepcopy
 from functools import lru_cache
 from typing import Any, Final
 
-from google.protobuf import json_format
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import DecodeError
-from google.protobuf.message_factory import GetMessageClass
 
-from .parsed import Dependencies
-from .protobuf_text import file_text
+from ...protocol.records import encode_varint
+from . import protobuf_maps, protobuf_values
+from .parsed import Dependencies, Encode
+from .protobuf_options import VERBATIM_FILE
+from .protobuf_text import file_text, is_in_oneof
 from .protoc import FILE_NAME, compile_file, is_built_in, with_built_in
 
 ENCODINGS: Final = (
@@ -37,7 +39,6 @@ ENCODINGS: Final = (
 )
 """The types that can replace each other."""
 UNPACKED: Final = (Field.TYPE_STRING, Field.TYPE_BYTES, Field.TYPE_MESSAGE, Field.TYPE_GROUP)
-OPTIONS_FILE: Final = "google/protobuf/descriptor.proto"
 CACHED_FILES: Final = 1024
 
 
@@ -50,27 +51,66 @@ class ParsedSchema:
             if not is_built_in(name):
                 imports.append(_descriptor(used, imports))
                 imports[-1].name = name
+                protobuf_maps.adopt_written_entries(imports[-1])
+        self._is_descriptor = _from_base64(text) is not None
         self._load(_descriptor(text, imports), imports)
-        # A client can send any descriptor, and only text that compiles may be stored.
-        if (canonical := self.text(normalize=False)) != text:
-            self._load(_descriptor(canonical, imports), imports)
+        # 0.4.0 has stored texts in exactly this form, wherever the writer had its entries.
+        has_old_form = text == self._text(self._file, keeps_indexes=False)
+        if self._is_descriptor:  # A client can send any, and only text that compiles may be stored.
+            self._file = _descriptor(self._text(self._file), imports)
+        if not has_old_form:
+            protobuf_maps.move_entries_last(self._file)
+        protobuf_maps.adopt_written_entries(self._file)
+        self._load(self._file, imports)
+        self._is_ambiguous = has_old_form and text != self._text(self._file)
+        self._declaring = _declaring_file(self._file, imports)
 
     def _load(self, file: FileDescriptorProto, imports: list[FileDescriptorProto]) -> None:
         self._file, self._pool = file, DescriptorPool()
         file.name = FILE_NAME
         names = {f"{file.package}.{each.name}" for each in file.message_type}
-        options = [] if "google.protobuf.FileOptions" in names else [OPTIONS_FILE]
+        options = [] if "google.protobuf.FileOptions" in names else [VERBATIM_FILE]
         try:
-            for each in with_built_in([*imports, file], options):
+            for each in with_built_in([*imports, file, *options]):
                 self._pool.Add(each)
             self._descriptor: Any = self._pool.FindFileByName(FILE_NAME)
         except (TypeError, KeyError) as error:
             raise ValueError(str(error)) from error
 
+    def check_new(self) -> None:
+        """Do nothing: the compiler has the same rules for all schemas."""
+
     def text(self, *, normalize: bool) -> str:
         """Return the canonical text; `normalize` sorts imports, fields and values."""
+        return self._text(self._file, normalize=normalize)
+
+    def as_normalized_by_writer(self) -> str:
+        """Return the text for a serializer with `normalize.schemas`.
+
+        Java's, which sends text, then skips the entries of maps when it counts messages.
+        """
+        file = deepcopy(self._file)
+        if not self._is_descriptor:
+            protobuf_maps.move_entries_last(file)
+        return self._text(file, normalize=True)
+
+    def meaning(self, *, normalize: bool) -> str:
+        """Return a text without the places of entries, and with oneofs last, as Java prints it."""
+        file = deepcopy(self._file)
+        for _, message in protobuf_maps.messages(file):
+            if message.oneof_decl:
+                message.field.sort(key=is_in_oneof)
+        return self._text(file, normalize=normalize, keeps_indexes=False)
+
+    def indexes(self) -> str | None:
+        """Return all messages with their indexes; None if the writer's indexes are not known."""
+        return None if self._is_ambiguous else str(dict(_paths(self._file.message_type)))
+
+    def _text(
+        self, file: FileDescriptorProto, *, normalize: bool = False, keeps_indexes: bool = True
+    ) -> str:
         try:
-            return file_text(self._file, self._pool, normalize=normalize)
+            return file_text(file, self._pool, normalize=normalize, keeps_indexes=keeps_indexes)
         except (DecodeError, LookupError) as error:
             raise ValueError(f"the descriptor has an invalid option: {error}") from error
 
@@ -92,36 +132,75 @@ class ParsedSchema:
         except ValueError:
             return self._decode([0], payload)  # kafkajs writes no indexes.
 
+    def encoder(self, message: str | None = None) -> Encode:
+        """Return a function that writes a message, by default the first; raises ValueError."""
+        paths = dict(_paths(self._declaring.message_type))
+        if not paths:
+            raise ValueError("it has no message")
+        name = (message or next(iter(paths))).lstrip(".")
+        name = name if name in paths else name.removeprefix(f"{self._declaring.package}.")
+        if name not in paths:
+            raise ValueError(f"it has no message {message!r}, only {', '.join(paths):.500}")
+        kind, indexes = self._message(name), _join_indexes(paths[name])
+        return lambda value: indexes + protobuf_values.encode(kind, value)
+
     def _decode(self, indexes: list[int], data: bytes) -> str:
+        nested, names = self._declaring.message_type, list[str]()
         try:
-            declared, names = self._file.message_type, [self._file.package]
             for index in indexes:
-                names.append(declared[index].name)
-                declared = declared[index].nested_type
-            kind = self._pool.FindMessageTypeByName(".".join(filter(None, names)))
-            fields = json_format.MessageToDict(
-                GetMessageClass(kind).FromString(data),
-                always_print_fields_with_no_presence=True,
-                preserving_proto_field_name=True,
-                descriptor_pool=self._pool,
-            )
-        except (DecodeError, json_format.Error, LookupError, TypeError) as error:
-            raise ValueError(str(error)) from error
+                message = protobuf_maps.message_at(nested, index)
+                nested, names = message.nested_type, [*names, message.name]
+        except IndexError:
+            raise ValueError(f"no message has the indexes {indexes}") from None
+        fields = protobuf_values.decode(self._message(".".join(names)), data)
         return json.dumps(fields, ensure_ascii=False)
 
+    def _message(self, name: str) -> Any:
+        return self._pool.FindMessageTypeByName(f"{self._declaring.package}.{name}".lstrip("."))
 
-def _descriptor(text: str, imports: list[FileDescriptorProto]) -> FileDescriptorProto:
-    """Return a new descriptor from Base64, or from text: that has other characters."""
+
+def _declaring_file(
+    file: FileDescriptorProto, imports: list[FileDescriptorProto]
+) -> FileDescriptorProto:
+    """Return the file in which indexes count. One with only a public import stands for that."""
+    if file.message_type or len(file.public_dependency) != 1:
+        return file
+    name = file.dependency[file.public_dependency[0]]
+    return next((each for each in with_built_in(imports, [name]) if each.name == name), file)
+
+
+def _paths(messages: Any) -> Iterator[tuple[str, list[int]]]:
+    """Yield the name and the indexes of each message that a record can have."""
+    for index, message in enumerate(messages):
+        if not message.options.map_entry:
+            yield message.name, [index]
+            for name, indexes in _paths(message.nested_type):
+                yield f"{message.name}.{name}", [index, *indexes]
+
+
+def _from_base64(text: str) -> FileDescriptorProto | None:
+    """Return None for the text of a .proto file, which has other characters."""
     try:
         return FileDescriptorProto.FromString(b64decode(text.strip(), validate=True))
     except (ValueError, DecodeError):
-        used = tuple(each.SerializeToString() for each in imports)
-        return FileDescriptorProto.FromString(_compile(text, used))
+        return None
+
+
+def _descriptor(text: str, imports: list[FileDescriptorProto]) -> FileDescriptorProto:
+    """Return a new descriptor from Base64, or from text."""
+    if (file := _from_base64(text)) is not None:
+        return file
+    used = tuple(each.SerializeToString() for each in imports)
+    return FileDescriptorProto.FromString(_compile(text, used))
 
 
 @lru_cache(CACHED_FILES)
 def _compile(text: str, imports: tuple[bytes, ...]) -> bytes:
     return compile_file(text, map(FileDescriptorProto.FromString, imports)).SerializeToString()
+
+
+def _join_indexes(indexes: list[int]) -> bytes:
+    return b"\0" if indexes == [0] else b"".join(map(encode_varint, [len(indexes), *indexes]))
 
 
 def _split_indexes(payload: bytes) -> tuple[list[int], bytes]:

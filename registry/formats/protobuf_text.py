@@ -2,11 +2,12 @@
 
 Python's serializers register descriptors, and other clients need text. The text is canonical: it
 has no comments, and all types have their full names. Messages keep their order, because records
-refer to them by position.
+refer to them by position. For that reason, the entry of a map is written out if another message
+follows it; see `protobuf_maps`.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, Final, cast
+from collections.abc import Iterable, Iterator
+from typing import Any, Final, TypeAlias, cast
 
 from google.protobuf import text_encoding, text_format
 from google.protobuf.descriptor_pb2 import (
@@ -19,18 +20,31 @@ from google.protobuf.descriptor_pb2 import (
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
 from google.protobuf.message_factory import GetMessageClass
 
+from .protobuf_options import VERBATIM_NUMBER
+
+Messages: TypeAlias = dict[str, DescriptorProto]
+"""The messages of one scope in their order, by their full names."""
+
 MAX_FIELD_NUMBER: Final = 2**29 - 1
 MAX_ENUM_NUMBER: Final = 2**31 - 1
 
 
-def file_text(file: FileDescriptorProto, pool: Any, *, normalize: bool) -> str:
-    """Return the text. `pool` has the file, for custom options; `normalize` sorts by number."""
-    return "".join(f"{line}\n" for line in _Writer(file, pool, normalize).file())
+def file_text(
+    file: FileDescriptorProto, pool: Any, *, normalize: bool, keeps_indexes: bool = True
+) -> str:
+    """Return the text. `pool` has the file, for custom options; `normalize` sorts by number.
+
+    Without `keeps_indexes`, all maps are `map<K, V>`, and all fields precede the nested messages.
+    """
+    return "".join(f"{line}\n" for line in _Writer(file, pool, normalize, keeps_indexes).file())
 
 
 class _Writer:
-    def __init__(self, file: FileDescriptorProto, pool: Any, normalize: bool) -> None:
+    def __init__(
+        self, file: FileDescriptorProto, pool: Any, normalize: bool, keeps_indexes: bool
+    ) -> None:
         self._file, self._pool, self._normalize = file, pool, normalize
+        self._keeps_indexes = keeps_indexes
 
     def file(self) -> Iterator[str]:
         file = self._file
@@ -46,31 +60,41 @@ class _Writer:
         ]
         scope = f".{file.package}" if file.package else ""
         messages = {f"{scope}.{each.name}": each for each in file.message_type}
+        implied = self._implied(messages, file.extension)
         for section in (
             sorted(imports) if self._normalize else imports,
             self._option_lines(file),
-            self._types(messages, file.enum_type, file.extension, ()),
+            self._types(file, messages, implied),
             [line for each in file.service for line in self._service(each)],
         ):
             yield from ["", *section] if section else ()
 
-    def _types(
-        self,
-        messages: dict[str, DescriptorProto],
-        enums: Iterable[EnumDescriptorProto],
-        extensions: Sequence[Field],
-        fields: Iterable[Field],
-    ) -> list[str]:
-        """Return the declarations of a scope, but not those that its fields imply."""
-        groups = {each.type_name for each in (*fields, *extensions) if self._is_group(each)}
-        lines: list[str] = []
-        for name, message in messages.items():
-            if name not in groups and not message.options.map_entry:
-                lines += _block(f"message {message.name}", self._message(name, message))
-        for enum in enums:
+    def _implied(self, messages: Messages, fields: Iterable[Field]) -> Messages:
+        """Return the messages that fields declare: groups, and the entries of `map<K, V>`."""
+        names = {each.type_name for each in fields if self._is_group(each)}
+        for name, message in reversed(messages.items()):
+            if message.options.map_entry:
+                names.add(name)
+            elif self._keeps_indexes:
+                break
+        return {name: each for name, each in messages.items() if name in names}
+
+    def _messages(self, pending: Messages, implied: Messages, last: str = "") -> Iterator[str]:
+        """Take messages out of `pending`, up to the `last`; write those that are not implied."""
+        for name in list(pending):
+            message = pending.pop(name)
+            if name not in implied:
+                yield from _block(f"message {message.name}", self._message(name, message))
+            if name == last:
+                return
+
+    def _types(self, scope: Any, pending: Messages, implied: Messages) -> list[str]:
+        """Return the remaining declarations of a file or a message."""
+        lines = list(self._messages(pending, implied))
+        for enum in scope.enum_type:
             lines += _block(f"enum {enum.name}", self._enum(enum))
-        for each in extensions:
-            lines += _block(f"extend {each.extendee}", self._field(each, messages))
+        for each in scope.extension:
+            lines += _block(f"extend {each.extendee}", self._field(each, implied))
         return lines
 
     def _message(self, name: str, message: DescriptorProto) -> Iterator[str]:
@@ -83,24 +107,27 @@ class _Writer:
             yield f"extensions {numbers}{_brackets(self._options(each))};"
         fields = self._sorted(message.field)
         oneofs: dict[int, list[Field]] = {}
-        for field in filter(_is_in_oneof, fields):
+        for field in filter(is_in_oneof, fields):
             oneofs.setdefault(field.oneof_index, []).append(field)
+        implied = self._implied(nested, (*fields, *message.extension))
         for field in fields:
-            if not _is_in_oneof(field):
-                yield from self._field(field, nested)
+            if self._keeps_indexes and field.type_name in implied and field.type_name in nested:
+                yield from self._messages(nested, implied, field.type_name)
+            if not is_in_oneof(field):
+                yield from self._field(field, implied)
             elif members := oneofs.pop(field.oneof_index, None):
                 oneof: Any = message.oneof_decl[int(field.oneof_index)]
-                lines = [line for each in members for line in self._field(each, nested)]
+                lines = [line for each in members for line in self._field(each, implied)]
                 yield from _block(f"oneof {oneof.name}", self._option_lines(oneof) + lines)
-        yield from self._types(nested, message.enum_type, message.extension, fields)
+        yield from self._types(message, nested, implied)
 
-    def _field(self, field: Field, nested: dict[str, DescriptorProto]) -> Iterator[str]:
+    def _field(self, field: Field, implied: Messages) -> Iterator[str]:
         options = self._options(field)
         if field.json_name and field.json_name != _json_name(field.name):
             options.insert(0, f"json_name = {_quoted(field.json_name)}")
         if field.HasField("default_value"):
             options.insert(0, f"default = {_default(field)}")
-        end, inner = f"= {field.number}{_brackets(options)}", nested.get(field.type_name)
+        end, inner = f"= {field.number}{_brackets(options)}", implied.get(field.type_name)
         if inner is not None and inner.options.map_entry:
             yield f"map<{', '.join(map(_type, inner.field))}> {field.name} {end};"
         elif inner is not None and self._is_group(field):
@@ -112,7 +139,7 @@ class _Writer:
     def _label(self, field: Field) -> str:
         if field.label == Field.LABEL_REPEATED:
             return "repeated "
-        if self._file.syntax in ("", "proto2") and not _is_in_oneof(field):
+        if self._file.syntax in ("", "proto2") and not is_in_oneof(field):
             return "required " if field.label == Field.LABEL_REQUIRED else "optional "
         return "optional " if field.proto3_optional else ""
 
@@ -162,11 +189,12 @@ class _Writer:
         for field, value in sorted(options.ListFields(), key=lambda each: each[0].number):
             name = f"({field.full_name})" if field.is_extension else field.name
             for each in value if field.is_repeated else [value]:
-                found.append(f"{name} = {_option_value(field, each)}")
+                is_verbatim = field.number == VERBATIM_NUMBER
+                found.append(str(each) if is_verbatim else f"{name} = {_option_value(field, each)}")
         return found
 
 
-def _is_in_oneof(field: Field) -> bool:
+def is_in_oneof(field: Field) -> bool:
     """Return whether a field is in a oneof; that of an optional field of proto3 does not count."""
     return field.HasField("oneof_index") and not field.proto3_optional
 

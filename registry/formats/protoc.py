@@ -5,6 +5,7 @@ directory with one file, and gets all imports as descriptors: no name in a schem
 """
 
 import re
+import signal
 import subprocess
 import sys
 from collections.abc import Iterable
@@ -16,10 +17,13 @@ from typing import Any, Final
 
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
 
+from .parsing import MAX_CPU_S
+from .protobuf_options import VERBATIM_FILE, extension_names, rewritten
+
 FILE_NAME: Final = "minikafka-schema.proto"
-TIMEOUT_S: Final = 20.0
 PROGRAM: Final = (
-    "import sys; from grpc_tools._protoc_compiler import run_main; "
+    "import signal, sys; from grpc_tools._protoc_compiler import run_main; "
+    f"signal.setitimer(signal.ITIMER_VIRTUAL, {MAX_CPU_S}); "
     "sys.exit(run_main([each.encode() for each in sys.argv]))"
 )
 GOOGLE_FILE: Final = re.compile(r"(google/(?:protobuf|type)/[a-z_]+)\.proto")
@@ -50,21 +54,28 @@ _IMPORT: Final = re.compile(r"""["']((?:google|confluent)/[\w/]+\.proto)["']""")
 def compile_file(text: str, imports: Iterable[FileDescriptorProto]) -> FileDescriptorProto:
     """Return the descriptor of a file; raises ValueError with the compiler's messages."""
     files = with_built_in(imports, _IMPORT.findall(text))
+    resolving = rewritten(text, {name for each in files for name in extension_names(each)})
+    try:
+        file = _run_compiler(resolving, files)
+    except ValueError:  # An option may have a declaration that it does not fit, or cannot see.
+        if (verbatim := rewritten(text, None)) == resolving:
+            raise
+        file = _run_compiler(verbatim, files)
+    if file.dependency[-1:] == [VERBATIM_FILE.name]:
+        del file.dependency[-1]
+    return file
+
+
+def _run_compiler(text: str, imports: list[FileDescriptorProto]) -> FileDescriptorProto:
+    files = with_built_in([*imports, VERBATIM_FILE], _IMPORT.findall(text))
     with TemporaryDirectory(prefix="minikafka-") as directory:
         Path(directory, FILE_NAME).write_bytes(text.encode(errors="replace"))
         Path(directory, "in").write_bytes(FileDescriptorSet(file=files).SerializeToString())
         options = ["--descriptor_set_in=in", "--descriptor_set_out=out", "--retain_options"]
         command = [sys.executable, "-P", "-c", PROGRAM, "-I.", *options, FILE_NAME]
-        try:
-            done = subprocess.run(
-                command,
-                cwd=directory,
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                timeout=TIMEOUT_S,
-            )
-        except subprocess.TimeoutExpired:
-            raise ValueError(f"it cannot be compiled within {TIMEOUT_S:.0f} s") from None
+        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True)
+        if done.returncode == -signal.SIGVTALRM:
+            raise ValueError(f"it cannot be compiled within {MAX_CPU_S:g} s of CPU time")
         if done.returncode:
             lines = (
                 done.stderr.decode(errors="replace").replace(f"{FILE_NAME}:", "line ").splitlines()

@@ -10,6 +10,7 @@ from unittest.mock import patch
 
 from minikafka.registry.access import _credentials
 from minikafka.registry.errors import RegistryError
+from minikafka.registry.parsers import Parsers
 from minikafka.registry.routes import ROUTES
 from minikafka.registry.server import RegistryServer
 from minikafka.registry.settings import Settings
@@ -59,6 +60,7 @@ def registry_calls(data: bytes) -> None:
     """Each call gets JSON or a client's error, and a refused one writes nothing."""
     with patch("minikafka.registry.server.new_network"):
         server = RegistryServer(Settings("127.0.0.1:1"))
+    server.parsers = Parsers(in_process=True)
     server.store = store = MemoryStore()
 
     async def call(method: str, target: str, body: bytes) -> None:

@@ -11,7 +11,7 @@ from uuid import UUID
 from minikafka.client.record import ConsumerRecord
 from minikafka.registry import records
 from minikafka.registry.decoding import VALUE_HEADER, Decoder
-from minikafka.registry.formats import protobuf
+from minikafka.registry.formats import protobuf, questions
 from minikafka.registry.formats.parsed import Parsed
 from minikafka.registry.formats.parsing import parse
 from minikafka.registry.schema import Reference, Schema, Version
@@ -150,10 +150,13 @@ def json_schemas(data: bytes) -> None:
 def _schema_in_json(kind: str, data: bytes, samples, used) -> None:
     text = documents.document(Choices(data), samples).decode(errors="replace")
     try:
-        schema = parse(kind, text, used)
+        canonical = questions.spellings(questions.Source(kind, text, used), True, True)[-1]
     except ValueError:
         return
-    canonical = schema.text(normalize=True)
+    schema = parse(kind, text, used)
+    with suppress(ValueError):
+        schema.check_new()
+    assert schema.meaning(normalize=False)
     assert parse(kind, canonical, used).text(normalize=True) == canonical
     _use(schema, [parse(kind, json.dumps(each), used) for each in samples])
 
@@ -186,7 +189,10 @@ def _use(schema: Parsed, others: list[Parsed]) -> None:
             assert all(schema.problems(other) + other.problems(schema))
     for payload in (b"\0", b"\2", b"\2\0", _AVRO_ORDER):
         with suppress(ValueError, RecursionError):
-            schema.decode(payload)
+            schema.encoder()(json.loads(schema.decode(payload)))
+    for value in (None, 1.5, "a", [1], {"a": 1, "id": "b"}):
+        with suppress(ValueError, RecursionError):
+            schema.encoder()(value)
 
 
 @cache

@@ -11,6 +11,8 @@ from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener
 import pytest
 
 from minikafka.registry import records
+from minikafka.registry.parsers import Parsers
+from minikafka.registry.schema import Reference, Schema, Version
 from minikafka.registry.server import RegistryServer
 from minikafka.registry.settings import Settings
 from minikafka.registry.state import State
@@ -46,6 +48,12 @@ class MemoryStore:
         for each in changes:
             self.add(*records.encode(each))
         return result
+
+    def put(self, subject: str, text: str, kind: str = "AVRO", *references: Reference) -> int:
+        """Store a text as it is, like another registry or an earlier release; return its id."""
+        schema, number = Schema(kind, text, references), len(self.state.versions(subject)) + 1
+        self.add(*records.encode(Version(subject, number, self.state.max_id + 1, "", schema)))
+        return self.state.max_id
 
     def add(self, key: bytes, value: bytes | None) -> None:
         self.log.append((key, value))
@@ -97,7 +105,7 @@ class Api:
 async def api() -> Api:
     """An empty registry in memory."""
     server = RegistryServer(Settings("127.0.0.1:1"))
-    server.store = MemoryStore()
+    server.store, server.parsers = MemoryStore(), Parsers(in_process=True)
     return Api(server)
 
 

@@ -1,5 +1,6 @@
 """Beside a secured cluster, the registry has TLS, and the cluster's users and ACLs."""
 
+from base64 import b64encode
 from functools import partial
 
 import pytest
@@ -7,7 +8,7 @@ from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
 from minikafka import Acl, sync
 from minikafka.hosting.side_server import CannotServe
-from minikafka.registry import access, server, settings
+from minikafka.registry import access, routes, server, settings, topic
 from minikafka.registry.settings import Listener, Settings
 from minikafka.testing import Broker, Registry
 from minikafka.testing.registry import settings_for
@@ -63,6 +64,35 @@ async def test_a_permission_is_cached_briefly(secured, monkeypatch):
         admin.set_user("guest", "another password")
         assert (await api("GET /subjects", None, header)).code == 200
     await api.server.stop()
+
+
+async def test_only_recent_readers_get_known_ids_while_the_cluster_is_down(secured, monkeypatch):
+    async def code(user: str, password: str = PASSWORD, line: str = "GET /schemas/ids/1") -> int:
+        header = f"Authorization: Basic {b64encode(f'{user}:{password}'.encode()).decode()}"
+        return (await api(line, NEW, (header,))).code
+
+    api = Api(server.RegistryServer(settings_for(secured)))
+    monkeypatch.setattr(access, "CACHE_S", 0)
+    with sync.AdminClient(**secured.client_options) as admin:
+        admin.set_user("former", PASSWORD)
+        admin.create_acls([acl("former", "read")])
+        assert await code("writer", line="POST /subjects/a/versions") == 200
+        assert [await code(each) for each in ("reader", "former", "stranger")] == [200, 200, 40301]
+        admin.set_user("former", "another password")
+        assert await code("former") == 401
+    secured.kill()
+    try:
+        monkeypatch.setattr(routes, "PATIENCE_S", 0.05)
+        monkeypatch.setattr(topic, "REQUEST_TIMEOUT_MS", 50)
+        assert await code("reader") == 200
+        assert {await code("reader", "wrong"), await code("former"), await code("stranger")} == {
+            50001
+        }
+        monkeypatch.setattr(access, "RECENT_S", 0)
+        assert await code("reader") == 50001
+    finally:
+        await api.server.stop()
+        secured.start()
 
 
 @pytest.mark.parametrize(

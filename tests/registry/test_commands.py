@@ -121,7 +121,12 @@ def test_orders(kafka_registry, text):
 
 @pytest.mark.parametrize(
     "line",
-    [f"registry --listen {FREE}", f"serve --listen {FREE} --registry {FREE}", "consume a --decode"],
+    [
+        f"registry --listen {FREE}",
+        f"serve --listen {FREE} --registry {FREE}",
+        "consume a --decode",
+        "produce a --value-schema 1 --file /dev/null",
+    ],
 )
 def test_a_missing_package_is_named(minikafka, shared_broker, monkeypatch, tmp_path, line):
     monkeypatch.chdir(tmp_path)

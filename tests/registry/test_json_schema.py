@@ -89,13 +89,52 @@ def test_a_change_in_a_reference_counts():
 )
 def test_an_invalid_schema_is_refused(value):
     with pytest.raises(ValueError, match=r"."):
-        schema(value)
+        schema(value).check_new()
 
 
 def test_a_reference_to_a_file_is_not_read(tmp_path):
     (tmp_path / "other.json").write_text("{}")
     with pytest.raises(ValueError, match=r"other\.json"):
-        schema({"$ref": (tmp_path / "other.json").as_uri()})
+        schema({"$ref": (tmp_path / "other.json").as_uri()}).check_new()
+
+
+@pytest.mark.parametrize("draft", [{}, NEWEST], ids=["7", "2020"])
+@pytest.mark.parametrize("name", ["#/properties/a", "#a", "#", "urn:member#/properties/a"])
+def test_a_fragment_as_id_does_not_move_a_ref(draft, name):
+    def member(longest: float):
+        towns = opened(a={"$id": name, "items": {"$ref": "#/definitions/town"}})
+        towns |= draft | {"definitions": {"town": {"maxLength": longest}}}
+        return schema(towns), schema({"$ref": "towns.json"}, **{"towns.json": towns})
+
+    for narrow, wide in zip(member(2.0), member(3), strict=True):
+        narrow.check_new()
+        assert wide.problems(narrow) == []
+        assert "maxLength" in narrow.problems(wide)[0]
+        assert wide.encoder()({"a": ["Ulm"]}) == b'{"a":["Ulm"]}'
+        with pytest.raises(ValueError, match=r"a\[0\]"):
+            narrow.encoder()({"a": ["Ulm"]})
+
+
+@pytest.mark.parametrize(
+    ("target", "more"),
+    [
+        ("#id1", {"id": "#id1", "type": "object"}),
+        ("#/$defs/b", {"definitions": {"b": {"type": "object", "allOf": []}}}),
+        ("https://json-schema.org/draft-07/schema#", {}),
+        ("https://json-schema.org/draft/2020-12/schema", NEWEST),
+    ],
+)
+def test_a_ref_leads_where_it_does_for_confluent(target, more):
+    old, new = (schema(opened(a={"$ref": target}) | more | {"title": each}) for each in "ab")
+    new.check_new()
+    assert new.problems(old) == []
+    assert new.encoder()({"a": {}}) == b'{"a":{}}'
+    with pytest.raises(ValueError, match="field a"):
+        new.encoder()({"a": 7})
+
+
+def test_a_decoded_record_is_json_although_its_writer_has_emitted_nan():
+    assert schema({}).decode(b'[NaN, "NaN", -Infinity]') == '["NaN", "NaN", "-Infinity"]'
 
 
 def test_only_normalisation_sorts_the_keys():

@@ -1,5 +1,6 @@
 """Protobuf schemas: text and descriptors, the rules for changes, and decoding."""
 
+import json
 from base64 import b64decode, b64encode
 
 import pytest
@@ -24,7 +25,6 @@ message Order {
   extensions 100 to max;
   required string id = 2 [default = "a\n", json_name = "ID", (shop.unit) = 1.5];
   optional bytes raw = 1 [default = "\000\377", (confluent.field_meta) = { tags: "PII" }];
-  map<string, .shop.Order.Line> lines = 3;
   oneof payment {
     .shop.State state = 4 [default = OPEN];
     double cash = 5 [default = -inf];
@@ -34,6 +34,7 @@ message Order {
   }
   message Line {
   }
+  map<string, .shop.Order.Line> lines = 3;
 }
 enum State {
   option allow_alias = true;
@@ -178,3 +179,110 @@ def test_an_invalid_descriptor_is_refused():
 )
 def test_the_indexes_in_a_record_choose_its_message(payload, expected):
     assert proto(PROTO3).decode(payload) == expected
+
+
+ENTRY = "message TagsEntry { option map_entry = true; string key = 1; string value = 2; }"
+LINE, TIP = "message Line { string dish = 1; }", "message Tip { string waiter = 1; }"
+
+
+def bill(*parts: str) -> str:
+    tags = "repeated TagsEntry" if ENTRY in parts else "map<string, string>"
+    return (
+        f'syntax = "proto3"; message Day {{ message Bill {{ {tags} tags = 1; {"".join(parts)} }} }}'
+    )
+
+
+@pytest.mark.parametrize(
+    "parts",
+    [(LINE, TIP), (ENTRY, LINE, TIP), (LINE, ENTRY, TIP), (LINE, TIP, ENTRY)],
+    ids=["short", "first", "between", "last"],
+)
+def test_an_entry_counts_where_the_writer_has_it(parts):
+    sent = proto(bill(*parts))
+    stored = proto(sent.text(normalize=False))
+    assert sent.serialized() == stored.serialized() == proto(sent.serialized()).serialized()
+    tip = bytes([6, 0, 0, 2 * parts.index(TIP)]) + b"\x0a\1a"
+    assert stored.decode(tip) == '{"waiter": "a"}'
+    assert stored.encoder("Day.Bill.Tip")({"waiter": "a"}) == tip
+    assert stored.problems(proto(bill(LINE, TIP))) == []
+    assert sent.as_normalized_by_writer() == proto(bill(LINE, TIP)).text(normalize=True)
+
+
+def test_an_entry_may_be_written_out_in_a_reference():
+    text = 'syntax = "proto3"; import public "day.proto";'
+    schema = proto(text, **{"day.proto": bill(ENTRY, LINE, TIP)})
+    assert schema.decode(schema.encoder("Day.Bill")({"tags": {"a": "b"}})) == '{"tags": {"a": "b"}}'
+
+
+UNDECLARED = """syntax = "proto2";
+
+option (owner) = { name: "a]; \\" // 주" teams: [ 1, -2 ] lead: { id: 1 } };
+
+message Guest {
+  option (table).name = 'guests';
+  option plain = 1;
+  extensions 9 to 10 [(range) = 1];
+  optional string name = 1 [deprecated = true, (personal) = true, (a.b) = [ A, B ]];
+  oneof room {
+    option (choice) = 1.5e-3;
+    int32 option = 2 [(unit) = -inf];
+  }
+  enum Kind {
+    option (closed) = true;
+    NEW = 0 [(label) = "new"];
+  }
+}
+
+service Desk {
+  option (public) = false;
+  rpc Greet (.Guest) returns (.Guest) {
+    option (http) = { get: "/{name}" };
+  }
+}
+"""
+
+
+def test_options_without_a_declaration_are_kept_in_text_and_descriptor():
+    other = UNDECLARED.replace(" lead: {", ", // option (a) = [\n lead {")
+    assert proto(proto(other).serialized()).text(normalize=False) == UNDECLARED
+
+
+@pytest.mark.parametrize(("part", "is_resolved"), [("params", True), ("newer", False)])
+def test_confluents_options_need_no_import(part, is_resolved):
+    option = f'(confluent.field_meta) = {{ {part}: [{{ value: "3", key: "scale" }}] }}'
+    text = f'syntax = "proto3"; package io.confluent; message A {{ bytes b = 1 [{option}]; }}'
+    stored = proto(text).text(normalize=False)
+    assert '"scale"' in stored
+    assert ("confluent/meta.proto" in stored) is is_resolved
+    assert proto(stored).text(normalize=False) == stored
+
+
+def test_the_declaration_of_an_option_needs_no_import():
+    text = "extend google.protobuf.FileOptions { optional int32 a = 5000; } option (a) = 0x10;"
+    assert "(a) = 16" in proto(text).text(normalize=False)
+
+
+EVENT = """syntax = "proto3";
+import "google/protobuf/any.proto"; import "google/protobuf/timestamp.proto";
+message Event {
+  repeated google.protobuf.Any parts = 1; map<string, google.protobuf.Timestamp> times = 2;
+  optional bytes raw = 3; Event next = 4; optional int32 count = 5;
+}"""
+
+
+def test_only_a_value_without_a_form_in_json_appears_with_its_fields():
+    times = {"start": "1970-01-01T00:00:01Z", "never": {"seconds": str(2**62), "nanos": 0}}
+    parts = [
+        {"type_url": "a/Paid", "value": "CAE="},
+        {"@type": "a/Event", "parts": [], "times": times},
+    ]
+    event = {"parts": parts, "times": times}
+    assert json.loads(proto(EVENT).decode(proto(EVENT).encoder()(event))) == event
+
+
+@pytest.mark.parametrize(
+    ("name", "value"), [("count", 1.5), ("raw", "a-b c!d"), ("next", []), ("cuont", 1)]
+)
+def test_a_value_that_does_not_fit_is_named(name, value):
+    with pytest.raises(ValueError, match=name):
+        proto(EVENT).encoder()({"next": {name: value}})

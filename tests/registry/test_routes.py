@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from minikafka.registry import routes
 from minikafka.registry.state import MAX_REFERENCE_DEPTH
+from minikafka.transport.http_server import Request
 
 from .conftest import numbered, record
 
@@ -128,12 +128,45 @@ async def test_the_level_says_which_versions_must_read_each_other(api, level, ac
     assert await api.ok("GET /config/a?defaultToGlobal=true") == {"compatibilityLevel": "NONE"}
 
 
-async def test_a_check_that_takes_too_long_refuses_the_schema(api, monkeypatch):
-    slow = {"patternProperties": {"^(a+)+$": {"type": "string"}}}
-    await api.register("a", json.dumps(slow), schemaType="JSON")
-    monkeypatch.setattr(routes, "MAX_CPU_S", 0.1)
-    body = {"schemaType": "JSON", "schema": json.dumps(slow | {"properties": {"a" * 60 + "b": {}}})}
-    assert await api.code("POST /subjects/a/versions", body) == 42201
+async def test_an_invalid_schema_is_a_verdict_only_with_verbose(api):
+    line, body = "POST /compatibility/subjects/a/versions", {"schema": '"integer"'}
+    assert await api.code(line, body) == 42201
+    found = await api.ok(f"{line}?verbose=true", body)
+    assert not found["is_compatible"]
+    assert "integer" in found["messages"][0]
+
+
+async def test_latest_is_never_a_deleted_version(api):
+    for number in (1, 2):
+        await api.register("a", numbered(number))
+    await api.ok("DELETE /subjects/a/versions/2")
+    assert (await api.ok("GET /subjects/a/versions/-1?deleted=true"))["version"] == 1
+    assert await api.code("DELETE /subjects/a/versions/latest?permanent=true") == 40407
+    await api.ok("DELETE /subjects/a/versions/1")
+    assert await api.code("DELETE /subjects/a/versions/latest?permanent=true") == 40402
+
+
+async def test_a_resolved_schema_stands_alone_and_finds_its_version(api):
+    await api.register("money", MONEY)
+    sale = await api.register("sale", SALE, references=USES_MONEY)
+    text = (await api.ok(f"GET /schemas/ids/{sale}?format=resolved"))["schema"]
+    assert json.loads(text)["fields"][0]["type"] == json.loads(MONEY)
+    assert await api.register("sale", text) == sale
+
+
+@pytest.mark.parametrize(
+    ("accept", "expected"),
+    [
+        ("*/*", "vnd.schemaregistry.v1+json"),
+        ("text/html", "vnd.schemaregistry.v1+json"),
+        ("application/json, text/plain, */*", "json"),
+        ("application/json; q=0.5, application/vnd.schemaregistry+json", "vnd.schemaregistry+json"),
+    ],
+)
+async def test_results_and_errors_have_the_accepted_type(api, accept, expected):
+    for path in ("/subjects", "/nothing"):
+        response = await api.server.respond(Request("GET", path, [f"Accept: {accept}"], b""))
+        assert response.content_type == f"application/{expected}"
 
 
 async def test_a_deletion_is_soft_first_and_frees_no_id(api):

@@ -6,10 +6,11 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from minikafka import Producer
+from minikafka import AdminClient, ConfigResource, Producer
 from minikafka.cli import main
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.registry import routes
+from minikafka.registry.parsers import Parsers
 from minikafka.registry.server import RegistryServer
 from minikafka.registry.settings import Settings
 from minikafka.registry.topic import TOPIC, Topic
@@ -23,6 +24,7 @@ from .conftest import Api, numbered
 @asynccontextmanager
 async def registry_of(kafka: Kafka, **settings):
     server = RegistryServer(Settings(kafka.bootstrap_servers, **settings))
+    server.parsers = Parsers(in_process=True)
     try:
         yield Api(server)
     finally:
@@ -163,9 +165,18 @@ async def test_a_foreign_record_is_reported(empty, caplog):
 
 async def test_a_topic_that_would_lose_schemas_gets_none(empty):
     empty.create_topic(TOPIC)
+    empty.produce(TOPIC, b"hello", b"key")
     async with registry_of(empty) as api:
         assert await api.code("POST /subjects/a/versions", {"schema": '"int"'}) == 50001
-    assert empty.records(TOPIC) == []
+    assert len(empty.records(TOPIC)) == 1
+
+
+async def test_an_empty_topic_that_a_reader_has_created_becomes_compacted(empty):
+    empty.create_topic(TOPIC)
+    async with registry_of(empty) as api, AdminClient(**empty.client_options) as admin:
+        assert await api.register("a", '"int"') == 1
+        (configs,) = (await admin.describe_configs([ConfigResource.topic(TOPIC)])).values()
+    assert configs["cleanup.policy"].value == "compact"
 
 
 async def test_schemas_follow_reset_and_restore(empty):

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -135,3 +136,18 @@ async def test_text_that_cannot_be_decoded_is_rejected_with_a_remedy(
     with pytest.raises(Failure, match=message) as refused:
         await _read(path)
     assert "--raw" in str(refused.value)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other terminals refuse the keys instead")
+async def test_a_line_that_the_terminal_has_cut_is_refused():
+    keyboard, terminal = os.openpty()
+    lines = byte_lines(terminal)
+    try:
+        os.write(keyboard, b"x" * 4094 + b"\n")
+        assert await anext(lines) == b"x" * 4094
+        os.write(keyboard, b"x" * 5000 + b"\n")
+        with pytest.raises(Failure, match="4095"):
+            await anext(lines)
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
