@@ -15,9 +15,6 @@ from ..raft.messages import NO_NODE, EpochAndOffset
 from .features import STORAGE_FORMAT
 from .partitions import all_partitions
 
-DAMAGED_END = EpochAndOffset(-1, 1)
-"""The end of a damaged log: after that of an empty log, before all others."""
-
 
 def can_report(image: Image, broker_id: int) -> bool:
     """Return whether a broker is unfenced, and of a release that reports its logs."""

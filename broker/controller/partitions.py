@@ -48,6 +48,8 @@ from ..raft.messages import NO_NODE, EpochAndOffset
 from ..raft.records import MetadataRecord
 
 _NO_LOG = EpochAndOffset(-1, 0)
+UNKNOWN_END = EpochAndOffset(-1, 1)
+"""What a broker reports if damage hides the end of its log, which may be the longest of all."""
 
 
 class Election(Enum):
@@ -183,7 +185,8 @@ def _elect(before: PartitionImage, after: PartitionImage, rules: PartitionRules)
 def _with_longest_log(partition: PartitionImage, able: list[int], rules: PartitionRules) -> int:
     """Return the replica that should lead although it may lack records; NO_NODE to wait."""
     replicas = partition.replicas
-    is_known = len(replicas) == 1 or rules.log_ends.keys() >= set(replicas)
+    ends = [rules.log_ends.get(each, UNKNOWN_END) for each in replicas]
+    is_known = len(replicas) == 1 or UNKNOWN_END not in ends
     if rules.election is Election.UNCLEAN:
         candidates = able
     elif is_known and not partition.isr and not partition.elr:

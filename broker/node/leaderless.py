@@ -14,8 +14,8 @@ from ...protocol.control import LogEnd, ReportLogEnds
 from ...protocol.control_frame import MAX_ELEMENTS
 from ...protocol.errors import ErrorCode
 from ..controller.controller import Controller
-from ..controller.log_ends import DAMAGED_END, can_report
-from ..controller.partitions import all_partitions
+from ..controller.log_ends import can_report
+from ..controller.partitions import UNKNOWN_END, all_partitions
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..metadata.records import BrokerChanged, PartitionChanged, PartitionCreated
 from ..raft.link import ControllerUnavailable
@@ -104,7 +104,7 @@ class LeaderlessPartitions:
         key = topic.topic_id, image.index, image.leader_epoch
         if not isinstance(found, Partition):
             is_damaged = found.error_code is ErrorCode.CORRUPT_MESSAGE
-            return LogEnd(*key, DAMAGED_END.epoch, DAMAGED_END.offset) if is_damaged else None
+            return LogEnd(*key, UNKNOWN_END.epoch, UNKNOWN_END.offset) if is_damaged else None
         if found.leader_epoch != image.leader_epoch:
             return None
         # Not the latest epoch: its records may be lost. In an empty log, only the start is known.

@@ -160,7 +160,7 @@ class Story:
     def play(self, line: str) -> str:
         """Let it happen; the error, if it is refused."""
         verb, *words = line.split()
-        numbers = tuple(int(word) for word in words if word.isdigit())
+        numbers = tuple(int(word) for word in words if word.lstrip("-").isdigit())
         if verb in STANDINGS:
             self.stand(numbers[0], STANDINGS[verb])
         elif verb in ("restart", "crash", "return"):
