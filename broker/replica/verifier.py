@@ -74,7 +74,9 @@ class Verifier:
 
     def _verify(self, partition: Partition) -> Generator[int]:
         verification = Verification(partition.log, self._count_repair)
-        yield from verification.of_log(is_compacted=partition.config.is_compacted)
+        # A compaction that has begun goes on, even if `cleanup.policy` has changed since.
+        is_compacted = partition.config.is_compacted or partition.is_being_compacted
+        yield from verification.of_log(is_compacted=is_compacted)
         self._store.verify(partition)
         yield 0
 

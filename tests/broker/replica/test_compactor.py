@@ -400,3 +400,22 @@ def test_a_segment_is_rolled_before_it_must_be_compacted() -> None:
     lag = {"max_compaction_lag_ms": 1000}
     assert TopicConfig(cleanup_policy="compact", **lag).longest_segment_ms == 1000
     assert TopicConfig(cleanup_policy="delete", **lag).longest_segment_ms == 7 * DAY_MS
+
+
+async def test_a_new_policy_during_a_compaction_causes_no_alarm(node: ServedNode, monkeypatch):
+    await fill(node)
+    parts, partition = parts_of(node.node), node.partition("orders")
+    flush, verifier = parts.files.flush, parts.housekeeping.verifier
+
+    async def change_policy_and_flush(files, **options):
+        if partition.is_being_compacted and partition.config.is_compacted:
+            partition.configure(TopicConfig())
+            await verifier.verify_all()
+        await flush(files, **options)
+
+    monkeypatch.setattr(parts.files, "flush", change_policy_and_flush)
+    await parts.housekeeping.compact_dirty_logs()
+    await verifier.verify_all()
+    assert not partition.config.is_compacted
+    assert partition.damage is None
+    assert len(await read_all(node)) < 10
