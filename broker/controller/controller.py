@@ -622,19 +622,10 @@ class Controller:
                 future.set_result(None)
 
     def _on_damage(self, damage: CorruptLog) -> None:
-        """Stop voting, leading and following: this node no longer has what it has acknowledged.
-
-        A node that the cluster needs continues with its image, because it could not start again.
-        """
-        if self._config.is_replaceable:
-            self.quorum.resign()
-            self._on_leader_change()
-            self._fail(damage)
-        elif str(damage) != self._logged_damage:
+        """Log the damage. The node keeps its log and its vote, which the cluster may need."""
+        if str(damage) != self._logged_damage:
             self._logged_damage = str(damage)
-            log.critical(
-                "%s; this node cannot start again: copy its topics now; %s", damage, REMEDY
-            )
+            log.critical("%s; %s", damage, REMEDY)
 
     def _fail(self, error: Exception) -> None:
         is_damage = isinstance(error, CorruptLog)

@@ -210,19 +210,14 @@ def test_a_single_node_reports_damaged_metadata_and_serves_until_it_stops(caplog
     assert any(SEGMENT in each and "backup" in each for each in caplog.messages)
 
 
-def test_a_node_stops_while_it_waits_for_the_metadata():
+def test_a_running_voter_keeps_its_damaged_log_and_its_vote():
     async def story(world):
         machine = world.controller
-        for other in world.machines:
-            if other is not machine:
-                other.pause()
+        await world.shut_down(world.follower)
         put(machine, SEGMENT, flipped(content(machine, SEGMENT), 70))
-        verify(machine)
-        await world.restart_until(lambda: set_aside(machine))
-        await world.shut_down(machine)
-        for other in world.machines:
-            other.resume()
-        await world.heal()
+        await verify(machine)
+        await world.create(NewTopic("late", 1, 2))
+        assert set_aside(machine) == []
 
     Scenario(3).play(story)
 
