@@ -55,7 +55,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-queue mutants hostile clients labs \
+.PHONY: help check format install run demo burst test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs testcontainers pyodide mermaid
 
@@ -126,6 +126,9 @@ sequences: $(VENV)/.dev ## try new examples in all Hypothesis tests, 1,000 in th
 
 sim: $(VENV)/.dev ## simulate clusters with random failures (SEEDS=400), or repeat one (SEED=17)
 	$(BIN)/python -m tests.sim $(SEED) --seeds $(SEEDS) $(ARGS)
+
+sim-damage: $(VENV)/.dev ## simulate random damage on several nodes (SEEDS=300), or repeat one seed (SEED=17)
+	$(BIN)/python -m tests.damage.seeds $(or $(SEED),--seeds $(SEEDS))
 
 sim-queue: $(VENV)/.dev ## simulate a task queue with random failures (SEEDS=200), or repeat one (SEED=17)
 	$(BIN)/python -m tests.queue_sim $(SEED) --seeds $(SEEDS) $(ARGS)

@@ -11,6 +11,7 @@ share/        share groups: the delivery of single records, and its durable stat
 transaction/  transactional producers
 coordinator/  the registry of coordinators; loads and stores their state
 controller/   decides on topics, brokers, leaders and options
+repair/       fills the holes of damaged logs from other replicas
 replica/      partitions: appending, replication, retention, and waiting requests
 peers/        how a broker asks another one: which, at which address, over which connection
 metadata/     the state of the cluster, and the records that change it

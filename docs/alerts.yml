@@ -30,7 +30,7 @@ groups:
         expr: kafka_log_logmanager_damagedreplicacount > 0
         for: 1m
       - alert: DamageWasRepaired
-        expr: kafka_log_logmanager_damageddirectorycount + kafka_log_logmanager_repairedfiles_total > 0
+        expr: kafka_log_logmanager_damageddirectorycount + kafka_log_logmanager_repairedfiles_total + kafka_log_logmanager_replacedreplicas_total > 0
       - alert: DiskIsFull
         expr: kafka_log_logmanager_diskfull > 0
         for: 1m

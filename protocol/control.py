@@ -15,6 +15,7 @@ Nodes also send these requests; those below the line only to the active controll
     Hello               ->  Challenge            mutual authentication, if there is a cluster secret
     Proof               ->  Proof                (see protocol/node_proof.py)
     WhoVotes            ->  Voters               the node's id and the list of voters
+    ReadBatches         ->  Batches              batches of the metadata log, to repair another one
     ------------------------------------------
     RegisterBroker      ->  Registered           register a broker at its start
     Heartbeat           ->  HeartbeatAnswer      keep its registration alive
@@ -338,6 +339,32 @@ class Voters:
     created_ms: int | None = later_field(None)
 
 
+@dataclass(frozen=True, slots=True)
+class ReadBatches:
+    """Return verified batches of the metadata log; `epoch` is the latest that the sender knows."""
+
+    epoch: int
+    offset: int
+    max_bytes: int
+
+
+@dataclass(frozen=True, slots=True)
+class Batches:
+    """Verified batches of a replica, and the offsets of its log.
+
+    If the replica has a hole at the requested offset, `data` is empty and `first_offset` is the end
+    of the hole. `standing` says whether it is loaded or leads: see `broker/repair/copies.py`.
+    """
+
+    data: bytes = field(repr=False)
+    first_offset: int
+    log_start_offset: int
+    compacted_offset: int
+    high_watermark: int
+    log_end_offset: int
+    standing: int
+
+
 class ListenerAddress(NamedTuple):
     """The address that clients of the listener `name` get."""
 
@@ -601,7 +628,7 @@ ANSWERS: Final[Known] = {
 NODE_REQUESTS: Final[Known] = {
     each.__name__: each
     for each in (
-        *(Hello, Proof, WhoVotes),
+        *(Hello, Proof, WhoVotes, ReadBatches),
         *(RegisterBroker, Heartbeat, AlterPartition, ReportLogEnds, ReportFaults),
         *(ReserveProducerIds, CreateOffsetsTopic, CreateTransactionsTopic, AutoCreateTopics),
         Forward,
@@ -611,7 +638,7 @@ NODE_REQUESTS: Final[Known] = {
 NODE_ANSWERS: Final[Known] = {
     each.__name__: each
     for each in (
-        *(Challenge, Proof, Voters),
+        *(Challenge, Proof, Voters, Batches),
         *(Registered, HeartbeatAnswer, AlteredPartitions, ReservedProducerIds),
         *(Done, Forwarded, Refused),
     )

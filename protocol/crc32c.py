@@ -35,7 +35,8 @@ def _load() -> Callable[[Buffer, int], int]:
     return cast("Callable[[Buffer, int], int]", module.crc32c)
 
 
-_crc32c = _load()
+native_crc32c = _load()
+"""`crc32c` without the cost of a Python call, for loops over many small batches."""
 
 
 def crc32c(data: Buffer, value: int = 0) -> int:
@@ -43,7 +44,7 @@ def crc32c(data: Buffer, value: int = 0) -> int:
 
     `value` is the checksum of the bytes before `data`.
     """
-    return _crc32c(data, value)
+    return native_crc32c(data, value)
 
 
 def completion(data: Buffer, checksum: int) -> bytes:

@@ -21,9 +21,9 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ...protocol.control import Refused, VoterAddress, Voters, WhoVotes
+from ...protocol.control import Batches, ReadBatches, Refused, VoterAddress, Voters, WhoVotes
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record as LogRecord
@@ -44,7 +44,7 @@ from ..raft.messages import (
     UnknownRecord,
     VoteRequest,
 )
-from ..raft.metadata_log import REMEDY, MetadataLog, is_too_large
+from ..raft.metadata_log import MetadataLog, is_too_large
 from ..raft.peers import CannotJoinCluster, ForeignDirectory, Peers, QuorumConfig
 from ..raft.quorum_state import QuorumState
 from ..raft.records import ControllerElected, MetadataRecord, decode_only
@@ -55,6 +55,9 @@ from .log_ends import LogEnds
 from .replica_limits import ReplicaLimits
 from .voters import admit_voter
 
+if TYPE_CHECKING:
+    from ..repair.metadata import MetadataRepair
+
 MAX_QUEUED_COMMANDS = 10_000
 MAX_CHANGES_PER_BATCH = 5000
 """Maximum number of records in each batch of a command that is too large for one."""
@@ -62,6 +65,7 @@ RECORDS_READ_AT_ONCE = 1000
 """Number of records that `find_deleted_topics` reads before other tasks run."""
 PREPARE_BATCH_SIZE = 16
 """Maximum number of records for which `Controller.prepare` is called at once."""
+REPLAY_RETRY_S = 0.1
 MAX_EPOCH = 2**31 - 2
 """The highest epoch accepted from another node. Batches store the epoch in 32 bits, and there must
 always be a next one."""
@@ -112,7 +116,7 @@ class Controller:
         self.on_connection_closed: list[Callable[[Any], None]] = []
         """Called with a closed connection, the same object that the request handlers got."""
         self.on_failure: Callable[[Exception], None] = _raise
-        """Called when the disk has failed, or the log is damaged or contradicts the leader's."""
+        """Called when the disk has failed, or the log contradicts the leader's."""
         self.request_handlers: dict[type, RequestHandler] = {}
         """The handlers of the active controller, by the class of the request."""
         self._before_request = before_request
@@ -136,7 +140,8 @@ class Controller:
         self._admitting: dict[int, asyncio.Task[CommandResult]] = {}
         self._waiting: list[asyncio.Future[None]] = []
         self._failure: Exception | None = None
-        self._logged_damage = ""
+        self._repairing: asyncio.Task[None] | None = None
+        self.on_repaired: Callable[[], None] = lambda: None
 
     @staticmethod
     def open(
@@ -149,18 +154,27 @@ class Controller:
         *,
         on_failure: Callable[[Exception], None] = _raise,
         before_request: Callable[[], None] = lambda: None,
+        is_damaged: bool = False,
     ) -> "Controller":
         """Open the metadata log, and apply the records that are known to be committed.
 
         Raises CorruptLog, CorruptCheckpoint and ForeignDirectory, and changes nothing in these
-        cases.
+        cases. After CorruptLog, `is_damaged` opens the log for `repair_before_start` only.
         """
         config = config or QuorumConfig(1)
         me = ReplicaKey(config.node_id, config.directory_id)
         state = QuorumState(files, data_dir, me, is_only_voter=config.is_only_voter)
-        log = MetadataLog.open(files, data_dir, clock, state.confirmed(confirmed))
+        acknowledged = state.confirmed(confirmed)
+        if is_damaged:
+            end_offset = acknowledged.end_offset
+            log = MetadataLog.open_unloaded(files, data_dir, clock, confirmed, end_offset)
+        else:
+            log = MetadataLog.open(files, data_dir, clock, acknowledged)
         quorum = RaftDriver(me, state, log, random, config.timeouts)
         controller = Controller(config, quorum, log, random, before_request)
+        if is_damaged:
+            state.load_vote(log)
+            return controller
         controller._replay(log.end_offset if config.is_only_voter else confirmed.high_watermark)
         try:
             config.check_initial_voters(log.initial_voters())
@@ -168,8 +182,24 @@ class Controller:
             log.close()
             raise
         state.check(log)  # Last: the directory of another cluster or release is not damaged.
-        controller.on_failure, log.on_damage = on_failure, controller._on_damage
+        controller.on_failure, log.log.on_damage = on_failure, controller._on_damage
         return controller
+
+    @property
+    def damage(self) -> str | None:
+        """Return what is wrong with the metadata log, until it is repaired."""
+        return self._log.log.describe_damage() if self._log.log.damage else None
+
+    async def repair_before_start(self, *, is_end_saved: bool) -> None:
+        """Fill the holes of a log that `is_damaged`; see `MetadataRepair.repair_unloaded`."""
+        if (unloaded := self._log.unloaded) is not None:
+            await self._create_peers().wait_for_voters()
+            await self._new_repair().repair_unloaded(unloaded, is_end_saved=is_end_saved)
+
+    def _new_repair(self) -> "MetadataRepair":
+        from ..repair.metadata import MetadataRepair  # Imported on use, for a fast start.
+
+        return MetadataRepair(self._log, self.quorum.state, self._peers, self._config.node_id)
 
     async def start(self) -> None:
         """Start to take part in the quorum. There may be no leader yet when this returns."""
@@ -248,6 +278,13 @@ class Controller:
 
         This reads the whole metadata log, but does not block the event loop.
         """
+        while True:
+            try:
+                return await self._find_deleted_topics(topic_ids)
+            except CorruptLog as damage:
+                await self._wait_for_repair(damage)
+
+    async def _find_deleted_topics(self, topic_ids: Set[bytes]) -> Set[tuple[str, bytes]]:
         names: dict[bytes, str] = {}
         deleted: set[tuple[str, bytes]] = set()
         for number, (_, record) in enumerate(self.committed(0)):
@@ -317,6 +354,8 @@ class Controller:
                     "restart it with --voters"
                 )
                 return Refused("CLUSTER_AUTHORIZATION_FAILED", message)
+            case ReadBatches():
+                return self._read_batches(request)
             case VoteRequest(epoch, sender) | RaftFetchRequest(epoch, sender):
                 if sender.node_id == self._config.node_id or not 0 <= epoch <= MAX_EPOCH:
                     message = f"invalid node id {sender.node_id} or epoch {epoch} in the request"
@@ -337,6 +376,17 @@ class Controller:
                 return Refused(
                     "UNSUPPORTED_VERSION", f"this controller does not support {name} requests"
                 )
+
+    def _read_batches(self, request: ReadBatches) -> Batches:
+        from ..repair import copies  # Imported on use, for a fast start.
+
+        standing, high_watermark = copies.LOADED, self._high_watermark
+        if (unloaded := self._log.unloaded) is not None:
+            standing, high_watermark = copies.UNLOADED, unloaded.confirmed.high_watermark
+        elif self.is_active and self.epoch >= request.epoch:
+            standing = copies.LEADER
+        wanted = request.offset, request.max_bytes
+        return copies.read_batches(self._log.log, *wanted, standing, high_watermark, 0)
 
     def connection_closed(self, connection: Any) -> None:
         """Tell the listeners that a connection of another node has closed."""
@@ -396,6 +446,10 @@ class Controller:
         """Finish the current commands if that needs no other node, and close the metadata log."""
         if self._joining is not None:
             self._joining.cancel()
+        self._log.log.on_damage = lambda _: None
+        if (repairing := self._repairing) is not None:
+            repairing.cancel()
+            await asyncio.wait([repairing])
         if not self._config.is_only_voter:
             await self.quorum.close()
         if self._executing is not None:
@@ -527,8 +581,11 @@ class Controller:
         try:
             while self.committed_offset < self._high_watermark:
                 batches = self._log.records(self.committed_offset, self._high_watermark)
-                for epoch, records in batches:
-                    await self._apply_batch(epoch, records)
+                try:
+                    for epoch, records in batches:
+                        await self._apply_batch(epoch, records)
+                except CorruptLog as damage:
+                    await self._wait_for_repair(damage)
         except (CorruptLog, StorageError, ProtocolError, UnknownRecord) as error:
             self._fail(error)
         finally:
@@ -622,10 +679,29 @@ class Controller:
                 future.set_result(None)
 
     def _on_damage(self, damage: CorruptLog) -> None:
-        """Log the damage. The node keeps its log and its vote, which the cluster may need."""
-        if str(damage) != self._logged_damage:
-            self._logged_damage = str(damage)
-            log.critical("%s; %s", damage, REMEDY)
+        """Begin a repair. The node keeps its log and its vote, which the cluster may need."""
+        if self._repairing is None:
+            if self._config.is_only_voter:
+                message = "%s; this node cannot start again without a backup: copy its topics now"
+                log.critical(message, damage)
+            else:
+                log.error("the metadata log is damaged: %s", damage)
+            self._repairing = asyncio.get_running_loop().create_task(self._repair())
+
+    async def _repair(self) -> None:
+        try:
+            await self._new_repair().repair_loaded()
+        except StorageError as error:
+            self._fail(error)
+        else:
+            self._repairing = None
+            self.on_repaired()
+
+    async def _wait_for_repair(self, damage: CorruptLog) -> None:
+        """Wait a moment, since replay never skips a hole; raise `damage` if no repair runs."""
+        if self._repairing is None or self._repairing.done() or self._config.is_only_voter:
+            raise damage
+        await asyncio.wait([self._repairing], timeout=REPLAY_RETRY_S)
 
     def _fail(self, error: Exception) -> None:
         is_damage = isinstance(error, CorruptLog)

@@ -11,6 +11,7 @@ import asyncio
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from typing import Generic, TypeVar
 
 from ...protocol.errors import ErrorCode
@@ -157,5 +158,10 @@ class Coordinator(ABC, Generic[ShardT]):
                 shard.partition,
                 error,
             )
+            shard.partition.after_repair = partial(self._load_again, shard)
             return
         self._loaded(shard)
+
+    def _load_again(self, shard: ShardT) -> None:
+        if not shard.is_resigned:
+            self._begin(shard.partition)

@@ -151,7 +151,7 @@ class Shard(ABC):
         """Replay the log up to the high watermark; only READ_BYTES of it are in memory at once."""
         offset = self.partition.log.log_start_offset
         while offset < self.partition.high_watermark:
-            part = self.partition.read(offset, READ_BYTES, True, check=True)
+            part = self.partition.read(offset, READ_BYTES, True)
             if part is None:
                 break
             for batch in iterate_batches(part.read()):

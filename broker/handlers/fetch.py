@@ -21,10 +21,12 @@ add to the response.
 **Permissions** are checked whenever a partition is read, so they also hold for requests that wait
 and for partitions that only the session names. A session belongs to the principal that opened it.
 
-The fetches of followers are handled in `shared/follower_fetch.py`.
+The fetches of followers are handled in `shared/follower_fetch.py`, and those of damaged replicas
+in `shared/repair_fetch.py`.
 """
 
 from ...protocol.api.fetch import (
+    ANY_REPLICA_ID,
     READ_COMMITTED,
     AbortedTransaction,
     FetchRequest,
@@ -70,6 +72,10 @@ def handle(exchange: Exchange, request: FetchRequest, context: Context) -> Fetch
     """Read the wanted partitions; return the response, or None to wait for more records."""
     if request.replica_state.replica_id >= 0 or request.replica_id >= 0:
         return follower_fetch.handle(exchange, request, context)
+    if request.replica_state.replica_id == ANY_REPLICA_ID:
+        from .shared import repair_fetch  # Imported on use: most nodes never need it.
+
+        return repair_fetch.handle(exchange, request, context)
     session = _open_session(exchange, request, context)
     if isinstance(session, ErrorCode):
         return FetchResponse(error_code=session, responses=[])
@@ -262,9 +268,6 @@ class PartitionReader:
             high_watermark = partition.high_watermark
             last_stable_offset = partition.last_stable_offset
             records = self._slice(wanted, partition, max_bytes, self._read_bytes == 0)
-            if records is not None and not records.covers_all_from(offset):
-                # No checksum covers a base offset, and a wrong one makes consumers skip records.
-                partition.read(offset, len(records), at_least_one=True, check=True)
         except READ_ERRORS as error:
             self._refuse(wanted, failed_read(wanted.asked, partition, error))
             return
@@ -309,7 +312,9 @@ class PartitionReader:
             return
         wanted.watch(partition)
         try:
-            self._slice(wanted, partition, wanted.asked.partition_max_bytes, at_least_one=True)
+            self._slice(
+                wanted, partition, wanted.asked.partition_max_bytes, at_least_one=True, verify=False
+            )
         except READ_ERRORS:
             self._must_respond = True
 
@@ -337,14 +342,21 @@ class PartitionReader:
         return partition.last_stable_offset if self._reads_committed else partition.high_watermark
 
     def _slice(
-        self, wanted: SessionPartition, partition: Partition, max_bytes: int, at_least_one: bool
+        self,
+        wanted: SessionPartition,
+        partition: Partition,
+        max_bytes: int,
+        at_least_one: bool,
+        verify: bool = True,
     ) -> FileSlice | None:
         """Return the partition's records to send, and count the bytes that are available."""
         offset, up_to = wanted.asked.fetch_offset, self._end(partition)
         aborted, stop = partition.log.aborted, up_to
+        if self._reads_committed:
+            partition.log.check_aborted()
         if self._reads_committed and len(aborted) > self._left_aborted > 0:
             stop = min(up_to, aborted.end_after(offset, self._left_aborted) or up_to)
-        records = partition.read(offset, max_bytes, at_least_one, stop)
+        records = partition.read(offset, max_bytes, at_least_one, stop, verify)
         if records is None:
             size_bytes, end_offset = 0, up_to if at_least_one else offset
         else:

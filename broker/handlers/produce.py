@@ -86,7 +86,8 @@ def handle(
             partition = find_replica(found, data.index, replicas)
             if isinstance(partition, Unserved):
                 note_rejected(topic, data, context)
-                results.append((data.index, None, refused or AppendResult(*partition)))
+                unserved = AppendResult(partition.error_code, partition.message)
+                results.append((data.index, None, refused or unserved))
                 continue
             problem = refused or _refuse_partition(exchange.version, request, data, partition)
             if problem is not None:

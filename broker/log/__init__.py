@@ -6,10 +6,12 @@ segment             one .log file with its indexes
 index               from an offset or a timestamp to a position, in Kafka's formats
 aborted             the aborted transactions, with Kafka's transaction index
 scan                reads a .log file batch by batch, with or without checks
+holes               finds the offsets that a damaged file has lost
 time_lookup         finds a record by its timestamp
 verification        checks the segments of an open log, step by step
 
 recovery            opens a log at start, and repairs incomplete writes after a crash
+unloaded            opens a log whose holes must be filled before it can be replayed
 checkpoints         the formats of the files beside the segments
 offset_checkpoints  the recovery points, high watermarks and start offsets of all logs
 manifest            their checksummed copy, with what else each log must contain

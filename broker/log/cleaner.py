@@ -14,7 +14,7 @@ are not divided into steps.
 
 Between steps the log can change in any way, but only one cleaner may work on it. The round ends if
 its segments are deleted, or if the log is truncated: an unclean leader election can truncate it
-below the high watermark.
+below the high watermark. It also ends if the log turns out to be damaged.
 
 The active segment is never compacted. Each batch is checked as in log recovery before it is read,
 since a flipped bit must not decide which records are removed. On CorruptLog the round ends, and the
@@ -85,16 +85,20 @@ class Round:
     def steps(self) -> Steps:
         """Compact the log, one step at a time. Close the generator to abandon the compaction."""
         truncations = self._log.truncations
-        with closing(self._steps()) as steps:
-            for step in steps:
-                yield step
-                if self._log.truncations != truncations:
-                    return
+        self._log.is_being_rewritten = True
+        try:
+            with closing(self._steps()) as steps:
+                for step in steps:
+                    yield step
+                    if self._log.truncations != truncations or self._log.damage:
+                        return
+        finally:
+            self._log.is_being_rewritten = False
 
     def _steps(self) -> Steps:
         """Do the work of `steps`; end early if the log is truncated in the meantime."""
         with suppress(_SegmentDeleted):
-            yield from _finish_swaps(self._log)
+            yield from finish_swaps(self._log)
             yield from self._read_keys()
             yield from self._clean_groups()
 
@@ -145,7 +149,9 @@ class Round:
             self.removed_bytes += size_bytes - cleaned.size_bytes
             aborted, transactions.remaining = transactions.remaining, []
             on_replace = partial(self.on_purge, purged_offset)
-            return (yield from swap(log, group, cleaned, aborted, on_replace))
+            paths = cleaned.save_aborted(encode_aborted(aborted)) if aborted else []
+            yield [cleaned.file, *cleaned.save_indexes(), *paths]
+            return (yield from swap(log, group, [cleaned], aborted, on_replace))
         finally:
             if cleaned.ending and not log.holds([cleaned]):
                 cleaned.delete()
@@ -202,26 +208,22 @@ def _count(batch: Buffer | None) -> int:
 def swap(
     log: Log,
     old: Sequence[Segment],
-    new: Segment,
+    new: Sequence[Segment],
     aborted: Sequence[AbortedTransaction],
     on_replace: Callable[[], None],
 ) -> Generator[Sequence[File | str], None, bool]:
-    """Replace the segments `old` by `new`, whose .log file is complete and named .cleaned.
+    """Replace the segments `old` by `new`, whose files are flushed and named .cleaned.
 
-    `aborted` are the aborted transactions of the new segment. `on_replace` is called just before
-    reads begin to use it.
+    `aborted` are the aborted transactions of the new segments. `on_replace` is called just before
+    reads begin to use them.
 
     The module describes the steps. Yields the files to flush after each of them. Returns False, and
     leaves `new` out of the log, if `old` is no longer in it.
     """
-    file = new.file
-    paths = new.save_indexes()
-    if aborted:
-        paths += new.save_aborted(encode_aborted(aborted))
-    yield [file, *paths]
     if not log.holds(old):
         return False
-    new.rename(SWAP_ENDING)
+    for segment in new:
+        segment.rename(SWAP_ENDING)
     yield [log.directory]
     if not log.holds(old):
         return False
@@ -231,11 +233,12 @@ def swap(
     except StorageError as error:
         message = f"{error}; the next start completes the compaction of {log.directory}"
         raise StorageFailed(message) from error
-    yield from _finish_swap(log, new)
+    for segment in new:
+        yield from _finish_swap(log, segment)
     return True
 
 
-def _finish_swaps(log: Log) -> Steps:
+def finish_swaps(log: Log) -> Steps:
     """Rename the files of compacted segments that are still named .swap (step 4).
 
     Another replacement at the same base offset would use, and remove, the same .swap files.

@@ -74,20 +74,24 @@ class OffsetIndex:
         """Add an entry for the batch at `position`, which ends with `last_offset`."""
         self._entries += _OFFSET_ENTRY.pack(last_offset - self._base_offset, position)
 
-    def floor(self, offset: int) -> int:
-        """Return the position of the last indexed batch that ends at or before `offset`, or 0."""
-        relative = offset - self._base_offset
-        return self._last_right(bisect_right(range(len(self)), relative, key=self._offset))
+    def floor(self, offset: int, is_right: Callable[[int, int], bool] | None = None) -> int:
+        """Return the position of the last indexed batch that ends at or before `offset`, or 0.
+
+        With `is_right`, entries are compared with the log even if none of them is from a file.
+        """
+        count = bisect_right(range(len(self)), offset - self._base_offset, key=self._offset)
+        return self._last_right(count, is_right or self.is_right)
 
     def floor_position(self, position: int) -> int:
         """Return the position of the last indexed batch that begins at or before `position`."""
-        return self._last_right(bisect_right(range(len(self)), position, key=self._position))
+        count = bisect_right(range(len(self)), position, key=self._position)
+        return self._last_right(count, self.is_right)
 
-    def _last_right(self, count: int) -> int:
+    def _last_right(self, count: int, is_right: Callable[[int, int], bool] | None) -> int:
         """Return the position in the last right one of the first `count` entries, or 0."""
         for index in reversed(range(count)):
             last_offset, position = self._base_offset + self._offset(index), self._position(index)
-            if self.is_right is None or self.is_right(last_offset, position):
+            if is_right is None or is_right(last_offset, position):
                 return position
         return 0
 

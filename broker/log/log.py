@@ -22,6 +22,7 @@ Invariants:
   restored to that state, the log refuses all later writes (KAFKA-10778).
 - A flush does not count if the log was truncated while it ran: other batches may have taken the
   offsets that it covered.
+- Damage changes neither the end of the log nor any intact batch. `broker/repair` fills the holes.
 
 The partition keeps the producer snapshots and leader epochs. `on_roll` calls it when a new segment
 begins, which is the time to save a producer snapshot. It also adds the aborted transactions, which
@@ -31,6 +32,7 @@ Not supported: preallocated files; rolling by wall clock. `segment.ms` compares 
 as in Kafka, so a log without timestamps rolls by size only.
 """
 
+import os
 from bisect import bisect_right
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
@@ -42,11 +44,21 @@ from ...protocol.markers import Marker
 from . import time_lookup
 from .aborted import AbortedTransaction, AbortedTransactions
 from .files import CorruptLog, File, Files, StorageError, StorageFailed
+from .holes import Hole, KnownHole
 from .recovery import BeforeKeeping, Confirmed, load_segments
-from .scan import ANY_GAPS, Expectations, Gaps, OnProgress, ignore_progress
-from .segment import ALL_BYTES, Batch, FileSlice, Segment
+from .scan import (
+    ANY_GAPS,
+    MAX_OFFSET,
+    SCAN_WINDOW_BYTES,
+    Expectations,
+    Gaps,
+    OnProgress,
+    ignore_progress,
+)
+from .segment import Batch, FileSlice, Segment
 from .time_lookup import FoundOffset
 
+MAX_DESCRIBED_HOLES = 3
 MAX_WARM_SEGMENTS = 4
 """Maximum number of closed segments of one log that stay open, with their indexes in memory."""
 
@@ -106,7 +118,7 @@ def _ignore_damage(damage: object) -> None:
 class Log:
     """The log of one partition. `options`, `on_roll` and `on_damage` may be replaced at any time.
 
-    `on_damage(error)` is called before a read raises CorruptLog.
+    `on_damage(error)` is called for each damage that is not a known hole.
 
     `on_roll(base_offset)` is called for each new segment, after the write that started it. It is
     not called if that write fails, although an empty segment may stay.
@@ -117,7 +129,6 @@ class Log:
         "_directory",
         "_files",
         "_flushed_bytes",
-        "_is_damaged",
         "_is_in_doubt",
         "_segments",
         "_staged",
@@ -126,13 +137,17 @@ class Log:
         "_unread",
         "_warm",
         "aborted",
+        "damage",
         "expected",
+        "is_being_rewritten",
         "log_end_offset",
         "log_start_offset",
         "on_damage",
         "on_roll",
         "options",
         "recovery_point",
+        "scanned_offset",
+        "suspects",
         "truncations",
         "unindexed_offset",
         "written_offset",
@@ -152,7 +167,15 @@ class Log:
         self._unflushed: list[File | str] = []
         self._unflushed_start = 0
         self._appended_bytes = self._flushed_bytes = 0
-        self._is_in_doubt = self._is_damaged = False
+        self._is_in_doubt = False
+        self.damage: CorruptLog | None = None
+        """The first damage that was found, until the log is repaired."""
+        self.suspects: list[Segment] = []
+        """The segments with damage whose holes are not known yet."""
+        self.is_being_rewritten = False
+        """Whether a compaction or a repair works on the segments; only one of them may."""
+        self.scanned_offset = MAX_OFFSET
+        """While a partition loads, `headers` trusts what log recovery has verified from here on."""
         self.options = options
         self.on_roll: Callable[[int], None] = _ignore_roll
         self.on_damage: Callable[[CorruptLog], None] = _ignore_damage
@@ -189,7 +212,7 @@ class Log:
         clean. `before_keeping` is called before log recovery moves valid batches out of the log.
         Raises CorruptLog if confirmed records are missing: see `recovery`.
         """
-        segments, aborted, unindexed_offset = load_segments(
+        segments, aborted, unindexed_offset, scanned_offset = load_segments(
             files,
             directory,
             options.index_interval_bytes,
@@ -200,7 +223,8 @@ class Log:
             on_progress=on_progress,
         )
         self = cls(files, directory, options, segments)
-        segments[-1].unchecked_bytes = segments[-1].size_bytes
+        segments[-1].is_verified = not segments[-1].size_bytes
+        self.scanned_offset = scanned_offset
         self.aborted, self.unindexed_offset = aborted, unindexed_offset
         self.log_start_offset = max(self.log_start_offset, log_start_offset)
         self._confirm_earlier_writes(recovery_point, clean)
@@ -286,7 +310,7 @@ class Log:
         segments_before = len(self._segments)
         self._is_in_doubt = True  # An unexpected exception leaves it set.
         try:
-            self._write_unless_damaged(staged)
+            self._write_or_report(staged)
         except StorageError as error:
             self.truncate_to(self.written_offset)
             self._is_in_doubt = isinstance(error, StorageFailed)
@@ -296,13 +320,11 @@ class Log:
             self.on_roll(segment.base_offset)
         self._is_in_doubt = False
 
-    def _write_unless_damaged(self, staged: list[Batch]) -> None:
-        if self._is_damaged:  # Its file may even be deleted.
-            raise StorageError(f"{self._directory} is damaged")
+    def _write_or_report(self, staged: list[Batch]) -> None:
         try:
             self._write(staged)
         except CorruptLog as damage:
-            self.on_damage(damage)
+            self.report(damage)
             raise StorageError(str(damage)) from damage
 
     def _write(self, staged: list[Batch]) -> None:
@@ -344,7 +366,7 @@ class Log:
     def roll(self) -> None:
         """Close the active segment and start a new one at the log end, unless it is empty."""
         self.write()
-        if self._segments[-1].size_bytes:
+        if self._segments[-1].base_offset < self.log_end_offset:
             self.on_roll(self._roll(self.log_end_offset).base_offset)
 
     def _roll(self, last_offset: int) -> Segment:
@@ -406,7 +428,7 @@ class Log:
         max_bytes: int,
         end_offset: int,
         at_least_one: bool = True,
-        check: bool = False,
+        verify: bool = True,
     ) -> FileSlice | None:
         """Return whole batches of one segment, from the batch with `offset`, below `end_offset`.
 
@@ -414,24 +436,24 @@ class Log:
         None if there is no such batch yet, or none fits. Raises OffsetOutOfRange if `offset` is
         below the log start or above the log end.
 
-        With `check`, the batches are verified although this process has written or verified them
-        before. Raises CorruptLog.
+        The batches are verified, and end before the next hole. Raises CorruptLog for damage. Turn
+        `verify` off only to measure the batches, or if they are verified later.
         """
         if not self.log_start_offset <= offset <= self.log_end_offset:
             raise OffsetOutOfRange(offset, self.log_start_offset, self.log_end_offset)
         try:
             active = self._segments[-1]
             if offset >= active.base_offset:
-                return active.read(offset, max_bytes, end_offset, at_least_one, check)
+                return active.read(offset, max_bytes, end_offset, at_least_one, verify)
             for segment in self._segments[self._index_of(offset) :]:
                 if segment.base_offset >= end_offset:
                     return None
                 self._warm_up(segment)
-                file_slice = segment.read(offset, max_bytes, end_offset, at_least_one, check)
+                file_slice = segment.read(offset, max_bytes, end_offset, at_least_one, verify)
                 if file_slice is not None or segment.reaches(offset):
                     return file_slice
         except CorruptLog as damage:
-            self.on_damage(damage)
+            self.report(damage)
             raise
         return None
 
@@ -443,7 +465,9 @@ class Log:
     def headers_and_markers(self, from_offset: int) -> Iterator[tuple[BatchHeader, Marker | None]]:
         """Yield the same headers, each with the transaction marker in its batch, if it has one."""
         for segment in self._segments[self._index_of(from_offset) :]:
-            for position, header in segment.headers(from_offset):
+            is_scanned = segment.base_offset >= self.scanned_offset
+            headers = segment.unverified_headers if is_scanned else segment.headers
+            for position, header in headers(from_offset):
                 is_control = header.attributes & CONTROL_BIT
                 yield header, segment.marker_at(position, header) if is_control else None
             if segment is not self._segments[-1] and segment not in self._warm:
@@ -453,6 +477,11 @@ class Log:
         """Distrust all transaction indexes: the caller completes `aborted` from the start."""
         self.aborted.truncate_to_end(0)
         self.unindexed_offset = self._segments[0].base_offset
+
+    def check_aborted(self) -> None:
+        """Raise CorruptLog while a repair has left `aborted` incomplete."""
+        if self.unindexed_offset is not None:
+            raise KnownHole(self._directory, 0, "its aborted transactions are being repaired")
 
     def index_aborted(self) -> None:
         """Save the transaction indexes that the caller has completed in `aborted`."""
@@ -491,11 +520,60 @@ class Log:
         with self._looking_up():
             return time_lookup.latest(self._segments, start_offset, end_offset)
 
-    def distrust(self) -> None:
-        """Refuse all further writes, and let reads verify their batches: the log is damaged."""
-        self._is_damaged = True
+    def report(self, damage: CorruptLog) -> None:
+        """Note damage in the segment that the error names, or in any if it names the directory."""
+        if isinstance(damage, KnownHole):
+            return
+        stem = os.path.basename(damage.path).partition(".")[0]
         for segment in self._segments:
-            segment.unchecked_bytes = ALL_BYTES
+            is_named = damage.path == self._directory or stem == f"{segment.base_offset:020d}"
+            if is_named and segment not in self.suspects:
+                self.suspects.append(segment)
+        # A copy has no traceback, which would keep files and buffers alive.
+        self.damage = self.damage or CorruptLog(damage.path, damage.position, damage.reason)
+        self.on_damage(damage)
+
+    @property
+    def holes(self) -> list[Hole]:
+        """The known holes, in the order of their offsets."""
+        return [hole for segment in self._segments for hole in segment.holes]
+
+    def describe_damage(self) -> str:
+        """Return the first holes with their files, or the damage if no hole is known yet."""
+        found = [f"{hole} in {each.path('log')}" for each in self._segments for hole in each.holes]
+        more = " and more" if len(found) > MAX_DESCRIBED_HOLES else ""
+        listed = ", ".join(found[:MAX_DESCRIBED_HOLES])
+        return f"{listed}{more} are damaged or missing" if found else str(self.damage)
+
+    def segment_of(self, offset: int) -> Segment:
+        """Return the segment that contains `offset`, or else the nearest one."""
+        return self._segments[self._index_of(offset)]
+
+    def check_truncation(self, offset: int, replay_offset: int) -> None:
+        """Raise CorruptLog if a truncation to `offset` must wait for a repair.
+
+        Afterwards, the caller will read the log from `replay_offset` on.
+        """
+        segment = self.segment_of(offset)
+        keeps_hole = any(hole.start_offset < offset for hole in segment.holes)
+        if self.damage is not None and (self.suspects or self.is_being_rewritten or keeps_hole):
+            raise KnownHole(self.damage.path, self.damage.position, self.damage.reason)
+        with self._looking_up():
+            if segment.base_offset < offset <= segment.next_offset:
+                segment.check(offset - 1, segment.position_of(offset))
+        replay_offset = max(replay_offset, self.log_start_offset)
+        while replay_offset < offset and (
+            part := self.read(replay_offset, SCAN_WINDOW_BYTES, offset)
+        ):
+            replay_offset = part.end_offset
+
+    def lower_start(self, offset: int) -> None:
+        """Start the log before its first segment, with a hole for the records in between."""
+        first = self.create_segment(offset)
+        first.next_offset, self.log_start_offset = self._segments[0].base_offset, offset
+        self._segments.insert(0, first)
+        self.expected.gaps = self.expected.gaps._replace(between_segments=offset)
+        self.report(CorruptLog(first.path("log"), 0, "the file is missing"))
 
     def _index_of(self, offset: int) -> int:
         """Return the index in `segments` of the one with `offset`; 0 if it is below the first."""
@@ -535,7 +613,7 @@ class Log:
         try:
             yield
         except CorruptLog as damage:
-            self.on_damage(damage)
+            self.report(damage)
             raise
         for segment in self._segments[:-1]:
             if segment.is_open and segment not in self._warm:
@@ -608,15 +686,18 @@ class Log:
         return self._segments[first : first + len(segments)] == list(segments)
 
     def replace(
-        self, old: Sequence[Segment], new: Segment, aborted: Sequence[AbortedTransaction] = ()
+        self,
+        old: Sequence[Segment],
+        new: Sequence[Segment],
+        aborted: Sequence[AbortedTransaction] = (),
     ) -> None:
         """Replace the closed segments `old` by `new`, and delete their files.
 
-        `aborted` are the aborted transactions of the new segment.
+        `aborted` are the aborted transactions of the new segments.
         """
         self.aborted.replace(old[0].base_offset, old[-1].next_offset, aborted)
         first = self._index_of(old[0].base_offset)
-        self._segments[first : first + len(old)] = [new]
+        self._segments[first : first + len(old)] = new
         for segment in old:
             self._drop(segment)
 
@@ -624,6 +705,8 @@ class Log:
         """Delete a segment's files. The next flush makes that durable."""
         if segment in self._warm:
             self._warm.remove(segment)
+        if segment in self.suspects:
+            self.suspects.remove(segment)
         segment.delete()
         self.flush_directory_next()
 

@@ -74,6 +74,11 @@ class OffsetCheckpoints:
         # The files of Kafka or of a backup may have been copied into an empty log.
         return row if row.end_offset else Confirmed(*row.offsets)
 
+    def saved_gaps(self, name: TopicPartition) -> Gaps | None:
+        """Return the gaps that the manifest allows, even for an empty log; None if unknown."""
+        gaps = self._rows.get(name, Confirmed()).gaps
+        return None if gaps == Gaps() else gaps
+
     def saved_start(self, name: TopicPartition) -> int:
         """Return the log start offset that is on disk."""
         return self._saved_rows.get(name, Confirmed()).log_start_offset

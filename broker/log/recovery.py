@@ -21,11 +21,12 @@ checkpoints. Confirmed records must not be missing:
 
 A power failure can lose unconfirmed writes in any order. For example, a segment can be incomplete
 although the next one, begun before the first was flushed, is complete. So valid batches after the
-damage can be such later writes, or the damage can be a flipped bit in the middle of the log. The
-two cases look the same, so these batches are kept but not served.
+damage can be such later writes, or the damage can be a flipped bit in the middle of the log. These
+batches are kept but not served. If the damage does not look like an incomplete write, a log with
+other replicas raises CorruptLog instead: see `BeforeKeeping`.
 
-CorruptLog means that confirmed records are lost. The caller must not serve the log. An operator can
-decide to truncate it: see `repair`.
+CorruptLog means that confirmed records are lost. The caller must not serve the log until other
+replicas have filled its holes (`broker/repair`), or an operator has given them up (`repair`).
 
 If a crash interrupted the replacement of segments by a compacted one, it is completed before
 anything else. The steps are in `cleaner`.
@@ -39,15 +40,16 @@ import os
 import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Generator, Iterable, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import chain, count
 from typing import NamedTuple, TypeAlias
 
 from ...protocol.batch import MAX_BATCH_OFFSETS
 from .aborted import AbortedTransaction, AbortedTransactions, decode_aborted
-from .files import CorruptLog, Files
+from .files import CorruptLog, File, Files
 from .scan import (
     ANY_GAPS,
+    MAX_OFFSET,
     REPLAY_WINDOW_BYTES,
     SCAN_WINDOW_BYTES,
     Expectations,
@@ -55,7 +57,9 @@ from .scan import (
     OnProgress,
     find_batch,
     ignore_progress,
+    is_incomplete_write,
     is_torn,
+    scan,
     walk,
 )
 from .segment import CLEANED_ENDING, SWAP_ENDING, Segment
@@ -66,6 +70,8 @@ INDEX_INTERVAL_BYTES = 4096
 """The default of `index.interval.bytes`, for commands, which do not know the topic's."""
 BeforeKeeping: TypeAlias = Callable[["Damage"], None]
 """Called with the damage before valid batches are moved to .cut files; may raise to prevent it."""
+UNFINISHED_SWAP = "unfinished-swap"
+"""While a log has this empty file, its .swap files do not count: a repair renames several."""
 _LOG_NAME = re.compile(r"(\d{20})\.log", re.ASCII)
 _INDEX_NAME = re.compile(r"(\d{20})\.(?:index|timeindex|txnindex)", re.ASCII)
 _SEGMENT_FILE = re.compile(r"(\d{20})\.(log|index|timeindex|txnindex)(\.swap)?", re.ASCII)
@@ -123,6 +129,15 @@ class Confirmed(NamedTuple):
         """The end of the confirmed records: none below this offset may be missing."""
         return max(self.recovery_point, self.high_watermark)
 
+    def compacted_offset(self, *, is_compacted: bool) -> int:
+        """Return the offset below which compaction may have removed records, here or on a leader.
+
+        `is_compacted` is the topic's present policy.
+        """
+        if not (is_compacted or self.cleaned_offset or self.fingerprints):
+            return 0
+        return max(self.cleaned_offset, self.gaps.within_segments)
+
 
 class LoadedLog(NamedTuple):
     """A log that was opened; the last of the segments is active."""
@@ -131,6 +146,8 @@ class LoadedLog(NamedTuple):
     aborted: AbortedTransactions
     unindexed_offset: int | None = None
     """The start of the first segment whose transaction index is missing or damaged."""
+    scanned_offset: int = MAX_OFFSET
+    """Log recovery has verified the segments that begin here or later."""
 
 
 class Damage(NamedTuple):
@@ -139,6 +156,8 @@ class Damage(NamedTuple):
     segment_index: int
     offset: int
     error: CorruptLog
+    is_hole: bool = False
+    """For `BeforeKeeping`: the log goes on after the damage, and no crash explains it."""
 
 
 def load_segments(
@@ -181,7 +200,9 @@ def load_segments(
         recovered_offset = segments[first_unconfirmed(segments, confirmed)].base_offset
         _recover(files, segments, confirmed, before_keeping, on_progress)
     _remove_leftovers(files, directory, names)
-    return LoadedLog(segments, *_load_aborted(files, segments, names, recovered_offset))
+    return LoadedLog(
+        segments, *_load_aborted(files, segments, names, recovered_offset), recovered_offset
+    )
 
 
 def _activate_if_closed(segments: list[Segment], confirmed: Confirmed) -> bool:
@@ -238,10 +259,12 @@ def _read_aborted(files: Files, segment: Segment) -> list[AbortedTransaction] | 
         return None
 
 
-def list_segments(files: Files, directory: str, expected: Expectations) -> list[Segment]:
+def list_segments(
+    files: Files, directory: str, expected: Expectations, interval_bytes: int = INDEX_INTERVAL_BYTES
+) -> list[Segment]:
     """Return the segments in `directory` by their file names; none if it does not exist."""
     names = _list_names(files, directory)
-    return _segments_named(files, directory, names, INDEX_INTERVAL_BYTES, expected)
+    return _segments_named(files, directory, names, interval_bytes, expected)
 
 
 def _list_names(files: Files, directory: str) -> list[str]:
@@ -281,7 +304,7 @@ def _recover(
     elif damage.offset < confirmed.end_offset:
         raise damage.error
     else:
-        _truncate_unconfirmed(files, segments, damage, before_keeping)
+        truncate_unconfirmed(files, segments, damage, before_keeping)
     for segment in segments[first:-1]:
         files.flush_now(segment.save())
         segment.rest()
@@ -364,12 +387,12 @@ def _begins_after_gap(segment: Segment) -> bool:
     MAX_BATCH_OFFSETS offsets, so the new one begins where the first batch just fits, and the
     offsets before it are missing in a valid log.
     """
-    for _, header in segment.headers(segment.base_offset):
+    for _, header in segment.unverified_headers(segment.base_offset):
         return header.last_offset - segment.base_offset == MAX_BATCH_OFFSETS - 1
     return False
 
 
-def _truncate_unconfirmed(
+def truncate_unconfirmed(
     files: Files, segments: list[Segment], damage: Damage, before_keeping: BeforeKeeping
 ) -> None:
     """Truncate the log at the damage; first keep a copy, unless it is only a torn write."""
@@ -377,8 +400,11 @@ def _truncate_unconfirmed(
     if file.has_failed:
         raise damage.error  # What cannot be read cannot be kept.
     position = damage.error.position
-    if _has_batches_after(segments, damage) or not is_torn(file, position, damage.offset):
-        before_keeping(damage)
+    has_batches = _has_batches_after(segments, damage) or _has_only_wrong_epoch(file, damage)
+    if has_batches or not is_torn(file, position, damage.offset):
+        goes_on = has_batches or damage.segment_index < len(segments) - 1
+        is_hole = goes_on and not is_incomplete_write(file, position, damage.offset)
+        before_keeping(damage._replace(is_hole=is_hole))
         kept = ", ".join(truncate_at(files, segments, damage, keep=True))
         message = "%s; log recovery cut %d bytes that may contain records, and kept them as %s"
         log.error(message, damage.error, lost_bytes, kept)
@@ -387,6 +413,14 @@ def _truncate_unconfirmed(
         log.warning(
             "%s; log recovery truncated %d bytes of an incomplete write", damage.error, lost_bytes
         )
+
+
+def _has_only_wrong_epoch(file: File, damage: Damage) -> bool:
+    """Return whether the batch at the damage may be intact, and the epoch before it too high."""
+    with suppress(CorruptLog):
+        for _, header in scan(file, damage.offset, None, damage.error.position):
+            return header.base_offset == damage.offset
+    return False
 
 
 def _has_batches_after(segments: list[Segment], damage: Damage) -> bool:
@@ -480,11 +514,24 @@ def complete_swaps(files: Files, directory: str, names: Sequence[str]) -> bool:
 
     Returns whether there were any.
     """
+    if UNFINISHED_SWAP in names:
+        abandon_swap(files, directory)
+        return True
     found = [match for name in names if (match := _SEGMENT_FILE.fullmatch(name))]
     swapped = [match for match in found if match[2] == "log" and match[3]]
     for match in swapped:
         _complete_swap(files, directory, int(match[1]), found)
     return bool(swapped)
+
+
+def abandon_swap(files: Files, directory: str) -> None:
+    """Remove all .swap files of a log, and then UNFINISHED_SWAP."""
+    for name in files.list_directory(directory):
+        if name.endswith(SWAP_ENDING):
+            files.unlink(f"{directory}/{name}")
+    files.fsync_directory(directory)
+    files.unlink(f"{directory}/{UNFINISHED_SWAP}")
+    files.fsync_directory(directory)
 
 
 def _complete_swap(

@@ -12,6 +12,7 @@ without these records:
     either of these, with `skips`                      the lost batches are replaced by empty ones,
                                                        and later records stay (see `salvage`)
     a compacted segment has other valid batches        they are accepted
+    closed segments have gaps, but no damage           the gaps are accepted
     the first segments are missing                     the log starts at the next one
     an unreadable leader-epoch-checkpoint, or a        the file is kept as <name>.cut; the next
     wrong partition.metadata                           start creates it from the log and the topic
@@ -33,6 +34,7 @@ from typing import NamedTuple
 from . import checkpoints, last_run, salvage
 from .checkpoints import LEADER_EPOCHS, PARTITION_METADATA, CorruptCheckpoint
 from .files import CorruptLog, Files
+from .holes import Hole
 from .offset_checkpoints import OffsetCheckpoints, directory_name
 from .recovery import (
     Damage,
@@ -43,7 +45,7 @@ from .recovery import (
     missing_start,
     truncate_at,
 )
-from .scan import Expectations
+from .scan import Expectations, Gaps
 from .segment import Segment, add_to_fingerprint
 from .topic_partition import TopicPartition
 
@@ -74,10 +76,11 @@ class LogRepair:
         self._confirmed = self._checkpoints.find(name)
         self._unreadable = self._find_unreadable()
         self._segments = self._list_segments()
-        self._holes: dict[Segment, list[salvage.Hole]] = {}
+        self._damage = find_damage(self._segments, 0)
+        self._gap = None if skips else self._accept_gaps()
+        self._holes: dict[Segment, list[salvage.Skip]] = {}
         if skips:
             self._holes = salvage.find_holes(self._list_segments(), self._confirmed.end_offset)
-        self._damage = find_damage(self._segments, 0)
         self._changed = self._find_changed()
 
     @property
@@ -105,8 +108,15 @@ class LogRepair:
             Finding(each.path, str(each), "accept them; some may be old, or have a wrong offset")
             for each in self._changed
         ]
+        if self._gap is not None:
+            remedy = "accept the gaps, which compaction may have left; all records stay"
+            found.append(Finding(self._gap.path, str(self._gap), remedy))
         if self._holes:
-            return found + [_describe_hole(each) for some in self._holes.values() for each in some]
+            return found + [
+                _describe_hole(segment.path("log"), each.hole)
+                for segment, skips in self._holes.items()
+                for each in skips
+            ]
         if self._damage is not None:
             found.append(self._describe(self._damage))
         confirmed = self._confirmed.end_offset
@@ -122,6 +132,8 @@ class LogRepair:
         self._files.unlink(f"{self._data_dir}/{checkpoints.CLEAN_SHUTDOWN}")
         last_run.remove(self._files, self._data_dir)
         kept = [self._set_aside(path) for path in self._unreadable]
+        if self._gap is not None:
+            self._checkpoints.update({self._name: self._confirmed})
         self._checkpoints.forget_fingerprints([self._name])
         self._confirmed = self._checkpoints.find(self._name)
         if self._holes:
@@ -134,6 +146,23 @@ class LogRepair:
             self._checkpoints.update({self._name: row})
         self._checkpoints.lower(self._name, self.end_offset)
         return kept
+
+    def _accept_gaps(self) -> CorruptLog | None:
+        """Allow gaps within closed segments if they are the only damage, and return the first.
+
+        Version 0.4.0 forgot to allow them if `cleanup.policy` changed during a compaction.
+        """
+        strict, damage = self._confirmed, self._damage
+        if damage is None:
+            return None
+        gaps = strict.gaps.including(Gaps(self._segments[-1].base_offset, 0))
+        self._confirmed = strict._replace(gaps=gaps)
+        segments = self._list_segments()
+        if find_damage(segments, 0) is not None:
+            self._confirmed = strict
+            return None
+        self._segments, self._damage = segments, None
+        return damage.error
 
     def _fill_holes(self) -> list[str]:
         """Rewrite the segments with holes, and check the log again."""
@@ -208,8 +237,8 @@ class LogRepair:
         return kept
 
 
-def _describe_hole(hole: salvage.Hole) -> Finding:
+def _describe_hole(path: str, hole: Hole) -> Finding:
     remedy = "remove these bytes"
     if hole.end_offset > hole.start_offset:
         remedy = f"skip offsets {hole.start_offset} to {hole.end_offset - 1}"
-    return Finding(hole.damage.path, str(hole.damage), f"{remedy}; all later records stay")
+    return Finding(path, str(hole.error(path)), f"{remedy}; all later records stay")

@@ -9,102 +9,91 @@ compaction (see `cleaner`). The node must not be running.
 """
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from ...protocol.batch import HEADER_BYTES, MAGIC, BatchHeader, read_header
 from ...protocol.rewrite import empty_batch
-from .files import CorruptLog, Files
+from .files import Files
+from .holes import Hole, survey
 from .index import NO_TIMESTAMP
 from .recovery import copy_to_cut, rewriting
-from .scan import MAX_OFFSET, find_batch, scan
-from .segment import Segment
+from .scan import MAX_OFFSET, Expectations
+from .segment import Batch, Segment
 
 
-class Hole(NamedTuple):
-    """Lost batches: their offsets, the leader epoch before them, and their place in the file."""
+class Skip(NamedTuple):
+    """A hole, and the leader epoch of the batch before it."""
 
-    start_offset: int
-    end_offset: int
+    hole: Hole
     leader_epoch: int
-    damage: CorruptLog
-    end_position: int
 
 
-def find_holes(segments: Sequence[Segment], end_offset: int) -> dict[Segment, list[Hole]]:
+def find_holes(segments: Sequence[Segment], end_offset: int) -> dict[Segment, list[Skip]]:
     """Return the holes of each segment that has some; the log should reach `end_offset`."""
-    found: dict[Segment, list[Hole]] = {}
+    found: dict[Segment, list[Skip]] = {}
     leader_epoch = 0
+
+    def has_right_epoch(header: BatchHeader) -> bool:
+        is_in_order = header.partition_leader_epoch >= leader_epoch
+        return is_in_order and segments[0].expected.has_right_epoch(header)
+
     for segment in segments:
+        expected = Expectations(segment.expected.gaps._replace(between_segments=0))
+        expected.has_right_epoch = has_right_epoch
         is_last = segment is segments[-1]
-        limits = (end_offset, MAX_OFFSET) if is_last else (segment.next_offset,) * 2
-        for part in _survey(segment, leader_epoch, *limits):
+        min_end, max_end = (end_offset, MAX_OFFSET) if is_last else (segment.next_offset,) * 2
+        for part in survey(segment.file, segment.base_offset, min_end, max_end, expected):
             if isinstance(part, Hole):
-                found.setdefault(segment, []).append(part)
-            else:
-                leader_epoch = part.partition_leader_epoch
+                found.setdefault(segment, []).append(Skip(part, leader_epoch))
+            elif part is not None:
+                leader_epoch = part[1].partition_leader_epoch
         segment.rest()
     return found
 
 
-def _survey(
-    segment: Segment, leader_epoch: int, min_end: int, max_end: int
-) -> Iterator[BatchHeader | Hole]:
-    """Yield the valid batches and the holes of a segment that ends between the two offsets."""
-    file, offset, position = segment.file, segment.base_offset, 0
-    while position < file.size_bytes:
-        try:
-            for at, header in scan(file, offset, leader_epoch, position, expected=segment.expected):
-                if header.next_offset > max_end:
-                    raise CorruptLog(file.path, at, "the batch ends after its segment")
-                yield header
-                offset, leader_epoch = header.next_offset, header.partition_leader_epoch
-            position = file.size_bytes
-        except CorruptLog as damage:
-            position = find_batch(file, damage.position, offset) or file.size_bytes
-            head = file.pread(HEADER_BYTES, position)
-            resumed = read_header(head).base_offset if head else min_end
-            end_offset = max(offset, min(resumed, max_end))
-            yield Hole(offset, end_offset, leader_epoch, damage, position)
-            offset = end_offset
-    if offset < min_end:
-        damage = CorruptLog(file.path, position, f"offsets {offset} to {min_end - 1} are missing")
-        yield Hole(offset, min_end, leader_epoch, damage, position)
-
-
-def fill_holes(files: Files, segment: Segment, holes: Sequence[Hole]) -> list[str]:
+def fill_holes(files: Files, segment: Segment, skips: Sequence[Skip]) -> list[str]:
     """Rewrite a segment with an empty batch for each hole; return the path of its copy, if any."""
     old, position = segment.file, 0
     kept = copy_to_cut(files, segment, 0)
     with rewriting(files, os.path.dirname(old.path), segment.base_offset) as new:
-        for hole in (*holes, None):
-            while position < (old.size_bytes if hole is None else hole.damage.position):
+        for hole, leader_epoch in (*skips, (None, 0)):
+            while position < (old.size_bytes if hole is None else hole.position):
                 header = read_header(old.pread(HEADER_BYTES, position))
                 new.append([(memoryview(old.pread(header.size_bytes, position)), header)])
                 position += header.size_bytes
             if hole is not None:
                 if hole.end_offset > hole.start_offset:
-                    filler = _empty_batch(hole)
-                    new.append([(memoryview(filler), read_header(filler))])
+                    new.append([filler(hole.start_offset, hole.end_offset, leader_epoch)])
                 position = hole.end_position
     segment.rest()
     return kept
 
 
-def _empty_batch(hole: Hole) -> bytearray:
+def is_skipped(header: BatchHeader) -> bool:
+    """Return whether a batch stands for records that an operator has given up."""
+    is_anonymous = header.max_timestamp == NO_TIMESTAMP and header.producer_id < 0
+    return is_anonymous and not header.record_count
+
+
+def filler(
+    start_offset: int, end_offset: int, epoch: int, timestamp_ms: int = NO_TIMESTAMP
+) -> Batch:
+    """Return an empty batch with these offsets. Without a timestamp, it `is_skipped`."""
     header = BatchHeader(
-        base_offset=hole.start_offset,
+        base_offset=start_offset,
         batch_length=0,
-        partition_leader_epoch=hole.leader_epoch,
+        partition_leader_epoch=epoch,
         magic=MAGIC,
         crc=0,
         attributes=0,
-        last_offset_delta=hole.end_offset - hole.start_offset - 1,
+        last_offset_delta=end_offset - start_offset - 1,
         base_timestamp=NO_TIMESTAMP,
-        max_timestamp=NO_TIMESTAMP,
+        max_timestamp=timestamp_ms,
         producer_id=-1,
         producer_epoch=-1,
         base_sequence=-1,
         record_count=0,
     )
-    return empty_batch(header)
+    batch = memoryview(empty_batch(header))
+    return batch, read_header(batch)

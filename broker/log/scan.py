@@ -22,17 +22,19 @@ limited. Compaction does not use these limits, since it must be able to read eve
 """
 
 from collections.abc import Callable, Iterator
+from struct import Struct
 from typing import NamedTuple, TypeAlias
 
 from ...protocol.batch import (
     CRC_END,
     HEADER_BYTES,
+    LENGTH_END,
     MAGIC,
     MAX_BATCH_OFFSETS,
     BatchHeader,
     read_header,
 )
-from ...protocol.crc32c import completion, crc32c
+from ...protocol.crc32c import completion, crc32c, native_crc32c
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record, iterate
 from .files import CorruptLog, File
@@ -40,6 +42,8 @@ from .files import CorruptLog, File
 MAX_OFFSET = 2**63 - 1
 WALK_WINDOW_BYTES = 8 * 1024
 REPLAY_WINDOW_BYTES = 64 * 1024
+VERIFY_WINDOW_BYTES = 256 * 1024
+"""Small enough to stay in the CPU's cache between the read and the checksum."""
 SCAN_WINDOW_BYTES = 1024 * 1024
 MAX_SEARCH_BYTES = 1024 * 1024 * 1024
 """Maximum number of bytes to checksum in the search for a valid batch after damage."""
@@ -54,6 +58,7 @@ SECTOR_BYTES = 512
 """The smallest unit that a disk writes, completely or not at all."""
 MIN_HOLE_BYTES = 8
 """Fewer zeros at the start of a batch may be the first bytes of its base offset."""
+_CHECKED = Struct(">qiibI2xi")  # base offset, length, epoch, magic, CRC, last offset delta
 _MAGIC_POSITION = 16
 _MAGIC_BYTE = bytes((MAGIC,))
 
@@ -208,17 +213,65 @@ def scan(
         position += size_bytes
 
 
-def find_batch(file: File, position: int, base_offset: int) -> int | None:
+def is_unbroken(
+    file: File, position: int, end_position: int, offsets: range, expected: Expectations
+) -> bool:
+    """Return whether the batches between two positions are intact, and have all `offsets`.
+
+    Every fetch runs this loop, which is several times faster than `scan`. If the result is False,
+    only a scan can tell damage from a gap of compaction. Raises CorruptLog.
+    """
+    data = memoryview(bytearray(min(end_position - position, VERIFY_WINDOW_BYTES)))
+    unpack, size = _CHECKED.unpack_from, 0
+    next_offset = epoch = None
+    while position < end_position:
+        count = file.pread_into(data[: end_position - position], position)
+        at, last_start = 0, count - HEADER_BYTES
+        while at <= last_start:
+            base_offset, length, its_epoch, magic, crc, last_delta = unpack(data, at)
+            if base_offset != next_offset and (epoch is not None or base_offset > offsets.start):
+                return False
+            if its_epoch != epoch:  # It is enough to look up the first and last batch of an epoch.
+                edges = (at - size, at) if at else (at,)
+                if not all(expected.has_right_epoch(read_header(data, each)) for each in edges):
+                    return False
+                epoch = its_epoch
+            size, next_offset = LENGTH_END + length, base_offset + last_delta + 1
+            end = at + size
+            found = native_crc32c(data[at + CRC_END : end], 0)
+            if end > last_start:
+                is_inside = position + end <= end_position and (end <= count or count == len(data))
+                if not is_inside or not expected.has_right_epoch(read_header(data, at)):
+                    return False
+                found = _continue_crc(file, data, position + count, end - count, found)
+            if found != crc or magic != MAGIC or size < HEADER_BYTES:
+                return False
+            at = end
+        if not at:
+            return False
+        position += at
+    return next_offset == offsets.stop
+
+
+def _continue_crc(file: File, buffer: memoryview, position: int, count: int, checksum: int) -> int:
+    """Add `count` bytes of a file to a checksum; this overwrites the buffer."""
+    while count > 0 and (read := file.pread_into(buffer[:count], position)):
+        checksum = crc32c(buffer[:read], checksum)
+        position, count = position + read, count - read
+    return checksum
+
+
+def find_batch(file: File, position: int, base_offset: int, within_bytes: int = 0) -> int | None:
     """Return the position of the first valid batch after `position`, or None.
 
     The batch has `base_offset` or a larger one. If one is found, the bytes before it are damage,
-    and not the end of an incomplete write.
+    and not the end of an incomplete write. `within_bytes` limits the distance from `position`.
 
     The search tries every byte that can be a magic byte. Records can contain bytes that look like
     headers, so the search has a limit, and returns the position where it reached it. That is the
     safe result: the caller keeps the bytes.
     """
-    window_bytes = _scan_window_bytes(file)
+    window_bytes = within_bytes + HEADER_BYTES if within_bytes else _scan_window_bytes(file)
     window, tried = Window(file, window_bytes), Window(file, window_bytes)
     cost_bytes = 0
     position += 1
@@ -236,8 +289,15 @@ def find_batch(file: File, position: int, base_offset: int) -> int | None:
                     return position + index
             if cost_bytes > MAX_SEARCH_BYTES:
                 return position + index
+        if within_bytes:
+            break
         position += len(data) - HEADER_BYTES + 1
     return None
+
+
+def is_incomplete_write(file: File, position: int, offset: int) -> bool:
+    """Return whether a crash explains the damage at `position`; `offset` is as in `is_torn`."""
+    return is_torn(file, position, offset) or _stops_early(file, position)
 
 
 def is_torn(file: File, position: int, offset: int) -> bool:
@@ -264,12 +324,14 @@ def is_torn(file: File, position: int, offset: int) -> bool:
     return False
 
 
-def stops_early(file: File, position: int) -> bool:
+def _stops_early(file: File, position: int) -> bool:
     """Return whether the batch at `position` is intact up to some byte, and only zeros follow.
 
     The size of a file can reach the disk before the end of its data, also within a sector. A valid
     batch ends with zeros too, so the checksum must show that the damage is where they are.
     """
+    if any(file.pread(1, file.size_bytes - 1)) or find_batch(file, position, 0) is not None:
+        return False  # This saves reading a large file into memory.
     rest = file.pread(file.size_bytes - position, position)
     header = read_header(rest)
     end = max(header.size_bytes, HEADER_BYTES)

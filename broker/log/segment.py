@@ -13,10 +13,10 @@ A read returns a FileSlice: a position and a length in the file, instead of the 
 with the batch that contains the requested offset, and has whole batches only. An index entry and a
 short walk over batch headers find its start and its end. A consumer near the end of the log needs
 neither: its next read begins where the last one ended. So each segment remembers the latest ends as
-*cursors*, and a read that begins at a cursor makes no system call.
+*cursors*, and a read that begins at a cursor needs no look-up.
 
-A segment that this process has not written is *unchecked* until `verification` has read it. A read
-then verifies its batches before it returns them, at the cost of reading them once more.
+A read verifies its batches before it returns their place. After damage, `find_holes` determines
+which offsets are lost. From then on a read ends before the next hole, and fails only within one.
 
 Invariant: looking up an offset, by cursor or by index, returns the position of the first batch
 whose last offset is equal or larger. Batches can be read once they are written to the file.
@@ -32,11 +32,12 @@ from contextlib import suppress
 from struct import Struct
 from typing import TypeAlias
 
-from ...protocol.batch import CONTROL_BIT, HEADER_BYTES, LENGTH_END, SPAN, BatchHeader, read_header
+from ...protocol.batch import CONTROL_BIT, HEADER_BYTES, BatchHeader, read_header
 from ...protocol.crc32c import crc32c
 from ...protocol.markers import Marker, read_marker
 from .deletion import delete_file
 from .files import CorruptLog, DiskFull, File, Files
+from .holes import Hole, survey
 from .index import NO_TIMESTAMP, Indexes, TimestampOffset
 from .scan import (
     PROGRESS_BATCHES,
@@ -46,14 +47,12 @@ from .scan import (
     Expectations,
     OnProgress,
     ignore_progress,
+    is_unbroken,
     scan,
     walk,
 )
 
 MAX_CURSORS = 32
-PAGE_BYTES = 4096
-ALL_BYTES = 1 << 62
-"""The `unchecked_bytes` of a segment of which no batch is trusted."""
 INDEX_SUFFIXES = ("index", "timeindex", "txnindex")
 CLEANED_ENDING = ".cleaned"
 SWAP_ENDING = ".swap"
@@ -100,26 +99,6 @@ class FileSlice:
             raise CorruptLog(file.path, position + len(data), "the file ends too early")
         return data
 
-    def covers_all_from(self, offset: int) -> bool:
-        """Return whether the batches have each offset from `offset` up to `end_offset`, in order.
-
-        If not, compaction has removed some, or a header is damaged. Raises CorruptLog.
-        """
-        length, data, data_start, data_end = self.length, b"", 0, 0
-        start, size_bytes, next_offset = 0, length, -1
-        while start + HEADER_BYTES <= length:
-            if start + SPAN.size > data_end:  # One read has many small batches.
-                is_small = size_bytes <= PAGE_BYTES
-                data = self.read(start, REPLAY_WINDOW_BYTES if is_small else SPAN.size)
-                data_start, data_end = start, start + len(data)
-            base_offset, batch_length, last_delta = SPAN.unpack_from(data, start - data_start)
-            is_next = base_offset == next_offset if start else base_offset <= offset
-            size_bytes, next_offset = LENGTH_END + batch_length, base_offset + last_delta + 1
-            if not is_next or size_bytes < HEADER_BYTES:
-                return False
-            start += size_bytes
-        return start == length and next_offset == self.end_offset
-
 
 class Segment:
     """A part of a log in one .log file: the offsets from `base_offset` to `next_offset` - 1."""
@@ -140,8 +119,9 @@ class Segment:
         "expected",
         "fingerprint",
         "has_markers",
+        "holes",
+        "is_verified",
         "next_offset",
-        "unchecked_bytes",
     )
 
     def __init__(
@@ -169,8 +149,9 @@ class Segment:
         self.ending = ending
         """The ending of the file names while the segment is being compacted; otherwise empty."""
         self.expected = expected
-        self.unchecked_bytes = ALL_BYTES
-        """Batches below this position may be damaged, so a read verifies them."""
+        self.is_verified = False
+        """Whether this process has written or verified all batches, and built the indexes."""
+        self.holes: Sequence[Hole] = ()
         self.fingerprint: int | None = None
         """A hash of the batches and their offsets; only compacted, closed segments need one.
 
@@ -196,7 +177,7 @@ class Segment:
         segment = cls(
             files, directory, base_offset, base_offset, index_interval_bytes, expected, ending
         )
-        segment.unchecked_bytes = 0
+        segment.is_verified = True
         segment._file = files.open(segment.path("log"), create=True)
         segment._indexes = segment.new_indexes()
         if segment._file.size_bytes:
@@ -309,13 +290,12 @@ class Segment:
         max_bytes: int,
         end_offset: int,
         at_least_one: bool = True,
-        check: bool = False,
+        verify: bool = True,
     ) -> FileSlice | None:
         """Return whole batches from the one with `offset`, below `end_offset`.
 
         They have at most `max_bytes`; with `at_least_one` the first batch may be larger. Returns
-        None if there is no such batch, or none fits. With `check`, or if they are unchecked, they
-        are verified first. Raises CorruptLog.
+        None if there is no such batch, or none fits. Raises CorruptLog; see `Log.read`.
         """
         if offset >= end_offset or offset >= self.next_offset:
             if offset == self.next_offset:
@@ -323,33 +303,98 @@ class Segment:
             return None
         if max_bytes <= 0 and not at_least_one:
             return None
-        start = self._find(offset)
-        if end_offset >= self.next_offset:
+        hole = self._hole_after(offset) if self.holes else None
+        start = self.position_of(offset)
+        if hole is not None and end_offset >= hole.start_offset:
+            end_offset, end = hole.start_offset, hole.position
+        elif end_offset >= self.next_offset:
             end_offset, end = self.next_offset, self.size_bytes
         else:
-            end = self._find(end_offset)
-        if end - start > max_bytes:
+            end = self.position_of(end_offset)
+        if end <= start:
+            self.check(offset, start)  # The reader would skip these offsets, or wait forever.
+        elif end - start > max_bytes:
             end_offset, end = self._shorten(start, end_offset, end, max_bytes, at_least_one)
-        file = self.file
-        if check or start < self.unchecked_bytes or file.has_failed:
-            self.check(offset, end)
         if end <= start:
             return None
-        self._remember(end_offset, end)
+        file = self.file
+        if verify and not is_unbroken(file, start, end, range(offset, end_offset), self.expected):
+            self.check(offset, end)
+        if hole is None:
+            self._remember(end_offset, end)
         return FileSlice(file, start, end - start, end_offset)
+
+    def _hole_after(self, offset: int) -> Hole | None:
+        """Return the next hole, if there is one; raises KnownHole if it contains `offset`."""
+        hole = next((each for each in self.holes if each.end_offset > offset), None)
+        if hole is not None and hole.start_offset <= offset:
+            raise hole.error(self.path("log"))
+        return hole
+
+    def _after_holes(self, offset: int) -> int:
+        """Return the position after the last hole below `offset`, or 0."""
+        ends = (each.end_position for each in self.holes if each.end_offset <= offset)
+        return max(ends, default=0)
 
     def check(self, offset: int, end_position: int) -> None:
         """Verify the batches from `offset` up to a position; raises CorruptLog.
 
         No checksum covers a base offset, so the batches before and after them are included.
         """
-        file, position = self.file, self.indexes.offsets.floor(offset)
-        header = self._header_at(position) if position else None
-        base_offset = self.base_offset if header is None else header.base_offset
-        window_bytes = max(end_position - position, 0) + WALK_WINDOW_BYTES
-        for found, _ in self.verified(file, position, base_offset, window_bytes):
-            if found >= end_position:
+        for position, _ in self._verified_around(offset):
+            if position >= end_position:
                 return
+
+    def _verified_around(self, offset: int) -> Iterator[tuple[int, BatchHeader]]:
+        """Yield verified batches, from one at or before `offset` up to the next hole."""
+        hole = self._hole_after(offset)
+        indexed = self.indexes.offsets.floor(offset, self._is_offset_entry)
+        start = max(indexed, self._after_holes(offset))
+        first = self._header_at(start) if start else None
+        base_offset = self.base_offset if first is None else first.base_offset
+        for each in self.holes:
+            if each.end_position == start:
+                base_offset = each.end_offset
+        for position, header in self.verified(self.file, start, base_offset, REPLAY_WINDOW_BYTES):
+            yield position, header
+            if hole is not None and position + header.size_bytes >= hole.position:
+                return
+
+    def find_holes(self, max_end: int | None = None) -> Iterator[int]:
+        """Find the holes, and index the intact batches; yields the bytes of each short step.
+
+        If the end of the segment is unknown, it is between `next_offset` and `max_end`.
+        """
+        file, is_unlinked = self._reopen()
+        indexes, holes, fingerprint = self.new_indexes(), list[Hole](), 0
+        end_offset = self.next_offset
+        for found in survey(
+            file, self.base_offset, end_offset, max_end or end_offset, self.expected
+        ):
+            if isinstance(found, Hole):
+                holes.append(found)
+            elif found is None:
+                yield WALK_WINDOW_BYTES
+            else:
+                position, header = found
+                indexes.note(position, header.size_bytes, header)
+                fingerprint = add_to_fingerprint(fingerprint, header)
+                end_offset = max(end_offset, header.next_offset)
+                yield header.size_bytes
+        if not holes and self.fingerprint not in (None, fingerprint):
+            holes, indexes = [Hole(self.base_offset, end_offset, 0, 0)], self.new_indexes()
+        elif not holes and is_unlinked:  # The batches need a file again.
+            holes = [Hole(end_offset, end_offset, file.size_bytes, file.size_bytes)]
+        self._file, self._indexes, self.holes, self.next_offset = file, indexes, holes, end_offset
+        self._are_indexes_saved, self.is_verified = False, not holes
+        self._cursors.clear()
+
+    def _reopen(self) -> tuple[File, bool]:
+        """Return the .log file as it is now, and whether it is only open but has lost its name."""
+        path = self.path("log")
+        if self._file is not None and self._file.size_bytes and not self._files.exists(path):
+            return self._file, True
+        return self._files.open(path, create=True), False
 
     def verified(
         self, file: File, position: int, base_offset: int, window_bytes: int = SCAN_WINDOW_BYTES
@@ -397,11 +442,13 @@ class Segment:
     def offset_before(self, timestamp_ms: int) -> int:
         """Return an offset below which all records are older than `timestamp_ms`."""
         entry = self.indexes.times.floor(timestamp_ms)
+        if self.holes:
+            return min(entry.offset, self.holes[0].start_offset)
         return entry.offset if self._is_time_entry(entry, self.indexes) else self.base_offset
 
     def reaches(self, offset: int) -> bool:
         """Return whether the segment has a batch that ends at or after `offset`."""
-        return self._find(offset) < self.size_bytes
+        return self.position_of(offset) < self.size_bytes
 
     def remember_end(self) -> None:
         """Remember the file position of the end: waiting consumers will read from there."""
@@ -414,7 +461,7 @@ class Segment:
         if len(cursors) > MAX_CURSORS:
             del cursors[next(iter(cursors))]
 
-    def _find(self, offset: int) -> int:
+    def position_of(self, offset: int) -> int:
         """Return the file position of the first batch that ends at or after `offset`.
 
         If there is none, return the end of the file.
@@ -425,7 +472,13 @@ class Segment:
         end = self.size_bytes
         if offset >= self.next_offset:
             return end
-        for position, header in walk(self.file, self.indexes.offsets.floor(offset), end):
+        start = self.indexes.offsets.floor(offset)
+        if self.holes:
+            start = max(start, self._after_holes(offset))
+            for hole in self.holes:
+                if hole.start_offset <= offset < hole.end_offset:
+                    return hole.position
+        for position, header in walk(self.file, start, end):
             if header.last_offset >= offset:
                 return position
         return end
@@ -449,8 +502,22 @@ class Segment:
         return end_offset, end
 
     def headers(self, from_offset: int) -> Iterator[tuple[int, BatchHeader]]:
-        """Yield (position, header) of the batches from the one with `from_offset`."""
-        return walk(self.file, self._find(from_offset), self.size_bytes, REPLAY_WINDOW_BYTES)
+        """Yield (position, header) of verified batches, from the one with `from_offset`.
+
+        Raises CorruptLog at damage, also at a known hole.
+        """
+        offset = max(from_offset, self.base_offset)
+        if offset >= self.next_offset:
+            return
+        for position, header in self._verified_around(offset):
+            if header.next_offset > offset:
+                yield position, header
+        if hole := self._hole_after(offset):
+            yield from self.headers(hole.start_offset)
+
+    def unverified_headers(self, from_offset: int) -> Iterator[tuple[int, BatchHeader]]:
+        """Do the same as `headers`, but faster, for a segment that was just scanned."""
+        return walk(self.file, self.position_of(from_offset), self.size_bytes, REPLAY_WINDOW_BYTES)
 
     def marker_at(self, position: int, header: BatchHeader) -> Marker | None:
         """Return the transaction marker in the control batch at `position`, if there is one."""
@@ -471,12 +538,13 @@ class Segment:
         Existing index files keep entries for the removed batches. That does no harm: they are
         overwritten when the segment is closed, and log recovery rebuilds them after a crash.
         """
-        position, indexes, file = self._find(offset), self.indexes, self.file
+        position, indexes, file = self.position_of(offset), self.indexes, self.file
+        position = min([position, *(hole.position for hole in self.holes)])
         self._are_indexes_saved = False
         self._largest = self.fingerprint = None
         self._cursors.clear()
         file.truncate(position)
-        self.unchecked_bytes = min(self.unchecked_bytes, position)
+        self.holes = ()
         indexes.truncate(offset)
         self._walk_tail(indexes, file)
 
@@ -561,7 +629,7 @@ class Segment:
 
         The files of a closed segment are written if they differ, those of the active one later.
         """
-        was_open, self.unchecked_bytes = self.is_open, 0
+        was_open, self.is_verified = self.is_open, True
         old = self._load_indexes() if is_closed else self.indexes
         if is_closed:
             indexes.finish()
@@ -599,22 +667,29 @@ class Segment:
     def _ends_with(self, indexes: Indexes) -> bool:
         """Return whether the last entries of the indexes agree with the end of the .log file."""
         last, largest = indexes.offsets.last, indexes.largest
-        end_position, is_largest_seen = 0, False
+        end_position, end_offset, is_largest_seen = 0, self.base_offset, False
         for position, header in walk(self.file, indexes.offsets.last_position, self.size_bytes):
             is_newer = header.record_count and header.max_timestamp > largest.timestamp
             if is_newer or (last and position == last[1] and header.last_offset != last[0]):
                 return False
             is_largest_seen |= (header.max_timestamp, header.last_offset) == largest
-            end_position = position + header.size_bytes
-        is_complete = end_position == self.size_bytes
+            end_position, end_offset = position + header.size_bytes, header.next_offset
+        is_complete = end_position == self.size_bytes and not self._missing_end(end_offset)
         return is_complete and (is_largest_seen or self._is_time_entry(largest, indexes))
+
+    def _missing_end(self, end_offset: int) -> CorruptLog | None:
+        """Return the damage if the batches must not end at this offset."""
+        if self.next_offset <= max(end_offset, self.expected.gaps.between_segments):
+            return None
+        reason = f"offsets {end_offset} to {self.next_offset - 1} are missing"
+        return CorruptLog(self.path("log"), self.size_bytes, reason)
 
     def _rebuild_indexes(self) -> Indexes:
         """Build the indexes by a scan of the segment; CorruptLog if the scan finds damage."""
         next_offset = self.next_offset
         _, damage = self.recover(None)
-        self.next_offset = next_offset
-        if damage is not None:
+        end_offset, self.next_offset = self.next_offset, next_offset
+        if damage := damage or self._missing_end(end_offset):
             self._indexes = None
             raise damage
         self.save_indexes()
@@ -623,8 +698,11 @@ class Segment:
     def rest(self) -> None:
         """Close the file and free the indexes, until they are needed again.
 
-        File slices that were returned earlier stay readable.
+        File slices that were returned earlier stay readable. A segment with holes stays open,
+        because only `find_holes` can build its indexes.
         """
+        if self.holes:
+            return
         if self._file is not None:
             self._size_bytes = self._file.size_bytes
         if self._indexes is not None:
@@ -653,6 +731,7 @@ class Segment:
 
     def delete(self) -> None:
         """Remove the segment's files. File slices that were returned earlier stay readable."""
+        self.holes = ()
         self.rest()
         delete_file(self._files, self.path("log"), self._path("log", DELETED_ENDING))
         if self._files.exists(self.path("txnindex")):

@@ -11,6 +11,8 @@ too many to read while other requests wait, the result is the batch's base offse
 The same happens after a look-up has opened MAX_OPENED batches without result: each header had a max
 timestamp that none of its records has.
 
+All batches that a look-up reads are verified. It fails if its result could be in a hole.
+
 Topics with LogAppendTime need no special case: all records of a batch have its max timestamp.
 """
 
@@ -52,7 +54,7 @@ def first_at_or_after(
     for segment in segments:
         if segment.base_offset >= end_offset:
             return None
-        if segment.next_offset <= start_offset or segment.largest.timestamp < timestamp_ms:
+        if segment.next_offset <= start_offset or _is_older(segment, timestamp_ms):
             continue
         from_offset = max(segment.offset_before(timestamp_ms), start_offset)
         for position, header in segment.headers(from_offset):
@@ -79,7 +81,7 @@ def latest(segments: Sequence[Segment], start_offset: int, end_offset: int) -> F
     for segment in segments:
         if segment.base_offset >= end_offset or segment.next_offset <= start_offset:
             continue
-        if best is not None and segment.largest.timestamp <= best.header.max_timestamp:
+        if best is not None and _is_older(segment, best.header.max_timestamp + 1):
             continue
         for batch in _latest_candidates(segment, start_offset, end_offset):
             header = batch.header
@@ -98,6 +100,11 @@ def latest(segments: Sequence[Segment], start_offset: int, end_offset: int) -> F
     return max(found, key=lambda record: (record.timestamp, -record.offset), default=None)
 
 
+def _is_older(segment: Segment, timestamp_ms: int) -> bool:
+    """Return whether all records of a segment are known to be older than `timestamp_ms`."""
+    return not segment.holes and segment.largest.timestamp < timestamp_ms
+
+
 def _latest_candidates(
     segment: Segment, start_offset: int, end_offset: int
 ) -> Iterator[StoredBatch]:
@@ -107,6 +114,9 @@ def _latest_candidates(
     one. Otherwise all batches between them are candidates. This happens only if the log start or
     the high watermark is within the segment.
     """
+    for hole in segment.holes:
+        if hole.start_offset < end_offset and hole.end_offset > start_offset:
+            raise hole.error(segment.path("log"))
     largest_offset = segment.largest.offset
     if start_offset <= largest_offset < end_offset:
         for position, header in segment.headers(largest_offset):
@@ -122,6 +132,7 @@ def _latest_candidates(
 
 def _records(segment: Segment, position: int, header: BatchHeader) -> Iterator[FoundOffset]:
     """Yield the records of the batch at `position`, or one for the whole batch if unreadable."""
+    segment.check(header.last_offset, position + header.size_bytes)
     epoch = header.partition_leader_epoch
     try:
         records = list(open_batch(segment.file.pread(header.size_bytes, position), header))

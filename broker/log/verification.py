@@ -33,7 +33,7 @@ def _ignore_repair() -> None:
 class Verification:
     """One verification of one log. Its generators yield the work of each step, in bytes.
 
-    They raise CorruptLog at the first damage, after they have reported it to `Log.on_damage`.
+    They report all damage to the log, and raise CorruptLog at their end if there was any.
     """
 
     def __init__(self, verified: Log, on_repair: Callable[[], None] = _ignore_repair) -> None:
@@ -46,9 +46,15 @@ class Verification:
         """Verify all segments. The gaps within those of a compacted log stay allowed."""
         verified, is_complete = self._log, True
         allowed = verified.expected.gaps
+        first_damage = None
         for segment in list(verified.segments):
-            is_complete &= yield from self.of_segment(segment)
-        if is_complete and verified.expected.gaps == allowed:
+            try:
+                is_complete &= yield from self.of_segment(segment)
+            except CorruptLog as damage:
+                first_damage = first_damage or damage.with_traceback(None)
+        if first_damage is not None:
+            raise first_damage
+        if is_complete and not verified.is_being_rewritten and verified.expected.gaps == allowed:
             kept = Gaps(allowed.within_segments if is_compacted else 0, 0)
             verified.expected.gaps = self._found.including(kept)
 
@@ -59,7 +65,7 @@ class Verification:
         try:
             return self._is_current(segment) and (yield from self._verify(segment))
         except CorruptLog as damage:
-            self._log.on_damage(damage)
+            self._log.report(damage)
             raise
 
     def _verify(self, segment: Segment) -> Generator[int, None, bool]:
@@ -87,6 +93,8 @@ class Verification:
         segment.compare_fingerprint(fingerprint)
         if is_closed and segment.base_offset < self._found.within_segments:
             segment.fingerprint = fingerprint
+        if segment.holes:  # A disk can fail to read a sector, and succeed later.
+            raise CorruptLog(segment.path("log"), 0, "the file has changed")
         if not segment.replace_indexes(indexes, is_closed=is_closed):
             log.warning("rebuilt the indexes of %s, which did not match it", segment.path("log"))
             self._on_repair()

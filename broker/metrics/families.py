@@ -131,14 +131,14 @@ OFFLINE_REPLICAS: Final = _gauge(
     "server_replicamanager_offlinereplicacount", "replicas that this node could not open"
 )
 DAMAGED_REPLICAS: Final = _gauge(
-    "log_logmanager_damagedreplicacount", "damaged replicas that are not replaced yet; not in Kafka"
+    "log_logmanager_damagedreplicacount", "damaged replicas that are not repaired yet; not in Kafka"
 )
 DAMAGED_DIRECTORIES: Final = _gauge(
     "log_logmanager_damageddirectorycount",
     "damaged logs that were set aside, and are still on the disk; not in Kafka",
 )
 REPLACED_REPLICAS: Final = _counter(
-    "log_logmanager_replacedreplicas", "damaged replicas that were copied again; not in Kafka"
+    "log_logmanager_replacedreplicas", "damaged replicas that were repaired; not in Kafka"
 )
 REPAIRED_FILES: Final = _counter(
     "log_logmanager_repairedfiles",

@@ -148,7 +148,7 @@ def _add_storage(page: Page, replicas: ReplicaManager, store: PartitionStore) ->
     faults = replicas.faults
     page.add(families.DAMAGED_REPLICAS, len(replicas.damaged()))
     page.add(families.DAMAGED_DIRECTORIES, len(store.damaged_directories()))
-    page.add(families.REPLACED_REPLICAS, faults.replaced_replicas)
+    page.add(families.REPLACED_REPLICAS, faults.repaired_replicas)
     page.add(families.REPAIRED_FILES, store.repaired_files)
     page.add(families.VERIFIED_BYTES, faults.verified_bytes)
     page.add(families.VERIFICATION_PASSES, faults.passes)

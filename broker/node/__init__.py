@@ -1,6 +1,6 @@
 """One node: its parts, its data directory, and its place in a cluster.
 
-node             starts, stops and restarts a node
+node             starts and stops a node
 parts            creates its parts, and starts and stops them in order
 hooks            what the test kit changes in them
 node_process     runs a node as a process: signals and exit status
@@ -12,6 +12,6 @@ replica_host     applies metadata changes to the partitions and coordinators
 cluster_member   connects the node to its cluster: registration and heartbeats
 cluster_clock    compares the node's clock with those of the others
 leaderless       reports log ends, so that the longest log can be elected
-faulty_replicas  gives up replicas that are damaged or have no room
+faulty_replicas  hands over the partitions whose replicas cannot do their work
 quorum_recovery  continues a cluster that has lost most of its voters
 """

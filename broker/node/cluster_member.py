@@ -6,7 +6,7 @@
     ReplicaFetcher         fetches the partitions that this node follows
     IsrChanges             asks the controller for the ISRs that the leaders on this node propose
     LeaderlessPartitions   reports the ends of the logs that have no leader
-    FaultyReplicas         gives up replicas that are damaged or have no room
+    FaultyReplicas         hands over the partitions whose replicas cannot do their work
     timers                 remove slow followers from ISRs, and check whether the disk hangs
 
 The start waits until there is a quorum, and logs every few seconds what it is waiting for.

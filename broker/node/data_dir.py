@@ -13,7 +13,7 @@ larger cluster writes its disk's id before its first vote, and adds the cluster'
 it.
 
 The disk's id (*directory id*) distinguishes a voter from the same node with an empty directory,
-which no longer knows its votes (KIP-853). A node that has lost a vote or metadata records takes a
+which no longer knows its votes (KIP-853). A node that has lost its vote takes a
 new id for the same reason, and keeps its partitions (`forget_metadata`).
 """
 
@@ -117,6 +117,11 @@ class DataDir:
         """Return whether all records of the last run are still there."""
         boot_id = self._files.boot_id()
         return self.is_clean or last_run.load(self._files, self._path).is_lossless(boot_id)
+
+    def has_all_writes(self) -> bool:
+        """Return whether even the writes of the last run that it did not flush are still there."""
+        boot_id = self._files.boot_id()
+        return last_run.load(self._files, self._path).boot_id == boot_id != ""
 
     def note_run(self, flush: str, *, is_of_other_release: bool) -> None:
         """Replace the note of the last run by that of this run."""

@@ -1,10 +1,8 @@
-"""A broker's part in replacing its replicas that are damaged or have no room.
+"""Asks the controller to let other replicas take over from those that cannot do their work.
 
-    a replica is damaged       it stops fetching, and verifies whatever it still serves
-    or cannot be written
-    ReportFaults               the controller takes it out of the ISR, if another replica can lead
-                               (see `controller/faults.py`); until then the report is repeated
-    the metadata arrives       a damaged replica is set aside, and an empty one fetches the records
+That concerns a replica that cannot be written or loaded, and a leader whose repair asks for it. The
+controller takes it out of the ISR if another replica can lead (see `controller/faults.py`). Until
+then the report is repeated.
 
 The broker counts as full from a failed write until a larger trial write succeeds. A disk that
 hangs counts as full too (see `replica/disk_watch.py`).
@@ -69,24 +67,34 @@ class FaultyReplicas:
             await asyncio.sleep(PAUSE_S)
 
     async def _report(self) -> bool:
-        """Report the present faults, and act on the decision; return whether any remain."""
+        """Report the present faults; return whether any remain."""
         faults = self._replicas.faults
         if faults.is_full and self._host.has_room():
             faults.is_full = False
             log.info("the disk has room again")
-        damaged = self._replicas.damaged()
+        damaged = [each for each in self._replicas.damaged() if self._must_give_way(each)]
         faulty = dict.fromkeys(self._unwritable(), False) | dict.fromkeys(damaged, True)
         reported = {name: each for name in faulty if (each := self._describe(name, faulty[name]))}
         if reported or self._is_unfit or self._counts_as_full:
-            names = list(reported)[:MAX_ELEMENTS]
-            if await self._send(tuple(reported[name] for name in names)):
-                self._host.replace_damaged([name for name in names if faulty[name]])
+            await self._send(tuple(reported.values())[:MAX_ELEMENTS])
         return bool(faulty) or self._counts_as_full
 
     @property
     def _is_unfit(self) -> bool:
         """Whether the controller should move no partitions to this broker."""
         return self._replicas.faults.is_full or self._replicas.faults.disk.is_suspect
+
+    def _must_give_way(self, name: TopicPartition) -> bool:
+        """Return whether a damaged replica must neither lead nor be elected."""
+        if (partition := self._replicas.find(*name)) is not None:
+            return partition.hand_over_epoch == partition.leader_epoch
+        topic = self._controller.image.topics.get(name[0])
+        image = topic.partitions.get(name[1]) if topic else None
+        if image is None:
+            return False
+        unloaded = self._replicas.unloaded.get(name)
+        is_diverging = unloaded is not None and unloaded.is_diverging
+        return self._node_id in ((*image.isr, *image.elr) if is_diverging else (image.leader,))
 
     def _unwritable(self) -> list[TopicPartition]:
         """Return the replicas that could not be opened, or written in their present role."""
@@ -110,8 +118,8 @@ class FaultyReplicas:
         others = {*partition.isr, *partition.elr} - {self._node_id}
         return partition.leader != NO_NODE and bool(others)
 
-    async def _send(self, replicas: tuple[FaultyReplica, ...]) -> bool:
-        """Send a report; return whether the decision is in this node's metadata."""
+    async def _send(self, replicas: tuple[FaultyReplica, ...]) -> None:
+        """Send a report, and wait until the decision is in this node's metadata."""
         is_full = self._is_unfit
         self._counts_as_full |= is_full
         request = ReportFaults(self._node_id, self._broker_epoch(), is_full, replicas)
@@ -121,5 +129,3 @@ class FaultyReplicas:
                 self._counts_as_full = is_full
                 async with asyncio.timeout(TIMEOUT_MS / 1000):
                     await self._controller.wait_until_applied(answer.offset)
-                return True
-        return False

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from ...protocol.control import LogEnd, ReportLogEnds
 from ...protocol.control_frame import MAX_ELEMENTS
-from ...protocol.errors import ErrorCode
+from ...protocol.primitives import NO_EPOCH
 from ..controller.controller import Controller
 from ..controller.log_ends import can_report
 from ..controller.partitions import UNKNOWN_END, all_partitions
@@ -103,8 +103,10 @@ class LeaderlessPartitions:
         found = self._replicas.look_up(topic.name, image.index)
         key = topic.topic_id, image.index, image.leader_epoch
         if not isinstance(found, Partition):
-            is_damaged = found.error_code is ErrorCode.CORRUPT_MESSAGE
-            return LogEnd(*key, UNKNOWN_END.epoch, UNKNOWN_END.offset) if is_damaged else None
+            unloaded = self._replicas.unloaded.get((topic.name, image.index))
+            if unloaded is not None and (epoch := unloaded.last_epoch) != NO_EPOCH:
+                return LogEnd(*key, epoch, unloaded.log.log_end_offset)
+            return LogEnd(*key, UNKNOWN_END.epoch, UNKNOWN_END.offset) if found.is_damaged else None
         if found.leader_epoch != image.leader_epoch:
             return None
         # Not the latest epoch: its records may be lost. In an empty log, only the start is known.

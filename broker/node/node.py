@@ -1,12 +1,10 @@
-"""One node: starts and stops its parts, and replaces them after damage to its metadata.
+"""One node: starts and stops its parts.
 
 `parts.py` has the steps of a start and of a stop. If the disk fails, the node ends at once: without
 further responses, and without a clean marker. `node_process.py` turns signals into these calls, and
 the result into an exit status.
 
-If the metadata log or the vote is damaged, and the cluster can do without them, the start sets them
-aside and continues as a new disk. A node that finds such damage later stops all its parts, and
-starts new ones in the same process.
+If the metadata log is damaged, the first parts only repair it, and new ones then load it.
 """
 
 import asyncio
@@ -17,12 +15,11 @@ from random import Random, SystemRandom
 from ...transport.addresses import Address
 from ..config.addresses import check_cluster_options, check_listeners
 from ..config.broker import BrokerConfig
-from ..config.options import ConfigError, warn_of_no_effect
+from ..config.options import warn_of_no_effect
 from ..controller.controller import ControllerUnavailable
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
 from ..raft.messages import UnknownRecord
-from ..raft.metadata_log import REMEDY
 from ..raft.peers import CannotJoinCluster, ForeignDirectory
 from ..raft.raft_log import RaftError
 from ..runtime.events import RecentEvents
@@ -37,8 +34,6 @@ from .ports import NOT_BOUND, CannotListen, Ports
 _DAMAGED = (CorruptLog, checkpoints.CorruptCheckpoint, UnknownRecord)
 _UNUSABLE = (StorageError, ForeignDirectory, OSError, RaftError, *_DAMAGED)
 """The errors that mean that a file in the data directory cannot be used."""
-MAX_REPAIRS = 10
-"""A process that finds damage in its metadata log more often exits: its disk is failing."""
 
 log = logging.getLogger("minikafka.node")
 
@@ -67,10 +62,7 @@ class Node:
         self.stopping: asyncio.Future[Exception | None]
         """Gets the failure that has ended the node, or None when its process asks it to stop."""
         self.parts: Parts
-        """Created by `start`, and replaced when the node repairs its metadata."""
-        self._starting: asyncio.Task[None] | None = None
-        self._restarting: asyncio.Task[bool] | None = None
-        """Replaces the parts after damage to the metadata; the result says whether they run."""
+        """Created by `start`."""
 
     @property
     def client_address(self) -> Address:
@@ -104,15 +96,15 @@ class Node:
             secret=read_secret(path, is_optional=is_optional) if path else None,
             stopping=self.stopping,
             fail=self.fail,
-            controller_failed=self._controller_failed,
         )
-        await self._start_parts()
+        while not await self._start_parts():
+            await self.parts.stop(is_clean=False)
 
-    async def _start_parts(self) -> None:
-        """Start new parts, and again if the metadata log turns out to be damaged meanwhile."""
+    async def _start_parts(self) -> bool:
+        """Start new parts; return False if they have only repaired the metadata log."""
         self.parts = Parts(self._lasting)
         try:
-            await self._run_unless_failed(self.parts.start())
+            return await self._run_unless_failed(self.parts.start())
         except BaseException as error:
             if isinstance(error, StorageFailed):
                 self.parts.forget_run()
@@ -122,30 +114,11 @@ class Node:
             if isinstance(error, CannotListen | CannotLock | CannotJoinCluster):
                 raise NodeError(str(error)) from error
             raise
-        if self._lasting.damage is not None:
-            await self._start_again(is_clean=False)
-        self._starting = None
-
-    async def _start_again(self, *, is_clean: bool) -> None:
-        await self.parts.stop(is_clean=is_clean)
-        await self._start_parts()
-
-    async def _restart(self) -> bool:
-        try:
-            await self._start_again(is_clean=True)
-        except (NodeError, ConfigError, *_UNUSABLE) as error:
-            self.fail(error)
-            return False
-        self._restarting = None
-        log.info("node %d has copied the metadata, and serves clients again", self.config.node_id)
-        return True
 
     async def stop(self) -> None:
         """Stop cleanly: flush all records, and write the clean marker; raises StorageError."""
         if not self.stopping.done():
             self.stopping.set_result(None)
-        if self._restarting is not None and not await self._restarting:
-            return
         await self.parts.hand_over()
         await self.parts.stop(is_clean=True)
 
@@ -159,26 +132,9 @@ class Node:
         if not self.stopping.done():
             self.stopping.set_result(failure)
 
-    def _controller_failed(self, failure: Exception) -> None:
-        """Begin to repair a damaged metadata log; any other failure ends the node."""
-        if not isinstance(failure, CorruptLog):
-            self.fail(failure)
-        elif not self.parts.quorum_config().is_replaceable:
-            self.fail(NodeError(f"{failure}; {REMEDY}"))
-        elif self._lasting.repairs >= MAX_REPAIRS and self._lasting.damage is None:
-            self.fail(NodeError(f"{failure}; after {MAX_REPAIRS} repairs, replace the disk"))
-        elif self._lasting.damage is None and not self.stopping.done():
-            log.error("%s; the node stops serving, and repairs its metadata", failure)
-            self._lasting.damage = failure
-            self.parts.control.close()
-            if self._starting is not None:
-                self._starting.cancel()
-            else:
-                self._restarting = asyncio.create_task(self._restart())
-
-    async def _run_unless_failed(self, work: Coroutine[None, None, None]) -> None:
-        """Run `work`, which may wait for other nodes forever, until a failure or new damage."""
-        working = self._starting = asyncio.create_task(work)
+    async def _run_unless_failed(self, work: Coroutine[None, None, bool]) -> bool:
+        """Run `work`, which may wait for other nodes forever, until the node fails."""
+        working = asyncio.create_task(work)
         try:
             await asyncio.wait([working, self.stopping], return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -193,8 +149,7 @@ class Node:
             raise (
                 failure if has_message else NodeError(f"data directory {self.data_dir}: {failure}")
             )
-        if not (is_ended and self._lasting.damage is not None):
-            working.result()
+        return working.result()
 
 
 def _check_options(config: BrokerConfig) -> None:

@@ -105,12 +105,8 @@ class Lasting:
     stopping: "asyncio.Future[Exception | None]"
     fail: Callable[[Exception], None]
     """Ends the node at once."""
-    controller_failed: Callable[[Exception], None]
-    """Ends the node, or begins to repair its metadata log."""
-    damage: CorruptLog | None = None
-    """Damage that was found in the open metadata log, until the log is set aside."""
     repairs: int = 0
-    """How often this process has set its metadata aside."""
+    """How often the start has repaired the metadata log."""
 
 
 class Parts:
@@ -138,14 +134,20 @@ class Parts:
         self.is_complete = False
         """Whether the start has got as far as `_create_parts`."""
 
-    async def start(self) -> None:
-        """Start all parts; this may wait for other nodes forever."""
+    async def start(self) -> bool:
+        """Start all parts; this may wait for other nodes forever.
+
+        Returns False if it has only repaired the metadata log, which new parts must then load.
+        """
         await self._node.ports.bind(self.server, self.control, self._endpoints)
         self._dir.open(self.config.node_id, self.config.cluster_id)
         self._create_parts()
         context = self._context
         self._add_gate(context)
         self._secure_control_port(context)
+        if self.controller.damage:
+            await self._repair_metadata()
+            return False
         if self.config.is_clustered:
             await self._join_cluster(context)
         await self._open_partitions()
@@ -161,6 +163,7 @@ class Parts:
         self.housekeeping.start()
         if self._endpoints is not None:
             self._endpoints.started(self.connector)
+        return True
 
     async def stop(self, *, is_clean: bool) -> None:
         """Stop all parts. An incomplete start ends without the steps that write or respond."""
@@ -171,6 +174,7 @@ class Parts:
             await self.member.stop()
         await self.control.stop()
         if self.is_complete:
+            await self.replica_host.stop()
             await self.housekeeping.stop()
             await self.coordinators.stop()
             if is_clean:
@@ -216,24 +220,41 @@ class Parts:
         hooks.before_serving()
 
     def _open_metadata(self) -> Controller:
-        """Open the metadata log; replace a damaged one by an empty one, if the cluster can."""
-        damage, self._node.damage = self._node.damage, None
+        """Open the metadata log; a damaged one is opened for its repair."""
         try:
-            if damage is not None:
-                raise damage
-            return self._open_controller()
+            try:
+                return self._open_controller()
+            except CorruptLog as damage:
+                if self.quorum_config().is_only_voter:
+                    raise
+                log.error("the metadata log is damaged: %s; the start waits for its repair", damage)
+                return self._open_controller(is_damaged=True)
         except (CorruptLog, checkpoints.CorruptCheckpoint) as error:
-            if not self.quorum_config().is_replaceable:
-                raise NodeError(f"data directory {self.data_dir}: {error}; {REMEDY}") from error
-            log.error(
-                "%s; copying the metadata from the other nodes; any old files are in %s",
-                error,
-                self._dir.set_metadata_aside(self._node.random),
-            )
-            self._node.repairs += 1
+            self._become_new_disk(error)
         return self._open_controller()
 
-    def _open_controller(self) -> Controller:
+    async def _repair_metadata(self) -> None:
+        """Exchange batches of the metadata log with the other nodes, until it is whole."""
+        await self.control.serve(self.control_context())
+        try:
+            await self.controller.repair_before_start(is_end_saved=self._dir.has_all_writes())
+        except CorruptLog as error:
+            self._become_new_disk(error)
+        finally:
+            await self.controller.close()
+        self._node.repairs += 1
+
+    def _become_new_disk(self, error: Exception) -> None:
+        """Give up the metadata log and the vote, if the cluster can elect without them."""
+        if not self.quorum_config().is_replaceable:
+            raise NodeError(f"data directory {self.data_dir}: {error}; {REMEDY}") from error
+        log.error(
+            "%s; copying the metadata from the other nodes; any old files are in %s",
+            error,
+            self._dir.set_metadata_aside(self._node.random),
+        )
+
+    def _open_controller(self, *, is_damaged: bool = False) -> Controller:
         return Controller.open(
             self.files,
             self.data_dir,
@@ -241,7 +262,8 @@ class Parts:
             self._node.random,
             self._dir.checkpoints.find(METADATA_LOG),
             self.quorum_config(),
-            on_failure=self._node.controller_failed,
+            on_failure=self._node.fail,
+            is_damaged=is_damaged,
             before_request=self._start_broker_lifecycle,
         )
 
@@ -255,7 +277,8 @@ class Parts:
         controller.replica_limits.by_broker[node_id] = files.max_open_logs()
         self._producer_ids = ProducerIds(controller, node_id)
         self.replicas = replicas = ReplicaManager(files, self._loop, self._node.fail)
-        replicas.faults.replaced_replicas = self._node.repairs
+        replicas.faults.repaired_replicas = self._node.repairs
+        controller.on_repaired = replicas.faults.count_repair
         config = replace(self.config, ignores_case=self._dir.ignores_case())
         self.live = live = LiveConfig(config, controller.image)
         self.store = store = PartitionStore(
@@ -275,7 +298,14 @@ class Parts:
         self.housekeeping.verify_node = self._verify_own_files
         self.coordinators = self._new_coordinators()
         self.replica_host = ReplicaHost(
-            node_id, controller.image, live, store, replicas, self.coordinators, self._node.fail
+            node_id,
+            controller.image,
+            live,
+            store,
+            replicas,
+            self.coordinators,
+            self.connector,
+            self._node.fail,
         )
         self.checkpointer = Checkpointer(
             live,
@@ -359,7 +389,7 @@ class Parts:
             self.control_security,
             self._problems,
             self.coordinators.describe_windows,
-            lambda: report_storage(self.replicas, self.store),
+            lambda: report_storage(self.replicas, self.store, self.controller.damage),
         )
 
     def _secure_connectors(self) -> None:
@@ -461,7 +491,7 @@ class Parts:
         self.controller.listeners.append(self._checkpoint_new_format)
         self._log_cluster_changes()
         # Read this after opening the partitions, since recovery may have set records aside.
-        is_lossless = self._dir.is_lossless() and not self.replica_host.has_damaged_replica
+        is_lossless = self._dir.is_lossless()
         if self.member is None:
             await self._register_alone(is_lossless)
         else:

@@ -6,11 +6,8 @@
                              their topic or because they have moved to other nodes
     with each checkpoint     retries the partitions that were unavailable because the disk was full
 
-Nothing in a damaged partition is changed. It is unavailable if it cannot be opened, or has no other
-replica. If it has others, the damaged one is kept under another name and fetched again from the
-leader. This happens only after the controller has removed this replica from ISR and ELR; otherwise
-it could be elected without its records. A node that finds such a replica at its start registers as
-one that may have lost records (`has_damaged_replica`).
+A damaged partition goes to `repair/replicas.py`. It stays in service meanwhile, unless the damage
+keeps it from being loaded.
 """
 
 import asyncio
@@ -19,6 +16,7 @@ from collections.abc import Awaitable, Callable, Sequence, Set
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
+from ...transport.connector import Connector
 from ..config.topic import TopicConfig
 from ..log.checkpoints import CorruptCheckpoint
 from ..log.files import CorruptLog, StorageError, StorageFailed
@@ -33,7 +31,6 @@ from ..metadata.records import (
     TopicConfigsChanged,
     TopicDeleted,
 )
-from ..raft.messages import NO_NODE
 from ..raft.metadata_log import METADATA_LOG
 from ..raft.records import MetadataRecord
 from ..replica.manager import ReplicaManager, Unserved
@@ -42,15 +39,13 @@ from ..replica.store import PartitionIdentity, PartitionStore
 from ..requests.coordinators import Coordinators
 
 if TYPE_CHECKING:
+    from ..repair.replicas import ReplicaRepairs
     from ..replica.fetcher import ReplicaFetcher
 
 DELETE_BATCH_SIZE = 50
 """Number of partitions to delete before other tasks run."""
 MAX_NAMES_LOGGED = 5
 """Maximum number of deleted partitions that one log line names."""
-REPLACE_MS = 10_000
-"""Minimum time between two replacements of a replica: its disk may damage each new copy."""
-SELF_REPAIR = "the node copies it again as soon as another replica leads"
 
 log = logging.getLogger("minikafka.hosting")
 
@@ -69,12 +64,11 @@ class ReplicaHost:
         store: PartitionStore,
         replicas: ReplicaManager,
         coordinators: Coordinators,
+        connector: Connector,
         fail: Callable[[StorageFailed], None],
     ) -> None:
         self.fetcher: ReplicaFetcher | None = None
         """Fetches the partitions that this node follows; None for a node that was started alone."""
-        self.has_damaged_replica = False
-        """Whether this node has a damaged replica of a partition with replicas on other nodes."""
         self._node_id = node_id
         self._image = image
         self._live = live
@@ -82,8 +76,25 @@ class ReplicaHost:
         self._replicas = replicas
         self._coordinators = coordinators
         self._fail = fail
-        self._replaced_ms: dict[TopicPartition, int] = {}
-        replicas.on_damage = self._on_damage
+        self._connector = connector
+        self._started_repairs: ReplicaRepairs | None = None
+        replicas.on_damage = lambda partition: self._repairs.repair(partition.log_name)
+
+    @property
+    def _repairs(self) -> "ReplicaRepairs":
+        if self._started_repairs is None:
+            from ..repair.replicas import ReplicaRepairs  # Imported on use, for a fast start.
+
+            self._started_repairs = ReplicaRepairs(
+                self._image, self._live, self._replicas, self._store, self._connector, self._reopen
+            )
+        return self._started_repairs
+
+    async def stop(self) -> None:
+        """End the repairs, and begin no new ones."""
+        self._replicas.on_damage = lambda _: None
+        if self._started_repairs is not None:
+            await self._started_repairs.stop()
 
     async def remove_deleted(
         self, find_deleted_topics: Callable[[Set[bytes]], Awaitable[Set[tuple[str, bytes]]]]
@@ -240,7 +251,7 @@ class ReplicaHost:
         if partition is not None:
             self._set_role(partition, image)
             self._notify_role_change(topic, partition)
-        else:
+        elif not self._is_damaged((topic.name, image.index)):
             self._open_and_add(topic, image, self._live.of_topic(topic))
 
     def _remove(self, name: TopicPartition) -> None:
@@ -251,87 +262,60 @@ class ReplicaHost:
                 self.fetcher.forget(removed)
             removed.log.release_files()
 
-    def _open_and_add(self, topic: TopicImage, image: PartitionImage, config: TopicConfig) -> None:
+    def _open_and_add(
+        self,
+        topic: TopicImage,
+        image: PartitionImage,
+        config: TopicConfig,
+        repaired_end: int | None = None,
+    ) -> None:
         """Open a partition, or log why it is unavailable."""
         identity = PartitionIdentity(topic.name, topic.topic_id, image.index)
-        if self._is_damaged(identity.log_name):
-            self.replace_damaged([identity.log_name])
-            return
+        name, is_replicated = identity.log_name, len(image.replicas) > 1
         try:
-            opened = self._store.open(identity, config)
+            try:
+                opened = self._store.open(
+                    identity, config, is_replicated=is_replicated, repaired_end=repaired_end
+                )
+            except CorruptLog as damage:
+                if not is_replicated:
+                    raise
+                self._wait_for_repair(name, config, damage, repaired_end)
+                return
             self._set_role(opened, image)
         except StorageFailed:
             raise
         except (CorruptLog, CorruptCheckpoint) as error:
-            self.has_damaged_replica |= len(image.replicas) > 1
-            self._mark_damaged(identity.log_name, error, len(image.replicas))
-            self.replace_damaged([identity.log_name])
+            self._replicas.unloaded.pop(name, None)
+            command = f"minikafka log repair --dry-run {self._store.directory(name)}"
+            reason = f"{error}; stop the node, then run `{command}`"
+            self._mark_unavailable(name, ErrorCode.CORRUPT_MESSAGE, reason, is_damaged=True)
         except StorageError as error:
+            if repaired_end is not None:
+                raise  # The repair tries again.
             self._mark_unavailable(
-                identity.log_name, ErrorCode.KAFKA_STORAGE_ERROR, f"{error}; trying again soon"
+                name, ErrorCode.KAFKA_STORAGE_ERROR, f"{error}; trying again soon"
             )
         else:
             opened.is_recreated = topic.name in self._image.deleted_names
             self._replicas.add(opened)
             self._notify_role_change(topic, opened)
+            if opened.claimed_start is not None:
+                self._repairs.compare_start(opened)
 
-    def _on_damage(self, partition: Partition) -> None:
-        """Stop serving the only replica; otherwise let the controller decide."""
-        if partition.is_removed or partition.damage is None:
-            return
-        if len(partition.replicas) == 1:
-            self._remove(partition.log_name)
-            self._mark_damaged(partition.log_name, partition.damage, 1)
-            return
-        log.error("partition %s is damaged: %s; %s", partition, partition.damage, SELF_REPAIR)
-        if self.fetcher is not None:
-            self.fetcher.forget(partition)
-        self._replicas.faults.has_news.set()
+    def _wait_for_repair(
+        self, name: TopicPartition, config: TopicConfig, damage: CorruptLog, known_end: int | None
+    ) -> None:
+        self._replicas.unloaded[name] = self._store.open_unloaded(name, config, damage, known_end)
+        reason = f"{damage}; the node copies the lost batches from another replica"
+        self._mark_unavailable(name, ErrorCode.KAFKA_STORAGE_ERROR, reason, is_damaged=True)
+        self._repairs.repair(name)
 
-    def _mark_damaged(self, name: TopicPartition, error: Exception, replica_count: int) -> None:
-        directory = self._store.directory(name)
-        command = f"stop the node, then run `minikafka log repair --dry-run {directory}`"
-        remedy = command if replica_count == 1 else f"{SELF_REPAIR}. If none does, {command}"
-        self._mark_unavailable(name, ErrorCode.CORRUPT_MESSAGE, f"{error}; {remedy}")
-
-    def replace_damaged(self, names: Sequence[TopicPartition]) -> None:
-        """Set damaged replicas aside and fetch them again, except those that could become leader.
-
-        If a replica has been open, the controller must have fenced its fetches first (see
-        `faulty_replicas.py`). Raises StorageFailed.
-        """
-        for name in names:
-            partition = self._replicas.find(*name)
-            if not (partition.damage if partition else self._is_damaged(name)):
-                continue
-            topic = self._image.topics.get(name[0])
-            image = topic.partitions.get(name[1]) if topic else None
-            if topic is None or image is None or image.leader == NO_NODE:
-                continue
-            if self._node_id in set(image.replicas) - {image.leader, *image.isr, *image.elr}:
-                self._replace(topic, image)
-
-    def _replace(self, topic: TopicImage, image: PartitionImage) -> None:
-        name, now_ms = (topic.name, image.index), self._replicas.now_ms()
-        self._replaced_ms = {
-            each: at_ms for each, at_ms in self._replaced_ms.items() if now_ms < at_ms + REPLACE_MS
-        }
-        if name in self._replaced_ms:
-            return
-        self._replaced_ms[name] = now_ms
-        self._remove(name)
-        try:
-            aside = self._store.set_aside(name)
-        except StorageFailed:
-            raise
-        except StorageError as error:
-            self._mark_damaged(name, error, len(image.replicas))
-            return
-        self._replicas.faults.replaced_replicas += 1
-        log.error(
-            "copying a damaged or missing replica from the leader; any old files are in %s", aside
-        )
-        self._open_and_add(topic, image, self._live.of_topic(topic))
+    def _reopen(self, name: TopicPartition, end_offset: int) -> None:
+        if self._is_placed_here(name):
+            topic = self._image.topics[name[0]]
+            config = self._live.of_topic(topic)
+            self._open_and_add(topic, topic.partitions[name[1]], config, end_offset)
 
     def has_room(self) -> bool:
         """Return whether the disk takes writes; raises StorageFailed."""
@@ -343,7 +327,7 @@ class ReplicaHost:
 
     def _is_damaged(self, name: TopicPartition) -> bool:
         unserved = self._replicas.unserved.get(name)
-        return unserved is not None and unserved.error_code is ErrorCode.CORRUPT_MESSAGE
+        return unserved is not None and unserved.is_damaged
 
     def _set_role(self, partition: Partition, image: PartitionImage) -> None:
         """Make this node leader or follower of the partition, as the controller has decided."""
@@ -362,9 +346,11 @@ class ReplicaHost:
             self.fetcher.assign(partition)
         self._coordinators.role_changed(partition, len(topic.partitions))
 
-    def _mark_unavailable(self, name: TopicPartition, code: ErrorCode, reason: str) -> None:
+    def _mark_unavailable(
+        self, name: TopicPartition, code: ErrorCode, reason: str, *, is_damaged: bool = False
+    ) -> None:
         message = f"partition {directory_name(name)} is unavailable: {reason}"
-        unserved = Unserved(code, message)
+        unserved = Unserved(code, message, is_damaged)
         if self._replicas.unserved.get(name) != unserved:  # Retries are not logged.
             log.error("%s", message)
         self._replicas.unserved[name] = unserved
@@ -374,7 +360,7 @@ class ReplicaHost:
         """Try again to open the partitions that could not be opened because the disk was full."""
         for (name, index), unserved in list(self._replicas.unserved.items()):
             topic = self._image.topics.get(name)
-            if topic is not None and unserved.error_code is ErrorCode.KAFKA_STORAGE_ERROR:
+            if topic is not None and not unserved.is_damaged:
                 self._update_partition(topic, topic.partitions[index])
 
 

@@ -11,7 +11,7 @@ node replaces an unanswered one of the same kind, whose response would no longer
 
 If the disk is full, the write has not happened, and the state machine continues. The node exits
 (`on_failure`) if the disk fails, or if committed records would have to be truncated. A damaged
-batch is never sent: the log reports it, and the controller calls `resign`.
+batch is never sent: the log reports it, and the follower asks again after the repair.
 """
 
 import asyncio
@@ -92,7 +92,7 @@ class RaftDriver:
         self.write_error: StorageError | None = None
         """The error of the last write if the disk was full, else None."""
         self.me = me
-        self._state = state
+        self.state = state
         self._log = log
         self._random = random
         self._timeouts = timeouts
@@ -115,7 +115,7 @@ class RaftDriver:
     @property
     def epoch(self) -> int:
         """Return the latest epoch of the quorum that this node knows."""
-        return self._state.vote.epoch if self._raft is None else self._raft.epoch
+        return self.state.vote.epoch if self._raft is None else self._raft.epoch
 
     @property
     def is_leader(self) -> bool:
@@ -193,9 +193,9 @@ class RaftDriver:
             log.append(self._log.read(log.end.offset, self._log.end_offset))
         log.commit(high_watermark)
         voters = dict.fromkeys(voter_ids, NO_DISK)
-        self._state.restore(self._log)
+        self.state.restore(self._log)
         raft = self._raft = Raft(
-            self.me, voters, self._state.vote, log, self._random, self._timeouts
+            self.me, voters, self.state.vote, log, self._random, self._timeouts
         )
         self._handle(
             lambda now_ms: raft.start(now_ms, initial_records, cluster_exists=cluster_exists)
@@ -231,18 +231,13 @@ class RaftDriver:
         self._stop_sending()
         if self._writing is not None:
             await asyncio.wait([self._writing])
-        self.resign()
-
-    def resign(self) -> None:
-        """Leave the quorum at once and for good; the outcome of waiting proposals is unknown."""
-        self._stop_sending()
         for handle in [*self._proposals]:
             self._finish_proposal(ProposalResult(handle, ProposalOutcome.UNKNOWN))
 
     def restore_files(self) -> list[str]:
         """Write the files with the vote again if they are damaged; return their paths."""
         is_writing = self._writing is not None and not self._writing.done()
-        return [] if is_writing or self._is_closed else self._state.restore(self._log)
+        return [] if is_writing or self._is_closed else self.state.restore(self._log)
 
     def _stop_sending(self) -> None:
         self._is_closed = True
@@ -296,12 +291,12 @@ class RaftDriver:
         try:
             match effect:
                 case SaveVote(vote):
-                    await self._state.save_vote(vote, self._log)
+                    await self.state.save_vote(vote, self._log)
                 case Append(batches):
                     await self._log.append(batches)
-                    self._state.after_append(self._log)
+                    self.state.after_append(self._log)
                 case Truncate(offset):
-                    await self._state.before_truncation(self._log, offset)
+                    await self.state.before_truncation(self._log, offset)
                     await self._log.truncate(offset)
         except (CorruptLog, StorageFailed) as error:
             self._fail(error)

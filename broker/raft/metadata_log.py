@@ -14,37 +14,38 @@ end or some sectors unwritten. Such a write was never flushed, and neither was a
 node has learned of them. Any other damage may be in an acknowledged batch.
 
 Every read checks the checksums, the offsets and the epochs of its batches, so no damaged batch is
-applied or sent to another node.
+applied or sent to another node. `repair/metadata.py` fills the holes.
 """
 
 from bisect import bisect_right
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice
 from math import inf
+from typing import TYPE_CHECKING
 
 from ...protocol.batch import (
-    MAGIC,
     BatchHeader,
-    crc_matches,
     iterate_batches,
     read_header,
     validate_batch,
 )
 from ...protocol.crc32c import crc32c
-from ...protocol.primitives import Buffer, ProtocolError
+from ...protocol.primitives import NO_EPOCH, Buffer, ProtocolError
 from ...protocol.records import Record as LogRecord
 from ...protocol.records import build_batch, iterate
 from ...protocol.topic_names import METADATA_TOPIC
-from ..log.files import CorruptLog, Files
+from ..log.files import CorruptLog, Files, StorageError
 from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
 from ..log.recovery import Confirmed, Damage
-from ..log.scan import is_torn, stops_early
+from ..log.scan import NO_GAPS, is_incomplete_write
 from ..runtime.process import WallClock
 from .messages import Batch, UnknownRecord
 from .records import ClusterCreated, MetadataRecord, decode_only, encode
+
+if TYPE_CHECKING:
+    from ..log.unloaded import UnloadedLog
 
 METADATA_LOG = (METADATA_TOPIC, 0)
 METADATA_DIRECTORY = directory_name(METADATA_LOG)
@@ -52,13 +53,15 @@ READ_BYTES = 1 << 20
 """Maximum size of one read from the log; a larger batch is read alone."""
 MAX_BATCHES_READ = 500
 """Maximum number of batches in one response to a follower."""
+TYPICAL_BATCH_BYTES = 256
+"""Limits a read of a few batches, which would otherwise verify many more than it returns."""
 MAX_PROPOSAL_BYTES = (2 << 20) - (64 << 10)
 """Maximum size of the values of a proposal, whose batch must fit into a response to a follower."""
 RECORD_OVERHEAD_BYTES = 16
 """Maximum size of a stored record in addition to its value."""
 REMEDY = (
-    "a node with --join, or one of three or more voters, copies the metadata again when it starts; "
-    "restore a single voter from a backup; for two voters, see `minikafka recover-quorum --help`"
+    "start the other voters, from which the node copies the lost batches; if none has them, "
+    "restore a backup or see `minikafka recover-quorum --help`"
 )
 """What to do about a damaged metadata log."""
 
@@ -68,23 +71,13 @@ class MetadataLog:
 
     def __init__(self, files: Files, log: Log, clock: WallClock) -> None:
         """Create the object for an open log. Other code calls `open`, which checks the log."""
-        self._files = files
-        self._log = log
+        self.files = files
+        self.log = log
         self._clock = clock
-        self.on_damage: Callable[[CorruptLog], None] = lambda _: None
-        """Called, perhaps repeatedly, when a method finds damage."""
-        self._is_damaged = False
-        log.on_damage = self._report
+        self.unloaded: UnloadedLog | None = None
+        """Set if the log has holes that the start must wait for."""
         self._epochs: list[tuple[int, int]] = []
         """(start offset, epoch) of each epoch, in order."""
-        offset = 0
-        for header in log.headers(log.log_start_offset):
-            if header.base_offset != offset or header.partition_leader_epoch < self.last_epoch:
-                raise self._damage_at(offset)
-            self._note_epoch(header.base_offset, header.partition_leader_epoch)
-            offset = header.next_offset
-        if offset != log.log_end_offset:
-            raise self._damage_at(offset)
 
     @staticmethod
     def open(files: Files, data_dir: str, clock: WallClock, confirmed: Confirmed) -> "MetadataLog":
@@ -98,24 +91,65 @@ class MetadataLog:
             LogOptions(flush_mode="fsync"),
             recovery_point=confirmed.recovery_point,
             high_watermark=confirmed.high_watermark,
+            gaps=NO_GAPS,
             before_keeping=partial(_refuse_unless_torn, files),
         )
-        return MetadataLog(files, log, clock)
+        self = MetadataLog(files, log, clock)
+        self.read_epochs(log.log_end_offset)
+        log.expected.has_right_epoch = lambda header: (
+            header.partition_leader_epoch == self.epoch_at(header.base_offset)
+        )
+        return self
+
+    @staticmethod
+    def open_unloaded(
+        files: Files, data_dir: str, clock: WallClock, confirmed: Confirmed, min_end: int
+    ) -> "MetadataLog":
+        """Open a log that `open` has refused, only to repair it; it ends at `min_end` or later."""
+        from ..log.unloaded import UnloadedLog  # Imported on use, for a fast start.
+
+        directory = f"{data_dir}/{METADATA_DIRECTORY}"
+        row = confirmed._replace(recovery_point=0, gaps=NO_GAPS)
+        unloaded = UnloadedLog(files, directory, row, min_end)
+        damage = CorruptLog(directory, 0, "a batch has a wrong epoch")
+        unloaded.open(LogOptions(), damage, partial(_refuse_unless_torn, files))
+        self = MetadataLog(files, unloaded.log, clock)
+        self.unloaded = unloaded
+        return self
+
+    def read_epochs(self, end_offset: int) -> None:
+        """Build the table of epochs from the batches below `end_offset`; raises CorruptLog."""
+        self._epochs, offset, headers = [], 0, self.log.headers(0)
+        while offset < end_offset:
+            header = next(headers, None)
+            if (
+                not header
+                or header.base_offset != offset
+                or header.partition_leader_epoch < self.last_epoch
+            ):
+                raise self._damage_at(offset)
+            self._note_epoch(offset, header.partition_leader_epoch)
+            offset = header.next_offset
+
+    def epoch_at(self, offset: int) -> int:
+        """Return the epoch of the record at `offset`, or NO_EPOCH before the first one."""
+        index = bisect_right(self._epochs, (offset, inf))
+        return self._epochs[index - 1][1] if index else NO_EPOCH
 
     @property
     def start_offset(self) -> int:
         """Return the start of the log, which is always 0: no records are ever deleted."""
-        return self._log.log_start_offset
+        return self.log.log_start_offset
 
     @property
     def end_offset(self) -> int:
         """Return the offset of the next record."""
-        return self._log.log_end_offset
+        return self.log.log_end_offset
 
     @property
     def directory(self) -> str:
         """Return the path of the log's directory."""
-        return self._log.directory
+        return self.log.directory
 
     @property
     def last_epoch(self) -> int:
@@ -153,13 +187,9 @@ class MetadataLog:
 
     def verify(self) -> Generator[int]:
         """Check all files in steps, and yield the bytes of each; raises CorruptLog."""
-        from ..log.verification import MIN_BATCH_BYTES, Verification  # On use, for a fast start.
+        from ..log.verification import Verification  # Imported on use, for a fast start.
 
-        yield from Verification(self._log).of_log()
-        offset = 0  # Only this class knows the epochs.
-        while batches := self._read(offset, self.end_offset, MAX_BATCHES_READ):
-            offset = batches[-1][0].next_offset
-            yield sum(max(len(view), MIN_BATCH_BYTES) for _, view in batches)
+        return Verification(self.log).of_log()
 
     async def append(self, batches: Sequence[Batch]) -> None:
         """Write and flush batches.
@@ -170,29 +200,31 @@ class MetadataLog:
 
         def write() -> None:
             for data in encoded:
-                self._log.stage(data, read_header(data))
-            self._log.write()
+                self.log.stage(data, read_header(data))
+            self.log.write()
 
-        with self._reporting_damage():
-            self._files.with_reserve(self._log.segments[-1].path("log"), write)
+        self.files.with_reserve(self.log.segments[-1].path("log"), write)
         for batch in batches:
             self._note_epoch(batch.base_offset, batch.epoch)
-        point = self._log.begin_flush()
-        await self._files.flush(point.files)
-        self._log.flushed(point)
+        point = self.log.begin_flush()
+        await self.files.flush(point.files)
+        self.log.flushed(point)
 
     async def truncate(self, offset: int) -> None:
-        """Delete the records from `offset` on, durably."""
-        with self._reporting_damage():
-            self._log.truncate_to(offset)
+        """Delete the records from `offset` on, durably; StorageError if damage prevents it."""
+        try:
+            self.log.check_truncation(offset, offset)
+        except CorruptLog as damage:
+            raise StorageError(str(damage)) from damage
+        self.log.truncate_to(offset)
         self._epochs = [each for each in self._epochs if each[0] < self.end_offset]
 
     def close(self) -> None:
         """Flush and close the files of the log; those of a damaged log are only closed."""
-        if self._is_damaged:
-            self._log.release_files()
+        if self.log.damage:
+            self.log.release_files()
         else:
-            self._log.close(sync=True)
+            self.log.close(sync=True)
 
     def _read(
         self, start_offset: int, end_offset: int, max_batches: int | None = None
@@ -200,47 +232,18 @@ class MetadataLog:
         """Return checked batches from the one with `start_offset` on; none only at the end."""
         if start_offset >= min(end_offset, self.end_offset):
             return []
-        found: list[tuple[BatchHeader, memoryview]] = []
-        offset = start_offset
-        with self._reporting_damage():
-            part = self._log.read(start_offset, READ_BYTES, end_offset)
-            try:
-                for view in islice(iterate_batches(part.read() if part else b""), max_batches):
-                    header = read_header(view)
-                    is_next = header.base_offset == offset or (
-                        not found and 0 <= header.base_offset < offset < header.next_offset
-                    )
-                    if not (is_next and self._is_intact(header, view)):
-                        raise self._damage_at(offset)
-                    found.append((header, view))
-                    offset = header.next_offset
-            except ProtocolError as error:
-                raise self._damage_at(offset) from error
-            if not found:
-                raise self._damage_at(offset)
-        return found
-
-    def _is_intact(self, header: BatchHeader, view: memoryview) -> bool:
-        index = bisect_right(self._epochs, (header.base_offset, inf)) - 1
-        has_epoch = header.partition_leader_epoch == self._epochs[index][1]
-        return has_epoch and header.magic == MAGIC and crc_matches(view, header)
+        max_bytes = READ_BYTES if max_batches is None else max_batches * TYPICAL_BATCH_BYTES
+        part = self.log.read(start_offset, max_bytes, end_offset)
+        if part is None:
+            raise self._damage_at(start_offset)
+        return [
+            (read_header(view), view) for view in islice(iterate_batches(part.read()), max_batches)
+        ]
 
     def _damage_at(self, offset: int) -> CorruptLog:
-        begun = [each for each in self._log.segments if each.base_offset <= offset]
+        begun = [each for each in self.log.segments if each.base_offset <= offset]
         path = begun[-1].path("log") if begun else self.directory
         return CorruptLog(path, 0, f"the batch with offset {offset} is damaged or missing")
-
-    @contextmanager
-    def _reporting_damage(self) -> Generator[None]:
-        try:
-            yield
-        except CorruptLog as error:
-            self._report(error)
-            raise
-
-    def _report(self, damage: CorruptLog) -> None:
-        self._is_damaged = True
-        self.on_damage(damage)
 
     def _note_epoch(self, base_offset: int, epoch: int) -> None:
         if not self._epochs or epoch != self.last_epoch:
@@ -296,5 +299,5 @@ def is_too_large(records: Iterable[MetadataRecord]) -> bool:
 
 def _refuse_unless_torn(files: Files, damage: Damage) -> None:
     file, position = files.open(damage.error.path), damage.error.position
-    if not (is_torn(file, position, damage.offset) or stops_early(file, position)):
+    if not is_incomplete_write(file, position, damage.offset):
         raise damage.error

@@ -3,6 +3,7 @@
     votes, fetches    requests of Raft, so that neither has to wait for the other
     session           registration and heartbeats: if it closes, the broker's session soon expires
     in sync           changes of in-sync replicas
+    repair            batches for the holes of the metadata log
     requests          everything else, which may take longer
 
 For each node, the last error is kept. A node that waits for a quorum can therefore say why the
@@ -16,7 +17,14 @@ from functools import partial
 from random import Random
 from typing import Any, Final, TypeVar
 
-from ...protocol.control import AlterPartition, Heartbeat, RegisterBroker, Voters, WhoVotes
+from ...protocol.control import (
+    AlterPartition,
+    Heartbeat,
+    ReadBatches,
+    RegisterBroker,
+    Voters,
+    WhoVotes,
+)
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
@@ -41,6 +49,7 @@ PURPOSES: Final[dict[type, str]] = {
     RegisterBroker: "session",
     Heartbeat: "session",
     AlterPartition: "in sync",
+    ReadBatches: "repair",
 }
 """Class of a request -> purpose of the connection that sends it; "requests" for all others."""
 FIND_VOTERS_TIMEOUT_MS = 2000

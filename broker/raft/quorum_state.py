@@ -65,19 +65,27 @@ class QuorumState:
             self._damage = error
         self._manifest = None if is_only_voter else self._load_manifest()
 
+    @property
+    def saved_end(self) -> int:
+        """The end of the log in the manifest that the start has found; 0 without one."""
+        return self._manifest.end_offset if self._manifest else 0
+
     def confirmed(self, in_checkpoints: Confirmed) -> Confirmed:
         """Return the offsets for `MetadataLog.open`: acknowledged records must not be missing."""
-        end_offset = self._manifest.end_offset if self._manifest else 0
-        high_watermark = max(in_checkpoints.high_watermark, end_offset)
+        high_watermark = max(in_checkpoints.high_watermark, self.saved_end)
         return in_checkpoints._replace(high_watermark=high_watermark)
 
     def check(self, metadata: MetadataLog) -> None:
         """Find the latest vote; raises CorruptCheckpoint if it is lost, and CorruptLog."""
         manifest = self._manifest
-        if manifest is not None:
-            if manifest.epochs_checksum != metadata.epochs_checksum(manifest.end_offset):
-                reason = f"the epochs of its batches differ from those in {self._manifest_path}"
-                raise CorruptLog(metadata.directory, 0, reason)
+        if manifest and manifest.epochs_checksum != metadata.epochs_checksum(manifest.end_offset):
+            reason = f"the epochs of its batches differ from those in {self._manifest_path}"
+            raise CorruptLog(metadata.directory, 0, reason)
+        self.load_vote(metadata)
+
+    def load_vote(self, metadata: MetadataLog) -> None:
+        """Find the latest vote, without a check of the log; raises CorruptCheckpoint."""
+        if (manifest := self._manifest) is not None:
             if manifest.vote != self._saved:
                 log.warning("restoring %s from %s", self._state_path, QUORUM_MANIFEST)
         elif self._damage is not None and not self.is_only_voter:

@@ -84,11 +84,11 @@ def remove_stale_copy(files: Files, partition: Partition) -> None:
 
 def _copy_end(files: Files, log: Log, segment: Segment, offset: int) -> list[str]:
     """Copy the batches of a segment from `offset` on; return the path of the copy, if any."""
-    first = next(segment.headers(offset), None)
-    if first is None:
+    start = segment.position_of(offset)
+    if start >= segment.size_bytes or segment.file.has_failed:
         return []
-    start, header = first
-    size_bytes, path = segment.size_bytes - start, _path(log, header.base_offset, CUT_ENDING)
+    first_offset = offset if segment.holes else next(segment.headers(offset))[1].base_offset
+    size_bytes, path = segment.size_bytes - start, _path(log, first_offset, CUT_ENDING)
     if size_bytes > files.volume_space(log.directory)[1]:
         # An attempt would take the remaining space from all other partitions, again and again.
         raise DiskFull(f"no space to keep {size_bytes} bytes in {path}")

@@ -64,7 +64,7 @@ class Compactor:
                 self._replicas.on_failure(error)
                 return
             except CorruptLog as damage:
-                self._replicas.found_damage(partition, damage)
+                partition.log.report(damage)
             except (StorageError, TooManyKeys, OSError) as error:
                 log.error("%s: log compaction failed: %s", partition, error)
             except Exception as error:
@@ -85,7 +85,7 @@ class Compactor:
             try:
                 part = _dirty_part(partition, self._clock)
             except CorruptLog as damage:
-                self._replicas.found_damage(partition, damage)
+                partition.log.report(damage)
                 continue
             except (StorageError, OSError) as error:
                 log.error("%s: log compaction failed: %s", partition, error)
@@ -102,7 +102,7 @@ class Compactor:
         # Compaction may remove the first records of an epoch; then only the saved table knows its
         # start.
         await partition.storage.save_epochs([partition])
-        if partition.is_removed or partition.log.truncations != truncations:
+        if partition.is_removed or partition.damage or partition.log.truncations != truncations:
             return
         partition.is_being_compacted = True
         partition.storage.allow_gaps(partition, Gaps(part.end_offset, 0))

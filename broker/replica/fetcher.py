@@ -119,7 +119,7 @@ class ReplicaFetcher:
 
     def assign(self, partition: Partition) -> None:
         """Fetch a partition from its present leader; call this after each change of the leader."""
-        leader_id = NO_LEADER if partition.is_led_here or partition.damage else partition.leader_id
+        leader_id = NO_LEADER if partition.is_led_here else partition.leader_id
         for known_id, known in list(self._leaders.items()):
             if known_id != leader_id and partition in known.partitions:
                 self._remove(known_id, known, partition)
@@ -454,9 +454,8 @@ class LeaderFetcher:
             log.error("rejected records from broker %d, retrying: %s", self._leader_id, error)
             may_continue = False
         except CorruptLog as error:
-            owner.forget(partition)
-            owner.replicas.found_damage(partition, error)
-            return
+            partition.log.report(error)
+            may_continue = False
         except StorageFailed:
             raise
         except StorageError as error:  # A truncation, for example, needs space for checkpoints.
@@ -542,6 +541,7 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
 def _truncate(partition: Partition, offset: int, files: Files) -> None:
     """Remove the records from `offset` on, which the leader does not have."""
     start_offset, end_offset = partition.log.log_start_offset, partition.log.log_end_offset
+    partition.storage.check_truncation(partition, offset)
     if following.may_be_acknowledged(partition, offset):
         paths = aside.truncate_to(files, partition, offset)
         _warn_of_loss(partition, max(start_offset, partition.log.log_end_offset), end_offset, paths)

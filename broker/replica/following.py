@@ -71,6 +71,8 @@ def append_as_follower(
                     f"{partition}: a batch has base offset {header.base_offset}, expected {offset}"
                 )
             _allow_gap(partition, offset, header, leader_high_watermark)
+        if partition.config.is_compacted:  # A repair must know that records are gone here.
+            _allow_gaps(partition, Gaps(header.next_offset, 0), leader_high_watermark)
         partition.note_purged(header.next_offset)  # For a later time as leader.
     is_written = _append_fetched(partition, batches, now_ms)
     partition.counters.replicated_bytes_in += len(records)
@@ -150,6 +152,10 @@ def _allow_gap(
     needed = Gaps(header.base_offset, 0)
     if header.last_offset - offset >= MAX_BATCH_OFFSETS:  # No segment can span this gap.
         needed = Gaps(header.base_offset, header.last_offset)
+    _allow_gaps(partition, needed, leader_high_watermark)
+
+
+def _allow_gaps(partition: Partition, needed: Gaps, leader_high_watermark: int) -> None:
     allowed = partition.log.expected.gaps
     if allowed.including(needed) != allowed:  # One write serves all gaps of the copy.
         ahead = Gaps(leader_high_watermark, 0)

@@ -139,7 +139,7 @@ class Housekeeping:
             except StorageFailed:
                 raise
             except CorruptLog as damage:
-                self._replicas.found_damage(partition, damage)
+                partition.log.report(damage)
             except (StorageError, OSError) as error:
                 log.error("%s: retention cannot delete old segments: %s", partition, error)
             await asyncio.sleep(0)
@@ -184,10 +184,13 @@ class Housekeeping:
     async def _apply_retention(self, partition: Partition) -> None:
         """Move the start of a leader's log past the segments that are too old or too many."""
         expired = self._expired_segments(partition)
-        if unchecked := [each for each in expired if each.unchecked_bytes]:
+        if unchecked := [each for each in expired if not (each.is_verified or each.holes)]:
             await self.verifier.verify_now(partition, unchecked)  # A time index may be wrong.
             expired = self._expired_segments(partition)
-        if expired := list(takewhile(lambda each: not each.unchecked_bytes, expired)):
+        expired = list(takewhile(lambda each: each.is_verified or each.holes, expired))
+        while expired and expired[-1].holes:
+            expired.pop()  # The age of a hole is unknown, so it expires with the next segment.
+        if expired:
             move_start(partition, expired[-1].next_offset)
             self._replicas.start_moved(partition)
 

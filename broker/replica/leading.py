@@ -46,7 +46,7 @@ def follower_fetched(
     `Partition.advance_high_watermark` and `Partition.isr_proposal`.
     """
     in_sync, end_offset = partition.in_sync, partition.log.written_offset
-    if in_sync is None or not partition.is_leader:
+    if in_sync is None or not partition.is_leader or partition.claimed_start is not None:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     error = in_sync.fetched(replica_id, broker_epoch, fetch_offset, end_offset, now_ms)
     if not error:
@@ -62,15 +62,15 @@ def read_for(
 ) -> FileSlice | None:
     """Return the records for a follower; raises what `Log.read` does.
 
-    They are verified if it is outside the ISR, where it cannot tell a hole from a gap of
-    compaction, and if it got them before: it may have rejected them.
+    A follower verifies its records itself. The leader does so too if the follower is outside the
+    ISR, where it cannot tell a hole from a gap of compaction, or may have rejected them before.
     """
     log, in_sync = partition.log, partition.in_sync
     follower = in_sync.followers.get(replica_id) if in_sync else None
     if in_sync is None or follower is None:
         return None
-    check = offset == follower.sent_offset or replica_id not in in_sync.isr
-    records = log.read(offset, max_bytes, log.written_offset, at_least_one, check)
+    verify = offset == follower.sent_offset or replica_id not in in_sync.isr
+    records = log.read(offset, max_bytes, log.written_offset, at_least_one, verify)
     if records is not None:
         follower.sent_offset = offset
     return records

@@ -17,15 +17,14 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable
-from functools import partial
 from math import inf
-from typing import NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from ...hosting.durations import Durations
 from ...protocol.batch import HEADER_BYTES, BatchHeader, read_header
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import Buffer
-from ..log.files import CorruptLog, DiskFull, Files, StorageFailed
+from ..log.files import DiskFull, Files, StorageFailed
 from ..log.log import FlushPoint
 from ..log.topic_partition import TopicPartition
 from ..runtime.process import stopwatch_s
@@ -37,6 +36,9 @@ from .follower_sessions import FollowerSessions
 from .in_sync import IsrProposal
 from .partition import AppendResult, Partition
 from .purgatory import Purgatory, Wait, finish
+
+if TYPE_CHECKING:
+    from ..log.unloaded import UnloadedLog
 
 MAX_UNFLUSHED_BYTES = 64 << 20
 """If a partition has more written but unflushed data than this, no client connection is read."""
@@ -61,6 +63,7 @@ class Unserved(NamedTuple):
 
     error_code: ErrorCode
     message: str | None = None
+    is_damaged: bool = False
 
 
 class Faults:
@@ -74,10 +77,14 @@ class Faults:
         self.disk = DiskWatch()
         self.has_stale_metadata = False
         """Whether the disk hangs, and the cluster may change without this node's knowledge."""
-        self.replaced_replicas = 0
-        """How many damaged replicas were set aside, to be copied again."""
+        self.repaired_replicas = 0
+        """How often the holes of a log were filled from other replicas."""
         self.verified_bytes = self.passes = 0
         """The work of the background pass, and how often it has finished."""
+
+    def count_repair(self) -> None:
+        """Count a log that is whole again."""
+        self.repaired_replicas += 1
 
 
 def _raise_failure(error: StorageFailed) -> None:
@@ -96,11 +103,13 @@ class ReplicaManager:
         self.partitions: dict[TopicPartition, Partition] = {}
         self.unserved: dict[TopicPartition, Unserved] = {}
         """Partitions that could not be opened: damaged, or no room on the disk."""
+        self.unloaded: dict[TopicPartition, UnloadedLog] = {}
+        """The logs of those among them that wait for batches of other replicas."""
         self.on_failure = on_failure
         self.on_isr_proposal: Callable[[Partition], None] = _ignore_partition
         """Called when a partition has a new `isr_proposal` for the controller."""
         self.on_damage: Callable[[Partition], None] = _ignore_partition
-        """Called once for each replica that turns out to be damaged."""
+        """Called whenever new damage is found in a replica, perhaps during a request."""
         self.before_append: Callable[[memoryview], None] | None = None
         """May change each batch in place, for the test kit."""
         self.faults = Faults()
@@ -461,7 +470,8 @@ class ReplicaManager:
         """Make a partition that was opened available to clients and followers."""
         self.partitions[partition.log_name] = partition
         self.unserved.pop(partition.log_name, None)
-        partition.log.on_damage = partial(self.found_damage, partition)
+        self.unloaded.pop(partition.log_name, None)
+        partition.log.on_damage = lambda _: self.on_damage(partition)
         for early in list(self._early_batches):
             target, header, rejected_ms = early
             if target in (partition.log_name, (partition.topic_id, partition.index)):
@@ -475,6 +485,7 @@ class ReplicaManager:
         Requests that wait for it are notified.
         """
         self.unserved.pop((topic, index), None)
+        self.unloaded.pop((topic, index), None)
         partition = self.partitions.pop((topic, index), None)
         if partition is not None:
             partition.leave()
@@ -484,17 +495,9 @@ class ReplicaManager:
             self._notify_followers(partition)
         return partition
 
-    def found_damage(self, partition: Partition, damage: CorruptLog) -> None:
-        """Note that a replica is damaged. All detectors end here; `on_damage` has the remedy."""
-        if partition.damage is None and not partition.is_removed:
-            partition.damage = damage.with_traceback(None)
-            partition.log.distrust()
-            self._loop.call_soon(self.on_damage, partition)  # The caller may be in a request.
-
     def damaged(self) -> list[TopicPartition]:
         """Return the names of the damaged replicas, open or not."""
-        unserved = self.unserved.items()
-        names = [name for name, each in unserved if each.error_code is ErrorCode.CORRUPT_MESSAGE]
+        names = [name for name, each in self.unserved.items() if each.is_damaged]
         return names + [name for name, each in self.partitions.items() if each.damage]
 
     def write_failed(self, partition: Partition) -> None:

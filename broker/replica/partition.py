@@ -94,6 +94,10 @@ class ReplicaStorage(Protocol):
         """Write the tables of leader epochs to disk, for all written records."""
         ...
 
+    def check_truncation(self, partition: "Partition", offset: int) -> None:
+        """Raise CorruptLog if a truncation to `offset` must wait for a repair."""
+        ...
+
     def before_truncation(self, partition: "Partition", offset: int) -> None:
         """Prepare the files beside the log for its truncation to `offset`.
 
@@ -169,8 +173,14 @@ class Partition:
         """The error of the last write; None if it succeeded."""
         self.full_in_epoch: int | None = None
         """The last leader epoch in which a write has found no room."""
-        self.damage: CorruptLog | None = None
-        """The first damage that was found; see `ReplicaManager.found_damage`."""
+        self.after_repair: Callable[[], None] | None = None
+        """Called once when the holes of the log are filled, for a coordinator that waits."""
+        self.hand_over_epoch: int | None = None
+        """The leader epoch in which a repair has found that another replica should lead."""
+        self.claimed_start: int | None = None
+        """A log start that no manifest confirms; see `repair/log_start.py`."""
+        self.may_lead = True
+        """False while the replica waits for the comparison of that start."""
         self.staged: list[AppendResult] = []
         """The results that turn into errors if the next `write` fails."""
         self.is_suspended = False
@@ -200,6 +210,20 @@ class Partition:
     def log_name(self) -> TopicPartition:
         """The name of the partition's log: (topic, index)."""
         return self.topic, self.index
+
+    @property
+    def damage(self) -> CorruptLog | None:
+        """The first damage that was found in the log, until it is repaired."""
+        return self.log.damage
+
+    @property
+    def compacted_offset(self) -> int:
+        """Below this offset, compaction here or on a leader may have removed records."""
+        row = Confirmed(cleaned_offset=self.cleaned_offset, gaps=self.log.expected.gaps)
+        was_compacted = self.is_being_compacted or any(
+            each.fingerprint for each in self.log.segments
+        )
+        return row.compacted_offset(is_compacted=self.config.is_compacted or was_compacted)
 
     def lead(
         self, image: "PartitionImage", brokers: Mapping[int, "BrokerImage"], now_ms: int
@@ -264,7 +288,7 @@ class Partition:
         self._set_role()
 
     def _set_role(self) -> None:
-        self.is_leader = self.is_led_here and not self.is_suspended
+        self.is_leader = self.is_led_here and not self.is_suspended and self.may_lead
         self.is_alone = self.is_leader and self.in_sync is None
         if self.is_alone:
             self.advance_high_watermark()
@@ -399,15 +423,15 @@ class Partition:
         max_bytes: int,
         at_least_one: bool,
         up_to: int | None = None,
-        check: bool = False,
+        verify: bool = True,
     ) -> FileSlice | None:
         """Return whole batches from `offset` on, or None if there are none below `up_to`.
 
         `up_to` is the high watermark by default, where consumers stop. Raises OffsetOutOfRange
-        below the log start and above the log end. `check` is as in `Log.read`.
+        below the log start and above the log end. `verify` is as in `Log.read`.
         """
         end_offset = self.high_watermark if up_to is None else up_to
-        return self.log.read(offset, max_bytes, end_offset, at_least_one, check)
+        return self.log.read(offset, max_bytes, end_offset, at_least_one, verify)
 
     def has_right_epoch(self, header: BatchHeader) -> bool:
         """Return whether a stored batch agrees with the table of leader epochs.
@@ -437,6 +461,10 @@ class Partition:
 
     def complete(self, row: Confirmed) -> Confirmed:
         """Return the offsets of a row of the checkpoints, with the fields for the manifest."""
+        if self.claimed_start is not None:  # The next start must doubt it too.
+            return Confirmed(*row.offsets)._replace(
+                log_start_offset=max(self.claimed_start, row.log_start_offset)
+            )
         checksums = checksums_of(self.log, self.epochs, row)
         gaps, fingerprints = self.log.expected.gaps, ()
         if gaps.within_segments and not self.is_being_compacted:

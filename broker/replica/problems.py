@@ -1,26 +1,38 @@
 """What is wrong with the files of a node, in sentences for `cluster-info` and `doctor`."""
 
 from collections.abc import Iterator, Sequence
+from os.path import basename
 
 from ...protocol.control import StorageReport
+from ..log.log import Log
 from .manager import ReplicaManager
 from .store import PartitionStore
 
 MAX_LISTED = 5
 
 
-def report_storage(replicas: ReplicaManager, store: PartitionStore) -> StorageReport:
+def report_storage(
+    replicas: ReplicaManager, store: PartitionStore, metadata_damage: str | None = None
+) -> StorageReport:
     """Return the present problems, and the repairs that an operator should know of."""
-    return StorageReport(tuple(_warnings(replicas, store)))
+    of_metadata = [f"the metadata log is damaged: {metadata_damage}"] if metadata_damage else []
+    return StorageReport((*of_metadata, *_warnings(replicas, store)))
+
+
+def describe_damage(log: Log, obstacle: str = "the node has not repaired that yet") -> str:
+    """Return the holes of a partition's log, and what an operator can do about them."""
+    return (
+        f"partition {basename(log.directory)} is damaged: {log.describe_damage()}, and {obstacle}. "
+        "Start all other replicas. To give up records that none of them has, stop the node and see "
+        f"`minikafka log repair --skip --dry-run {log.directory}`"
+    )
 
 
 def _warnings(replicas: ReplicaManager, store: PartitionStore) -> Iterator[str]:
-    problems = [each.message or "" for each in replicas.unserved.values()]
-    problems += [
-        f"partition {each} is damaged, and waits for another replica to take over: {each.damage}"
-        for each in replicas.partitions.values()
-        if each.damage
-    ]
+    opened = (*replicas.partitions.values(), *replicas.unloaded.values())
+    problems = [describe_damage(each.log) for each in opened if each.log.damage]
+    unserved = replicas.unserved.items()
+    problems += [each.message or "" for name, each in unserved if name not in replicas.unloaded]
     yield from problems[:MAX_LISTED]
     if len(problems) > MAX_LISTED:
         yield f"{len(problems) - MAX_LISTED} more replicas are damaged or unavailable"
@@ -33,11 +45,11 @@ def _warnings(replicas: ReplicaManager, store: PartitionStore) -> Iterator[str]:
         )
     if names := store.damaged_directories():
         yield (
-            f"damaged files were set aside in {store.data_dir}: {_listed(names)}; check the disk, "
-            "and delete them when all replicas are in sync"
+            f"damaged files were set aside in {store.data_dir}: {_listed(names)}; they may have "
+            'the only copy of some records, see "Logs that were set aside" in operations.md'
         )
-    if store.repaired_files:
-        yield f"files repaired since the start: {store.repaired_files}; check the disk"
+    if count := store.repaired_files + replicas.faults.repaired_replicas:
+        yield f"files repaired since the start: {count}; check the disk"
 
 
 def _listed(names: Sequence[str]) -> str:

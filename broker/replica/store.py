@@ -23,6 +23,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
+from typing import TYPE_CHECKING
 
 from ...protocol.batch import MAX_SEQUENCE
 from ...protocol.lazy_dataclass import dataclass
@@ -48,8 +49,8 @@ from ..log.files import (
 )
 from ..log.log import FlushMode, Log
 from ..log.offset_checkpoints import OffsetCheckpoints, directory_name
-from ..log.recovery import Confirmed, Damage
-from ..log.scan import PROGRESS_BATCHES, Expectations, Gaps
+from ..log.recovery import Confirmed, Damage, complete_swaps, list_segments
+from ..log.scan import MAX_OFFSET, NO_GAPS, PROGRESS_BATCHES, Expectations, Gaps
 from ..log.segment import Segment
 from ..log.topic_partition import TopicPartition
 from ..runtime.process import WallClock
@@ -57,6 +58,9 @@ from .epochs import LeaderEpochs
 from .in_sync import MAX_LAG_MS
 from .partition import Partition, checksums_of, log_options
 from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
+
+if TYPE_CHECKING:
+    from ..log.unloaded import UnloadedLog
 
 SNAPSHOT_ENDING = ".snapshot"
 STRAY_ENDING = "-stray"
@@ -151,13 +155,25 @@ class PartitionStore:
             raise
         await files.flush([*new, self._data_dir])
 
-    def open(self, identity: PartitionIdentity, config: TopicConfig) -> Partition:
+    def open(
+        self,
+        identity: PartitionIdentity,
+        config: TopicConfig,
+        *,
+        is_replicated: bool = False,
+        repaired_end: int | None = None,
+    ) -> Partition:
         """Open a partition, or create it.
+
+        If it `is_replicated`, log recovery cuts off no hole, and files without a manifest are
+        doubted. `repaired_end` is the end of a log that has been an `UnloadedLog`.
 
         Raises CorruptLog or CorruptCheckpoint for damaged files, without changing them, and
         StorageError if the directory belongs to another topic.
         """
         directory = self.directory(identity.log_name)
+        if is_replicated:
+            self._remove_damaged_identity(identity)
         if self._load_topic_id(directory) not in (None, identity.topic_id):
             if self.checkpoints.find(identity.log_name).topic_id == identity.topic_id:
                 path = f"{directory}/{checkpoints.PARTITION_METADATA}"
@@ -168,17 +184,19 @@ class PartitionStore:
                     "names on this disk ignore case; delete one of the two topics"
                 )
             self._set_stray_aside(identity.log_name)
-        confirmed = self.checkpoints.find(identity.log_name)
+        confirmed, claimed_start = self._expect(
+            identity.log_name, config, is_replicated=is_replicated
+        )
         opened = Log.open(
             self._files,
             directory,
             log_options(config, self._flush),
             recovery_point=confirmed.recovery_point,
-            high_watermark=confirmed.high_watermark,
-            clean=self.is_clean,
+            high_watermark=max(confirmed.high_watermark, repaired_end or 0),
+            clean=self.is_clean and repaired_end is None,
             log_start_offset=confirmed.log_start_offset,
             gaps=confirmed.gaps,
-            before_keeping=self._before_keeping,
+            before_keeping=self._refuse_hole if is_replicated else self._before_keeping,
             on_progress=partial(self._log_progress, "checking the records", directory),
         )
         opened.expected.gaps = confirmed.gaps.up_to(opened.log_end_offset)
@@ -201,7 +219,72 @@ class PartitionStore:
         partition.max_lag_ms = self._max_lag_ms
         opened.on_roll = lambda offset: self._save_producers(opened, partition.producers, offset)
         opened.expected.has_right_epoch = partition.has_right_epoch
+        opened.scanned_offset, partition.claimed_start = MAX_OFFSET, claimed_start
+        partition.may_lead = claimed_start is None
         return partition
+
+    def open_unloaded(
+        self, name: TopicPartition, config: TopicConfig, damage: CorruptLog, known_end: int | None
+    ) -> "UnloadedLog":
+        """Open the log of a replica for which `open` has raised `damage`, in order to repair it."""
+        from ..log.unloaded import UnloadedLog  # Imported on use, for a fast start.
+
+        directory, (confirmed, _) = (
+            self.directory(name),
+            self._expect(name, config, is_replicated=True),
+        )
+        unloaded = UnloadedLog(self._files, directory, confirmed, known_end or 0)
+        unloaded.saved_epoch_at = LeaderEpochs(
+            self._sound_epochs(directory, confirmed) or []
+        ).epoch_at
+        unloaded.is_compacted = config.is_compacted
+        unloaded.open(log_options(config, self._flush), damage, self._refuse_hole)
+        if unloaded.has_damaged_end and not self.is_clean and known_end is None:
+            last_run.remove(self._files, self._data_dir)  # The log may have been longer.
+        return unloaded
+
+    def _expect(
+        self, name: TopicPartition, config: TopicConfig, *, is_replicated: bool
+    ) -> tuple[Confirmed, int | None]:
+        """Return what a log must contain, and its `Partition.claimed_start`."""
+        row = self.checkpoints.find(name)
+        # Version 0.4.0 could forget the gaps of its own compaction.
+        row = row._replace(gaps=row.gaps.including(Gaps(row.cleaned_offset, 0)))
+        if row.topic_id or not is_replicated:
+            return row, None
+        # Without a manifest, all segments are opened, and offsets between them count as holes.
+        directory = self.directory(name)
+        if self._files.exists(directory):
+            complete_swaps(self._files, directory, self._files.list_directory(directory))
+        segments = list_segments(self._files, directory, Expectations())
+        first_offset = segments[0].base_offset if segments else row.log_start_offset
+        gaps = Gaps(row.gaps.within_segments, first_offset)
+        if segments and not config.is_compacted:  # A gap in the newest records is a flipped bit.
+            saved = self.checkpoints.saved_gaps(name) or NO_GAPS
+            gaps = gaps.up_to(max(row.end_offset, segments[-1].base_offset, saved.within_segments))
+        claimed_start = max(first_offset, row.log_start_offset)
+        return row._replace(log_start_offset=first_offset, gaps=gaps), claimed_start or None
+
+    def _remove_damaged_identity(self, identity: PartitionIdentity) -> None:
+        """Remove a partition.metadata that is invalid, or that the manifest contradicts."""
+        name, topic_id = identity.log_name, identity.topic_id
+        try:
+            if self._load_topic_id(self.directory(name)) in (None, topic_id):
+                return
+            is_damaged = self.checkpoints.find(name).topic_id == topic_id
+        except CorruptCheckpoint:
+            is_damaged = self.checkpoints.find(name).topic_id in (b"", topic_id)
+        if is_damaged:
+            path = f"{self.directory(name)}/{checkpoints.PARTITION_METADATA}"
+            self._report(f"{path} does not contain the id of its topic")
+            self._files.unlink(path)
+
+    def index_aborted(self, partition: Partition) -> None:
+        """Find the aborted transactions again after a repair has changed them; CorruptLog."""
+        opened = partition.log
+        partition.write()
+        opened.forget_aborted()
+        self._replay(opened, opened.log_start_offset, {}, partition.high_watermark)
 
     @property
     def data_dir(self) -> str:
@@ -219,6 +302,12 @@ class PartitionStore:
                 for first in range(0, len(unsaved), FILES_AT_ONCE):
                     await self._save_epochs(unsaved[first : first + FILES_AT_ONCE])
 
+    def check_truncation(self, partition: Partition, offset: int) -> None:
+        """Raise CorruptLog if a truncation to `offset` must wait for a repair."""
+        opened = partition.log
+        usable_offset = offset if opened.unindexed_offset is None else 0
+        opened.check_truncation(offset, self._load_snapshot(opened, usable_offset)[0])
+
     def before_truncation(self, partition: Partition, offset: int) -> None:
         """Prepare the files beside the log for its truncation to `offset`.
 
@@ -232,7 +321,10 @@ class PartitionStore:
         """Restore the table of idempotent producers from the truncated log."""
         end_offset = partition.log.log_end_offset
         partition.cleaned_offset = min(partition.cleaned_offset, end_offset)
-        partition.producers = self._load_producers(partition.log, partition.high_watermark)
+        try:
+            partition.producers = self._load_producers(partition.log, partition.high_watermark)
+        except CorruptLog as error:  # `check_truncation` has just read the same batches.
+            raise StorageFailed(f"{error}; the next start repairs the log") from error
 
     def seal(self, partition: Partition) -> None:
         """Write indexes and a producer snapshot, so that the next start reads less.
@@ -295,7 +387,7 @@ class PartitionStore:
             self._files.write_atomically(path, data)
         saved = LeaderEpochs(self._load_epochs(directory) or [])
         row = partition.confirmed
-        if checksums_of(partition.log, saved, row) != row.checksums:
+        if row.checksums not in (None, checksums_of(partition.log, saved, row)):
             self._report(f"{directory}/{checkpoints.LEADER_EPOCHS} does not match the log")
             epochs.saved_epoch = NO_EPOCH
 
@@ -341,10 +433,10 @@ class PartitionStore:
         """Return the path of a partition's directory."""
         return f"{self._data_dir}/{directory_name(name)}"
 
-    def set_aside(self, name: TopicPartition, ending: str = DAMAGED_ENDING) -> str:
+    def _set_aside(self, name: TopicPartition) -> str:
         """Rename a partition's directory, if it exists, so that an empty replica can replace it."""
         directory = self.directory(name)
-        aside = free_name(self._files, directory, ending)
+        aside = free_name(self._files, directory, STRAY_ENDING)
         self.checkpoints.forget([name])
         if self._files.exists(directory):
             self._files.rename(directory, aside)
@@ -372,6 +464,12 @@ class PartitionStore:
                 files.rename(file.path, file.path.removesuffix(TEMPORARY_ENDING))
                 partition.epochs.saved_epoch = epochs.latest
         await files.flush([self.directory(each.log_name) for each in partitions])
+
+    def _refuse_hole(self, damage: Damage) -> None:
+        """Keep log recovery from cutting off intact batches: other replicas can fill the hole."""
+        if damage.is_hole:
+            raise damage.error
+        self._before_keeping(damage)
 
     def _before_keeping(self, damage: Damage) -> None:
         """Note on disk that log recovery sets records aside: consumers may have read them."""
@@ -404,7 +502,7 @@ class PartitionStore:
             "moved %s to %s: its data is from a deleted topic, or from before the partition moved "
             "away; remove the moved data if you do not need it",
             self.directory(name),
-            self.set_aside(name, STRAY_ENDING),
+            self._set_aside(name),
         )
 
     def _load_topic_id(self, directory: str) -> bytes | None:
@@ -424,13 +522,18 @@ class PartitionStore:
         except CorruptCheckpoint:
             return []
 
+    def _sound_epochs(self, directory: str, row: Confirmed) -> list[tuple[int, int]] | None:
+        """Return the saved leader epochs: None without a file, and no entries if it is wrong."""
+        saved = self._load_epochs(directory)
+        if saved and row.checksums is not None:
+            found = LeaderEpochs(saved).checksum(row.log_start_offset, row.recovery_point)
+            return saved if found == row.checksums.leader_epochs else []
+        return saved
+
     def _open_epochs(self, opened: Log, confirmed: Confirmed) -> LeaderEpochs:
         """Return the leader epochs: from their file if it is right, and otherwise from the log."""
         directory, recovery_point = opened.directory, confirmed.recovery_point
-        saved = self._load_epochs(directory)
-        if saved and confirmed.checksums is not None:
-            found = LeaderEpochs(saved).checksum(confirmed.log_start_offset, recovery_point)
-            saved = saved if found == confirmed.checksums.leader_epochs else []
+        saved = self._sound_epochs(directory, confirmed)
         if saved == [] and recovery_point > opened.log_start_offset:
             path = f"{directory}/{checkpoints.LEADER_EPOCHS}"
             self._report(f"{path} does not match the log")

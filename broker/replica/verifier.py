@@ -3,7 +3,7 @@
 It begins soon after the start, with the logs that this process has not written, and then reads all
 logs every `log.verify.interval.ms`. It rests between its steps, so that it stays below
 `log.verify.max.bytes.per.second`. `log/verification.py` has the checks, and
-`ReplicaManager.found_damage` the reaction.
+`broker/repair` the reaction.
 """
 
 import asyncio
@@ -58,7 +58,7 @@ class Verifier:
         if self._verify_node is not None:
             await self._run_steps(self._verify_node(), None)
         for partition in list(self._replicas.partitions.values()):
-            if not only_unchecked or any(each.unchecked_bytes for each in partition.log.segments):
+            if not only_unchecked or not all(each.is_verified for each in partition.log.segments):
                 await self._run_steps(self._verify(partition), partition)
         self._replicas.faults.passes += 1
 
@@ -90,10 +90,10 @@ class Verifier:
         *,
         is_limited: bool = True,
     ) -> None:
-        """Run the steps while their replica is open and not known to be damaged."""
+        """Run the steps while their replica is open."""
         try:
             with closing(steps):
-                while owner is None or not (owner.is_removed or owner.damage):
+                while owner is None or not owner.is_removed:
                     began_s = self._loop.time()
                     if (work_bytes := next(steps, None)) is None:
                         return

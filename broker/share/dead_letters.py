@@ -173,7 +173,7 @@ def _originals(source: Log, runs: list[Run], *, copies: bool) -> Iterator[tuple[
 
 def _read_batch(source: Log, offset: int, *, copies: bool) -> tuple[int, dict[int, Record] | None]:
     """Return up to which offset the result holds, and the records by offset or None."""
-    part = source.read(offset, 1, source.written_offset, check=True)
+    part = source.read(offset, 1, source.written_offset)
     if part is None:
         return source.written_offset, None
     header = read_header(part.read(0, HEADER_BYTES))

@@ -170,7 +170,7 @@ class SharePartition:
         offer, end_offset = self.offer(max_records), self._readable_offset()
         if offer is None:
             return 0
-        part = self.partition.read(offer.first_offset, enough_bytes, True, end_offset)
+        part = self.partition.read(offer.first_offset, enough_bytes, True, end_offset, verify=False)
         is_all = part is not None and part.end_offset == offer.end_offset == end_offset
         return len(part) if part is not None and is_all else enough_bytes
 
@@ -200,7 +200,9 @@ class SharePartition:
 
     def _find(self, offer: Offer, wanted: Wanted) -> reading.Found:
         partition, end_offset = self.partition, self._readable_offset()
-        part = partition.read(offer.first_offset, wanted.max_bytes, wanted.is_first, end_offset)
+        part = partition.read(
+            offer.first_offset, wanted.max_bytes, wanted.is_first, end_offset, verify=False
+        )
         if part is None:
             return reading.last_gap(partition.log, offer.first_offset, end_offset)
         reads_committed = self._config.reads_committed

@@ -27,15 +27,20 @@ class Found(NamedTuple):
 
 
 def find(log: Log, offer: Offer, part: FileSlice, *, reads_committed: bool) -> Found:
-    """Return the batches of an offer; `part` is a read of the log from its first offset."""
+    """Return the batches of an offer; `part` is an unverified read from its first offset.
+
+    All batches that the result depends on are verified, so damage uses up no delivery attempt.
+    """
     offset, gaps = offer.first_offset, list[tuple[int, int]]()
+    if reads_committed:
+        log.check_aborted()
     aborted = log.aborted.between(offset, offer.end_offset) if reads_committed else []
     start = end = -1
-    following = part.end_offset
+    used_bytes = 0
     for position, header in walk(part.file, part.position, part.position + part.length):
         if offset >= offer.end_offset or (header.base_offset < offset and position > part.position):
-            following = header.base_offset
             break
+        used_bytes += header.size_bytes
         if header.base_offset > offset:
             gaps.append((offset, header.base_offset))
             offset = header.base_offset
@@ -48,9 +53,7 @@ def find(log: Log, offer: Offer, part: FileSlice, *, reads_committed: bool) -> F
         else:
             start, end = position if start < 0 else start, position + header.size_bytes
         offset = next_offset
-    # The group never gets these offsets again, so they must not come from a flipped bit.
-    if gaps or following != offset:
-        log.read(offer.first_offset, part.length, part.end_offset, check=True)
+    log.read(offer.first_offset, used_bytes, max(part.end_offset, offset))
     records = None if start < 0 else FileSlice(part.file, start, end - start, offset)
     return Found(records, gaps, offset)
 
@@ -65,7 +68,7 @@ def _is_aborted(header: BatchHeader, aborted: list[AbortedTransaction]) -> bool:
 
 def last_gap(log: Log, offset: int, end_offset: int) -> Found:
     """Return the gap at `offset`, after a read has found no whole batch below `end_offset`."""
-    log.read(offset, 1, log.written_offset, check=True)
+    log.read(offset, 1, log.written_offset)
     header = next(log.headers(offset), None)
     gap_end = end_offset if header is None else min(header.base_offset, end_offset)
     return Found(None, [(offset, gap_end)] if gap_end > offset else [], gap_end)

@@ -34,6 +34,8 @@ from ..primitives import INT8, INT16, INT32, INT64, RECORDS, STRING, UUID, ZERO_
 from ..schema import ZERO
 
 MAX_INT32 = 2**31 - 1
+ANY_REPLICA_ID = -2
+"""The replica id of a fetch that followers answer too: Kafka's "debugging consumer"."""
 READ_COMMITTED = 1
 """Isolation level of consumers that skip the records of aborted and open transactions (KIP-98)."""
 HIGH_WATERMARK_NOT_SENT = 2**63 - 1

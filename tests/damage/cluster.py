@@ -29,7 +29,7 @@ MAX_DISK_OPERATIONS = 10_000
 class Cluster(SimulatedCluster):
     """One node or three in a new simulation; it keeps their warnings and errors."""
 
-    def __init__(self, nodes: int, now_s: float = 0.0) -> None:
+    def __init__(self, nodes: int, now_s: float = 0.0, **changes: Any) -> None:
         super().__init__(Random(1))
         loop = self.loop
         loop.now_s, loop.max_turns = now_s, MAX_TURNS
@@ -37,8 +37,7 @@ class Cluster(SimulatedCluster):
             machine = self.add_machine(
                 Random(node_id),
                 voters=voters(nodes) if nodes > 1 else "",
-                log_verify_interval_ms=VERIFY_INTERVAL_S * 1000,
-                **OPTIONS,
+                **OPTIONS | {"log_verify_interval_ms": VERIFY_INTERVAL_S * 1000} | changes,
             )
             machine.on_end = self._note_end
         self.messages: list[str] = []
@@ -92,8 +91,10 @@ class Cluster(SimulatedCluster):
                 if controller.image.voters.get(voter.node_id) != voter.directory_id:
                     faults.append(f"node-{voter.node_id} does not vote")
             for name, partition in partitions_of(machine).items():
-                if len(partition.isr) < len(self.machines) or partition.leader < 0:
+                if len(partition.isr) < len(partition.replicas) or partition.leader < 0:
                     faults.append(f"{name}: leader {partition.leader}, in sync {partition.isr}")
+                elif machine.config.node_id not in partition.replicas:
+                    continue
                 elif name not in served:
                     faults.append(f"{machine.name} does not serve {name}")
                 elif served[name].high_watermark != served[name].log.log_end_offset:

@@ -155,7 +155,7 @@ MUTATIONS = (
     _mutation(
         "a voter forgets the end of its metadata log",
         "broker/raft/driver.py",
-        "self._state.after_append(self._log)",
+        "self.state.after_append(self._log)",
         "pass",
         f"{NODE_FILES}::test_a_voter_that_lost_a_committed_record_elects_no_controller_without_it",
     ),
@@ -416,7 +416,7 @@ MUTATIONS = (
     _mutation(
         "decide: an empty replica leads before the others have reported their logs",
         "broker/controller/partitions.py",
-        "rules.log_ends.keys() >= set(replicas)",
+        "UNKNOWN_END not in ends",
         "bool(able)",
         f"{LEADERSHIP}::test_leadership",
     ),
@@ -1142,11 +1142,18 @@ MUTATIONS = (
         "tests/broker/share/test_state.py",
     ),
     _mutation(
-        "damage: a read believes a segment that nothing has verified",
+        "damage: a read does not verify its batches",
         "broker/log/segment.py",
-        "check or start < self.unchecked_bytes or",
-        "check or",
-        "tests/broker/log/test_verification.py",
+        "if verify and not is_unbroken(",
+        "if False and not is_unbroken(",
+        "tests/damage/test_seeds.py",
+    ),
+    _mutation(
+        "damage: a repair gives up the intact batches after a hole",
+        "broker/repair/mending.py",
+        "await _add_own(damaged, rewriting, offset, segment.next_offset)",
+        "pass",
+        "tests/damage/test_seeds.py",
     ),
     _mutation(
         "damage: a leader does not verify what a new disk copies",

@@ -46,8 +46,8 @@ def damages_of(path: str) -> tuple[str, ...]:
 def draw_damage(disk: SimulatedDisk, random: Random, *, is_running: bool) -> tuple[str, str]:
     """Return a random file and a damage of it, for a node whose clients go on reading.
 
-    Half of the files are segments. A running node does not check what it has verified once, until
-    its next background pass. So it only gets damage that cannot mislead a client meanwhile.
+    Half of the files are segments. Those of a running node get only evident damage, because a
+    batch can move unnoticed within a gap of compaction. See also `tests/damage/seeds.py`.
     """
     paths = [path for path, content in disk.tree().items() if content and _may_draw(path)]
     if random.random() < 0.5:

@@ -79,10 +79,15 @@ async def fill(world: Scenario) -> None:
 
 
 async def check_repaired(world: Scenario, machine: Machine, old_id: str) -> None:
-    await world.restart_until(lambda: machine.is_ready and disk_id(machine) != old_id)
+    await world.restart_until(
+        lambda: machine.is_ready and parts_of(machine.node).replicas.faults.repaired_replicas
+    )
+    assert (disk_id(machine), set_aside(machine)) == (old_id, [])
+    await check_content(world)
+
+
+async def check_content(world: Scenario) -> None:
     await world.heal()
-    assert f"{os.path.basename(METADATA)}.0-damaged" in set_aside(machine)
-    assert not [each for each in set_aside(machine) if each.startswith(("orders", "single"))]
     count = len(world.machines)
     for name in ("orders", "single"):
         assert await world.read(name, count) == [b"kept"] * count
@@ -90,7 +95,7 @@ async def check_repaired(world: Scenario, machine: Machine, old_id: str) -> None
 
 @pytest.mark.parametrize("role", ["controller", "follower"])
 @pytest.mark.parametrize("damage", effort.sample(list(DAMAGE)))
-def test_a_node_copies_a_damaged_metadata_log_again(damage, role):
+def test_a_node_repairs_its_metadata_log_before_it_starts(damage, role):
     """After a kill, the checkpoints do not know the last records that the node acknowledged."""
 
     async def story(world):
@@ -101,12 +106,11 @@ def test_a_node_copies_a_damaged_metadata_log_again(damage, role):
         damaged = DAMAGE[damage](content(machine, SEGMENT))
         put(machine, SEGMENT, damaged)
         await check_repaired(world, machine, old_id)
-        assert machine.disk.tree().get(f"{METADATA}.0-damaged/{0:020}.log") == damaged
 
     Scenario(3).play(story)
 
 
-def test_an_observer_copies_a_damaged_metadata_log_again():
+def test_an_observer_repairs_its_metadata_log_before_it_starts():
     async def story(world):
         await fill(world)
         machine = world.machines[-1]
@@ -140,7 +144,7 @@ def test_a_voter_that_lost_a_committed_record_elects_no_controller_without_it():
 
 
 @pytest.mark.parametrize("position", [70, EPOCH_POSITION, 7], ids=["value", "epoch", "offset"])
-def test_a_controller_that_reads_damage_resigns_and_repairs_itself(position):
+def test_a_controller_that_reads_damage_repairs_itself(position):
     async def story(world):
         await fill(world)
         machine, reader = world.controller, world.follower
@@ -173,7 +177,7 @@ def test_the_background_pass_finds_damage_in_the_metadata_log(damage, role):
         verify(machine)
         await check_repaired(world, machine, old_id)
         assert machine.lives == lives
-        assert parts_of(machine.node).replicas.faults.replaced_replicas == 1
+        assert parts_of(machine.node).replicas.faults.repaired_replicas == 1
 
     Scenario(3).play(story)
 
@@ -222,7 +226,7 @@ def test_a_running_voter_keeps_its_damaged_log_and_its_vote():
     Scenario(3).play(story)
 
 
-@pytest.mark.parametrize("step", effort.sample(list(range(1, 18))))
+@pytest.mark.parametrize("step", effort.sample(list(range(1, 70, 3))))
 def test_a_crash_does_not_end_the_repair(step):
     way = Way.KILLED if step % 2 else Way.SUBSET
 
@@ -237,7 +241,8 @@ def test_a_crash_does_not_end_the_repair(step):
         await world.restart_until(lambda: len(images) >= step)
         machine.kill()
         machine.disk = images[step - 1]
-        await check_repaired(world, machine, old_id)
+        await check_content(world)
+        assert disk_id(machine) == old_id
 
     Scenario(3).play(story)
 
@@ -275,7 +280,9 @@ def test_a_voter_without_any_copy_of_its_vote_becomes_a_new_disk(vote):
         await world.shut_down(machine)
         put(machine, MANIFEST, None)
         put(machine, VOTE, vote)
-        await check_repaired(world, machine, old_id)
+        await check_content(world)
+        assert disk_id(machine) != old_id
+        assert f"{os.path.basename(METADATA)}.0-damaged" in set_aside(machine)
 
     Scenario(3).play(story)
 
@@ -290,7 +297,7 @@ def test_a_node_starts_although_a_file_cannot_be_read(path):
         await world.shut_down(machine)
         machine.disk.make_unreadable(path)
         await world.heal()
-        assert bool(set_aside(machine)) == (path == SEGMENT)
+        assert set_aside(machine) == []
         assert await world.read("single", 3) == [b"kept"] * 3
 
     Scenario(3).play(story)
@@ -308,8 +315,7 @@ async def refusal(world: Scenario, machine: Machine) -> str:
     return reasons[0]
 
 
-@pytest.mark.parametrize("nodes", [1, 2])
-def test_a_voter_that_no_majority_can_replace_names_the_file_and_the_remedy(nodes):
+def test_the_only_voter_names_the_damaged_file_and_the_remedy():
     async def story(world):
         machine = world.machines[0]
         await world.shut_down(machine)
@@ -318,7 +324,7 @@ def test_a_voter_that_no_majority_can_replace_names_the_file_and_the_remedy(node
         assert SEGMENT in message
         assert "backup" in message
 
-    Scenario(nodes).play(story)
+    Scenario(1).play(story)
 
 
 @pytest.mark.parametrize("name", [b"version=", b"cluster.id=", b"node.id=", b"directory.id"])

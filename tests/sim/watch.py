@@ -88,9 +88,10 @@ class Damage(NamedTuple):
         if not self.machine.is_ready or not parts_of(self.machine.node).has_parts:
             return False
         replicas = parts_of(self.machine.node).replicas
+        controller = parts_of(self.machine.node).controller
         passes = self.passes + 2 if self.machine.lives == self.lives else 1
         is_waiting = replicas.unserved or any(each.damage for each in replicas.partitions.values())
-        return replicas.faults.passes >= passes and not is_waiting
+        return replicas.faults.passes >= passes and not (is_waiting or controller.damage)
 
 
 class LastState:
@@ -356,7 +357,7 @@ def states_of(node: Any) -> dict[Name, tuple[Any, ...]]:
     states: dict[Name, tuple[Any, ...]] = {}
     controller = getattr(parts_of(node), "controller", None)
     if controller is not None and (committed := controller.committed_offset) is not None:
-        log = getattr(controller._log, "_log", controller._log)
+        log = controller._log.log
         leads = getattr(controller, "is_active", True)
         states[METADATA_LOG] = log, log.log_end_offset, committed, leads, controller.epoch
     if (manager := getattr(parts_of(node), "replicas", None)) is not None:
@@ -370,7 +371,7 @@ def batches_of(log: Any, from_offset: int, end_offset: int) -> Iterator[Committe
     """Yield the batches of a log between two offsets."""
     offset = max(from_offset, log.log_start_offset)
     while offset < end_offset:
-        piece = log.read(offset, READ_BYTES, end_offset)
+        piece = log.read(offset, READ_BYTES, end_offset, verify=False)
         if piece is None:
             return
         for batch in iterate_batches(piece.read()):

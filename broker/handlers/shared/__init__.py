@@ -13,6 +13,7 @@ share_states      the partitions in requests to the share coordinator
 transactions      errors for transactional producers
 
 follower_fetch        the Fetch requests of followers
+repair_fetch          the Fetch requests of damaged replicas
 fetch_responses       the parts of a Fetch response that consumers and followers share
 produce_shortcut      a fast path for Produce requests that resemble the previous one
 produce_transaction   Produce requests that begin a transaction in a partition

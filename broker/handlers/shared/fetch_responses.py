@@ -12,6 +12,7 @@ from ....protocol.api.fetch import (
 )
 from ....protocol.errors import ErrorCode
 from ...log.files import CorruptLog, StorageError
+from ...log.holes import KnownHole
 from ...log.log import OffsetOutOfRange
 from ...replica.partition import Partition
 from ...requests.context import Context
@@ -55,7 +56,8 @@ def failed_read(
     """Return the response after one of READ_ERRORS; log and count those of the disk."""
     if isinstance(error, OffsetOutOfRange):
         return refusal(asked, ErrorCode.OFFSET_OUT_OF_RANGE, partition.log.log_start_offset)
-    log.error("cannot read %s at offset %d: %s", partition, asked.fetch_offset, error)
+    if not isinstance(error, KnownHole):  # The repair warns of it, at intervals.
+        log.error("cannot read %s at offset %d: %s", partition, asked.fetch_offset, error)
     partition.counters.failed_fetches += 1
     return refusal(asked, unreadable(partition, error))
 

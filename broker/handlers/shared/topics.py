@@ -79,10 +79,11 @@ def leader_of(
 
 
 def unreadable(partition: Partition, error: StorageError | CorruptLog) -> ErrorCode:
-    """Report a failed read; return its error code, a retriable one if others can take over."""
+    """Report a failed read; return its error code, a retriable one if a repair may help."""
     if isinstance(error, CorruptLog):
-        partition.log.on_damage(error)
-        if len(partition.isr) == 1:
+        partition.log.report(error)
+        # Until the hole is known, reads of intact batches near it fail too.
+        if len(partition.replicas) == 1 and not partition.log.suspects:
             return ErrorCode.CORRUPT_MESSAGE
     return ErrorCode.KAFKA_STORAGE_ERROR
 

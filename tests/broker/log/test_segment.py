@@ -52,7 +52,7 @@ def test_finding_the_newest_batch_makes_no_system_call(directory):
     assert log.read(1, 1000, 1) is None
     for offset in range(1, 100):
         batch = append(log, 1000)
-        found = log.read(offset, 1000, offset + 1)
+        found = log.read(offset, 1000, offset + 1, verify=False)
         assert found is not None
         assert found.read() == batch
     assert Counted.reads == 0

@@ -9,6 +9,7 @@ from minikafka.broker.log.files import Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.scan import MAX_OPENED_BYTES, MAX_OPENED_RECORDS
 from minikafka.broker.log.time_lookup import MAX_OPENED
+from minikafka.protocol.crc32c import crc32c
 from minikafka.protocol.records import (
     BatchBuilder,
     Record,
@@ -27,7 +28,8 @@ def directory(tmp_path: Path) -> str:
 
 
 def append_batch(log: Log, batch: bytearray) -> None:
-    """Append a batch at the log end, with leader epoch 7."""
+    """Append a batch at the log end, with leader epoch 7 and a valid checksum."""
+    struct.pack_into(">I", batch, 17, crc32c(batch[21:]))
     assign_offset(batch, log.log_end_offset, 7)
     log.stage(memoryview(batch), read_header(batch))
     log.write()
@@ -63,8 +65,7 @@ def test_a_false_max_timestamp_is_skipped(directory):
     log = Log.open(Files(), directory, LogOptions())
     batch = build_batch([Record(0, 1000, None, b"v")])
     struct.pack_into(">q", batch, 35, 9999)
-    log.stage(memoryview(batch), read_header(batch))
-    log.write()
+    append_batch(log, batch)
     append(log, 5000)
     assert log.offset_for_time(2000, 2) == (1, 5000, 0)
     assert log.offset_for_time(6000, 2) is None

@@ -7,10 +7,13 @@ import pytest
 from minikafka.broker.log import verification
 from minikafka.broker.log.files import CorruptLog, Files
 from minikafka.broker.log.log import Log, LogOptions
-from minikafka.broker.log.scan import ANY_GAPS, NO_GAPS, Gaps
+from minikafka.broker.log.scan import ANY_GAPS, NO_GAPS, VERIFY_WINDOW_BYTES, Gaps, is_unbroken
 from minikafka.broker.log.verification import Verification
 from minikafka.protocol.batch import iterate_batches, read_header
+from minikafka.protocol.records import Record, build_batch
 
+from ...sim.disk import SimulatedDisk
+from ...sim.files import SimulatedFiles
 from .appending import two_records
 
 OPTIONS = LogOptions(segment_bytes=400, index_interval_bytes=100)
@@ -118,7 +121,7 @@ def test_intact_indexes_are_not_called_wrong_after_restarts(folder):
     assert verify(log) == 0
 
 
-def test_verified_segments_are_read_without_checks_unless_asked(folder):
+def test_a_read_finds_damage_after_the_background_pass(folder):
     log = reopen(folder)
     verify(log)
     reported = []
@@ -126,9 +129,8 @@ def test_verified_segments_are_read_without_checks_unless_asked(folder):
     with (folder / f"{SECOND}.log").open("r+b") as file:
         file.seek(BATCH_BYTES - 2)
         file.write(b"?")
-    assert log.read(8, 1, END) is not None
     with pytest.raises(CorruptLog) as raised:
-        log.read(8, 1, END, check=True)
+        log.read(8, 1, END)
     assert reported == [raised.value]
 
 
@@ -166,9 +168,24 @@ def test_the_verification_follows_a_log_that_changes(folder, monkeypatch):
             append(log, log.log_end_offset)
         if step == 2:
             log.delete_oldest()
-    assert not any(each.unchecked_bytes for each in log.segments)
+    assert all(each.is_verified for each in log.segments)
     assert verify(log) == 0
     steps = Verification(log).of_log()
     next(steps)
     log.truncate_to(10)
     assert list(steps) == []
+
+
+@pytest.mark.parametrize("value_bytes", [1000, 100_000, 600_000])
+def test_a_read_verifies_batches_across_the_ends_of_its_buffer(value_bytes):
+    disk, count = SimulatedDisk(), 2 + 600_000 // value_bytes
+    log = Log.open(SimulatedFiles(disk), "/log", LogOptions())
+    for offset in range(count):
+        batch = build_batch([Record(0, 1, None, bytes(value_bytes))], base_offset=offset)
+        log.stage(memoryview(batch), read_header(batch))
+    log.write()
+    file = log.segments[0].file
+    for position in (VERIFY_WINDOW_BYTES - 1, VERIFY_WINDOW_BYTES, file.size_bytes - 1):
+        for is_intact in (False, True):
+            disk.flip_bit(file.path, 8 * position)
+            assert is_unbroken(file, 0, file.size_bytes, range(count), log.expected) == is_intact

@@ -1,4 +1,4 @@
-"""A damaged or full replica gives way to another one; the last complete replica stays."""
+"""A damaged replica gets its lost batches from another one, and a full one gives way."""
 
 import asyncio
 from random import Random
@@ -19,8 +19,8 @@ FIRST_LOG = f"/srv/minikafka/orders-0/{0:020d}.log"
 VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 7 * 8
 
 
-def set_aside(nodes: ThreeNodes, node_id: int) -> list[str]:
-    return parts_of(nodes.machine(node_id).node).store.damaged_directories()
+def is_repaired(nodes: ThreeNodes, node_id: int) -> bool:
+    return parts_of(nodes.machine(node_id).node).replicas.faults.repaired_replicas > 0
 
 
 async def read_keys(nodes: ThreeNodes, count: int, first: int = 0) -> list[int]:
@@ -39,8 +39,8 @@ def test_a_new_disk_never_copies_a_hole() -> None:
         nodes.machine(1).disk.flip_bit(FIRST_LOG, BASE_OFFSET_BIT)
         nodes.machine(3).disk = SimulatedDisk()
         await nodes.start(3)
-        await nodes.until(lambda: set_aside(nodes, 1) and len(nodes.replica(2).isr) == 3)
-        assert nodes.replica(2).is_leader
+        await nodes.until(lambda: is_repaired(nodes, 1) and len(nodes.replica(2).isr) == 3)
+        assert nodes.replica(1).is_leader
         assert await read_keys(nodes, 10) == list(range(10))
 
     ThreeNodes().run(test)
@@ -54,15 +54,19 @@ async def read_shared_keys(nodes: ThreeNodes, count: int) -> list[int]:
         "orders", group_id="workers", bootstrap_servers=nodes.bootstrap, random=Random(1)
     ) as consumer:
         while len(keys) < count:
-            keys.append(int((await consumer.getone()).key))
+            record = await consumer.getone()
+            assert record.delivery_count == 1
+            keys.append(int(record.key))
     return keys
 
 
-@pytest.mark.long_except("0-2-read_keys", "4-0-read_shared_keys", "4-2-read_keys", "9-4-*")
+@pytest.mark.long_except(
+    "0-2-read_keys", "4-0-read_shared_keys", "4-2-read_keys", "9-4-*", "4-500-*"
+)
 @pytest.mark.parametrize("read", [read_keys, read_shared_keys])
-@pytest.mark.parametrize(("offset", "bit"), [(0, 2), (4, 0), (4, 2), (9, 0), (9, 4)])
-def test_no_consumer_gets_a_wrong_base_offset(read, offset: int, bit: int) -> None:
-    """No checksum covers it, and the next background pass is days away."""
+@pytest.mark.parametrize(("offset", "bit"), [(0, 2), (4, 0), (4, 2), (9, 0), (9, 4), (4, 500)])
+def test_no_consumer_gets_a_damaged_batch(read, offset: int, bit: int) -> None:
+    """Most bits are in the base offset, and the next background pass is days away."""
 
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3], segment_bytes="10000")
@@ -70,7 +74,7 @@ def test_no_consumer_gets_a_wrong_base_offset(read, offset: int, bit: int) -> No
         batch_bytes = nodes.replica(1).log.size_bytes // 10
         nodes.machine(1).disk.flip_bit(FIRST_LOG, offset * batch_bytes * 8 + BASE_OFFSET_BIT + bit)
         assert await asyncio.wait_for(read(nodes, 10), 60) == list(range(10))
-        assert nodes.replica(2).is_leader
+        assert nodes.replica(1).is_leader
 
     ThreeNodes().run(test)
 
@@ -80,10 +84,10 @@ def test_the_background_pass_repairs_a_follower() -> None:
         await nodes.fill([1, 2, 3])
         intact = nodes.machine(2).disk.tree()[FIRST_LOG]
         nodes.machine(2).disk.flip_bit(FIRST_LOG, VALUE_BIT)
-        await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
+        await nodes.until(lambda: is_repaired(nodes, 2) and len(nodes.replica(1).isr) == 3)
         assert nodes.machine(2).disk.tree()[FIRST_LOG] == intact
         (warning,) = parts_of(nodes.machine(2).node).control_context().report_storage().warnings
-        assert set_aside(nodes, 2)[0] in warning
+        assert "repaired" in warning
 
     ThreeNodes(log_verify_interval_ms=2000).run(test)
 
@@ -109,7 +113,7 @@ def test_a_batch_that_the_followers_reject_makes_the_leader_resign() -> None:
     ThreeNodes().run(test)
 
 
-def test_the_last_complete_replica_stays_until_another_has_its_records() -> None:
+def test_a_replica_that_is_behind_fills_the_hole_of_its_leader() -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2], min_insync_replicas="1")
         await nodes.stop(2)
@@ -117,10 +121,10 @@ def test_the_last_complete_replica_stays_until_another_has_its_records() -> None
         nodes.machine(1).disk.flip_bit(FIRST_LOG, VALUE_BIT)
         await nodes.until(lambda: nodes.replica(1).damage is not None)
         await nodes.checks()
-        assert not set_aside(nodes, 1)
+        assert not is_repaired(nodes, 1)
         assert await read_keys(nodes, 1, first=10) == [10]
         await nodes.start(2)
-        await nodes.until(lambda: set_aside(nodes, 1) and len(nodes.replica(2).isr) == 2)
+        await nodes.until(lambda: is_repaired(nodes, 1) and len(nodes.replica(2).isr) == 2)
         assert await read_keys(nodes, 11) == list(range(11))
 
     ThreeNodes(log_verify_interval_ms=2000).run(test)
@@ -175,7 +179,7 @@ def test_an_older_version_of_a_compacted_segment_is_replaced() -> None:
         await nodes.stop(2)
         SimulatedFiles(nodes.machine(2).disk).write_atomically(FIRST_LOG, older)
         await nodes.start(2)
-        await nodes.until(lambda: set_aside(nodes, 2) and len(nodes.replica(1).isr) == 3)
+        await nodes.until(lambda: is_repaired(nodes, 2) and len(nodes.replica(1).isr) == 3)
 
     ThreeNodes().run(test)
 

@@ -317,7 +317,7 @@ async def test_a_damaged_log_is_left_alone_and_the_others_are_compacted(
         damaged = node.partition("orders")
         await parts_of(node.node).housekeeping.compact_dirty_logs()
         assert damaged.cleaned_offset == 0
-        assert damaged.is_removed
+        assert damaged.damage is not None
         assert node.partition("zebras").cleaned_offset > 0
         assert path.read_bytes() == data
         assert str(path) in caplog.text

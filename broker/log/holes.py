@@ -1,0 +1,134 @@
+"""Finds the holes in a .log file: the ranges of offsets whose batches are damaged or missing.
+
+    file      | 0-9 | 10-19, a bit flipped | 20-29 | 30-39 |        cut off
+    survey      0-9   Hole(10, 20)           20-29   30-39   Hole(40, 60)
+
+Unlike `scan`, a survey continues after damage. It finds the batches whose checksums match, and then
+compares their base offsets, which no checksum covers, with those of their neighbours.
+"""
+
+from collections.abc import Generator, Iterator
+from contextlib import suppress
+from typing import NamedTuple, TypeAlias
+
+from ...protocol.batch import HEADER_BYTES, BatchHeader, read_header
+from .files import CorruptLog, File
+from .scan import REPLAY_WINDOW_BYTES, Expectations, find_batch, scan
+
+SEARCH_BYTES = 4096
+"""How much one step searches for the next batch. A disk also fails to read whole pages."""
+
+Placed: TypeAlias = tuple[int, BatchHeader]
+"""The position of a batch in its file, and its header."""
+
+
+class KnownHole(CorruptLog):
+    """A read has reached a hole that is known already."""
+
+
+class Hole(NamedTuple):
+    """The offsets of lost batches, and the bytes in their place. Either range can be empty."""
+
+    start_offset: int
+    end_offset: int
+    position: int
+    end_position: int
+
+    def __str__(self) -> str:
+        if self.start_offset == self.end_offset:
+            return f"the bytes before offset {self.start_offset}"
+        return f"offsets {self.start_offset} to {self.end_offset - 1}"
+
+    def error(self, path: str) -> KnownHole:
+        """Return the error for a read of this hole in the file at `path`."""
+        return KnownHole(path, self.position, f"{self} are damaged or missing")
+
+
+def survey(
+    file: File, base_offset: int, min_end: int, max_end: int, expected: Expectations
+) -> Iterator[Placed | Hole | None]:
+    """Yield the intact batches and the holes of a segment that ends between two offsets.
+
+    A long search for the next batch also yields None, so that the caller can pause.
+    """
+    offset, end_position = base_offset, 0
+    for found in _with_valid_checksums(file, base_offset):
+        if found is None:
+            yield None
+            continue
+        position, header = found
+        is_in_range = offset <= header.base_offset and header.next_offset <= max_end
+        if not is_in_range or not expected.has_right_epoch(header):
+            continue
+        if header.base_offset > offset or position > end_position:
+            before = Hole(offset, header.base_offset, end_position, position)
+            may_be_gap = header.base_offset <= expected.gaps.within_segments
+            if not _is_in_place(file, header, before, min_end, may_be_gap=may_be_gap):
+                continue
+            if position > end_position or not may_be_gap:
+                yield before
+        yield found
+        offset, end_position = header.next_offset, position + header.size_bytes
+    if end_position < file.size_bytes or min_end > max(offset, expected.gaps.between_segments):
+        yield Hole(offset, max(offset, min_end), end_position, file.size_bytes)
+
+
+def _is_in_place(
+    file: File, header: BatchHeader, before: Hole, end_offset: int, *, may_be_gap: bool
+) -> bool:
+    """Return whether to believe the base offset of a batch that follows a gap or damaged bytes."""
+    follows_damage = before.position < before.end_position
+    lost_count = before.end_offset - before.start_offset
+    lost = _header_at(file, before.position) if follows_damage else None
+    if not lost_count or (lost and lost_count in (lost.record_count, lost.last_offset_delta + 1)):
+        return True
+    next_position = before.end_position + header.size_bytes
+    if next_position == file.size_bytes:
+        return (
+            may_be_gap
+            or header.next_offset == end_offset
+            or (follows_damage and header.next_offset > end_offset)
+        )
+    following = _header_at(file, next_position)
+    if following is None or not following.batch_length:
+        return follows_damage or may_be_gap
+    if follows_damage and not may_be_gap:
+        return header.next_offset == following.base_offset
+    return header.next_offset <= following.base_offset
+
+
+def _with_valid_checksums(file: File, base_offset: int) -> Iterator[Placed | None]:
+    """Yield the batches whose checksums match, whatever their offsets, and None for each pause."""
+    position = 0
+    while position < file.size_bytes:
+        start, first = position, _header_at(file, position)
+        with suppress(CorruptLog):
+            offset = first.base_offset if first else 0
+            for found in scan(file, offset, None, start, window_bytes=REPLAY_WINDOW_BYTES):
+                yield found
+                position += found[1].size_bytes
+        if position == start:
+            position = yield from _search(file, position, base_offset)
+
+
+def _search(file: File, position: int, base_offset: int) -> Generator[None, None, int]:
+    """Return the position of the next batch after a damaged one, or the end of the file."""
+    # The length comes first, because the value of a record can look like a batch.
+    if (header := _header_at(file, position)) and header.size_bytes >= HEADER_BYTES:
+        end = position + header.size_bytes
+        following = _header_at(file, end)
+        if following is not None and following.base_offset == header.next_offset:
+            return end
+    for start in range(position, file.size_bytes, SEARCH_BYTES):
+        with suppress(CorruptLog):
+            if (found := find_batch(file, start, base_offset, SEARCH_BYTES)) is not None:
+                return found
+        yield None
+    return file.size_bytes
+
+
+def _header_at(file: File, position: int) -> BatchHeader | None:
+    with suppress(CorruptLog):
+        if len(data := file.pread(HEADER_BYTES, position)) == HEADER_BYTES:
+            return read_header(data)
+    return None

@@ -1,0 +1,81 @@
+"""Lets an unloaded log learn from other replicas what a loaded one knows: its epochs and its start.
+
+No checksum covers the leader epoch of a batch. If another replica has the same batch with another
+epoch, either a bit has flipped, or a producer has sent the batch again to a new leader. In the
+second case the logs may differ before it, and a correction would hide that.
+"""
+
+from collections.abc import AsyncIterator, Sequence
+
+from ...protocol.batch import BatchHeader
+from ...protocol.control import Batches
+from ...protocol.primitives import NO_EPOCH
+from ..log.files import CorruptLog
+from ..log.unloaded import UnloadedLog
+from .copies import LEADER, LOADED, UNLOADED
+from .damaged_log import DamagedLog, Source, batches_in
+
+
+async def compare(damaged: DamagedLog, unloaded: UnloadedLog) -> None:
+    """Report the batches with a wrong epoch as damage, and note where the leader's log diverges."""
+    log = damaged.log
+    edges = [each async for each in _edges_of_epochs(damaged)]
+    for source in damaged.sources:
+        answer = await damaged.ask(source, log.log_start_offset, 1)
+        if answer and answer.standing == LEADER and answer.log_start_offset > log.log_start_offset:
+            log.advance_start(min(answer.log_start_offset, log.written_offset))
+        for index, own in enumerate(edges):
+            if answer := await damaged.ask(source, own.base_offset, 1):
+                around = edges[max(index - 1, 0) : index + 2]
+                await _compare_batch(damaged, unloaded, source, answer, own, around)
+
+
+async def _compare_batch(
+    damaged: DamagedLog,
+    unloaded: UnloadedLog,
+    source: Source,
+    answer: Batches,
+    own: BatchHeader,
+    around: Sequence[BatchHeader],
+) -> None:
+    theirs, offset = next((each for _, each in batches_in(answer)), own), own.base_offset
+    epoch = theirs.partition_leader_epoch
+    is_other = epoch != own.partition_leader_epoch and theirs.base_offset <= offset
+    if is_other and (theirs.base_offset, theirs.crc) == (offset, own.crc):
+        epochs = [each.partition_leader_epoch for each in around]
+        restores_order = epochs[0] <= epoch <= epochs[-1] and epochs != sorted(epochs)
+        if not damaged.is_partition:  # No controller writes the same batch twice.
+            is_flipped = restores_order or answer.standing != UNLOADED
+        else:
+            is_committed = answer.standing == LOADED and offset < answer.high_watermark
+            is_flipped = (restores_order or is_committed or answer.standing == LEADER) and (
+                await damaged.agrees_before(source, offset, damaged.own_epoch(offset - 1))
+            )
+        if is_flipped:
+            unloaded.corrected_epochs[own.last_offset] = epoch
+            path = damaged.log.segment_of(offset).path("log")
+            damaged.log.report(CorruptLog(path, 0, f"offset {offset} has a wrong epoch"))
+            return
+    if answer.standing == LEADER and (is_other or answer.log_end_offset <= offset):
+        damaged.diverges_at(offset)
+
+
+async def _edges_of_epochs(damaged: DamagedLog) -> AsyncIterator[BatchHeader]:
+    """Yield the batches that are next to a hole or to another epoch, where the log has no table.
+
+    No checksum covers an epoch. A batch with a flipped bit there is always among these.
+    """
+    log, offset = damaged.log, damaged.log.log_start_offset
+    if damaged.unloaded is not None and damaged.unloaded.saved_epoch_at(offset) != NO_EPOCH:
+        offset = max(offset, damaged.unloaded.confirmed.recovery_point)
+    for stop_offset, resume_offset, *_ in (*log.holes, (log.written_offset, 0)):
+        first = last = None
+        async for _, header in damaged.own_batches(offset, stop_offset):
+            if last is None or last.partition_leader_epoch != header.partition_leader_epoch:
+                if last is not None and last is not first:
+                    yield last
+                yield (first := header)
+            last = header
+        if last is not None and last is not first:
+            yield last
+        offset = max(offset, resume_offset)

@@ -1,0 +1,197 @@
+"""Decides which batches of other replicas belong into a hole.
+
+Replicas can have different records at an offset that was never committed. A batch fits if
+
+    its leader epoch is ours    two logs with the same epoch at an offset are equal up to there
+    it matches the remains      the damaged bytes still have its epoch, and its checksum or content
+    it is committed             and follows the same record as the hole does
+
+The last two rules serve where the log has no table of epochs: in the metadata log at a start, and
+above the recovery point after a crash.
+
+Compacted replicas differ. A batch of another replica could revive a key whose tombstone is gone
+here, so only the remains count where this log is compacted. If they do not suffice, or the other
+replica has compacted the range, the whole `compacted_part` comes from one replica.
+"""
+
+from collections.abc import AsyncIterator
+from contextlib import suppress
+
+from ...protocol.batch import CRC_END, HEADER_BYTES, BatchHeader, assign_offset, read_header
+from ...protocol.control import Batches
+from ...protocol.primitives import NO_EPOCH
+from ..log.files import CorruptLog, File
+from ..log.holes import Hole
+from ..log.salvage import filler, is_skipped
+from ..log.segment import Batch, Segment
+from .copies import LEADER, MAX_BYTES
+from .damaged_log import DamagedLog, Postponed, Source, batches_in
+
+
+def padding(start_offset: int, end_offset: int, epoch: int) -> Batch:
+    """Return an empty batch for offsets that retention or compaction has removed."""
+    return filler(start_offset, end_offset, max(epoch, 0), timestamp_ms=0)
+
+
+class Filling:
+    """The batches for one hole, each from any replica that has it."""
+
+    def __init__(self, damaged: DamagedLog, segment: Segment, hole: Hole) -> None:
+        self.hole = hole
+        self.is_compacted = hole.start_offset < damaged.compacted_offset
+        self.is_compacted_elsewhere = False
+        self.is_complete = True
+        """False once a part of the hole has turned out to have no source."""
+        self._damaged = damaged
+        self._segment = segment
+        self._offset, self._position = hole.start_offset, hole.position
+        self._epoch_before = damaged.own_epoch(hole.start_offset - 1)
+        self._epoch_after = damaged.own_epoch(hole.end_offset)
+
+    async def next_batches(self) -> list[Batch]:
+        """Return the next batches that fit; none at the end of the hole."""
+        damaged, hole, log = self._damaged, self.hole, self._damaged.log
+        while not self._is_at_end():
+            offset, resume_offset = self._offset, hole.end_offset
+            if hole.end_offset <= log.log_start_offset:
+                self._offset = hole.end_offset
+                return [padding(offset, hole.end_offset, damaged.own_epoch(log.log_start_offset))]
+            max_bytes = max(hole.end_position - self._position, 0) or MAX_BYTES
+            asked_offset = max(offset, log.log_start_offset)
+            for source in damaged.sources:
+                if answer := await damaged.ask(source, asked_offset, max_bytes):
+                    if found := await self._take(source, answer):
+                        return found
+                    if answer.first_offset > asked_offset:
+                        resume_offset = min(resume_offset, answer.first_offset)
+            self._offset, self._epoch_before, self.is_complete = resume_offset, NO_EPOCH, False
+        return []
+
+    def _is_at_end(self) -> bool:
+        hole = self.hole
+        is_restored = hole.position < hole.end_position == self._position
+        may_end_with_gap = self.is_compacted and hole.end_offset < self._segment.next_offset
+        return self._offset >= hole.end_offset or (is_restored and may_end_with_gap)
+
+    async def _take(self, source: Source, answer: Batches) -> list[Batch]:
+        """Return the batches at the start of a response that fit."""
+        taken: list[Batch] = []
+        if answer.log_end_offset <= self._offset:
+            self._note_mismatch(answer)
+        for batch, header in batches_in(answer):
+            if self._is_at_end():
+                break
+            if not await self._fits(source, answer, (batch, header)):
+                if self.is_compacted:
+                    continue  # Compaction may have removed this one here.
+                break
+            epoch = header.partition_leader_epoch
+            if header.base_offset > self._offset and not self.is_compacted:
+                taken.append(padding(self._offset, header.base_offset, epoch))
+            taken.append((batch, header))
+            self._offset, self._epoch_before = header.next_offset, epoch
+            self._position += len(batch)
+        return taken
+
+    async def _fits(self, source: Source, answer: Batches, batch: Batch) -> bool:
+        damaged, log, header = self._damaged, self._damaged.log, batch[1]
+        epoch, known_epoch = header.partition_leader_epoch, damaged.epoch_at(header.last_offset)
+        # The log start can be within a batch, so the first segment may have begun earlier.
+        is_first = self._offset == log.segments[0].base_offset <= header.last_offset
+        begins_within = is_first or header.base_offset >= self._offset
+        may_fit = begins_within and header.next_offset <= self.hole.end_offset
+        may_fit &= known_epoch in (epoch, NO_EPOCH)
+        is_next = header.base_offset <= max(self._offset, log.log_start_offset)
+        if may_fit and (is_next or self.is_compacted) and self._matches_remains(batch, known_epoch):
+            return True
+        if self.is_compacted:
+            return False
+        if (
+            not is_next
+            or header.record_count <= header.last_offset_delta
+            or header.delete_horizon_ms
+        ):
+            self.is_compacted_elsewhere |= not is_skipped(header)
+            return False
+        if not may_fit or NO_EPOCH < self._epoch_after < epoch:
+            self._note_mismatch(answer)
+            return False
+        if epoch in (known_epoch, self._epoch_after):
+            return True
+        is_committed = header.next_offset <= answer.high_watermark
+        return is_committed and (
+            epoch == self._epoch_before
+            or await damaged.agrees_before(source, self._offset, self._epoch_before)
+        )
+
+    def _matches_remains(self, batch: Batch, known_epoch: int) -> bool:
+        view, header = batch
+        size_bytes = min(len(view), self.hole.end_position - self._position)
+        remains = read_remains(self._segment.file, self._position, size_bytes)
+        if len(remains) < HEADER_BYTES:
+            return False
+        lost = read_header(remains)
+        has_epoch = header.partition_leader_epoch in (known_epoch, lost.partition_leader_epoch)
+        return has_epoch and (lost.crc == header.crc or remains[CRC_END:] == bytes(view[CRC_END:]))
+
+    def _note_mismatch(self, answer: Batches) -> None:
+        if answer.standing == LEADER:
+            self._damaged.diverges_at(self._offset)
+
+
+def read_remains(file: File, position: int, size_bytes: int) -> bytes:
+    """Return damaged bytes, as far as the disk can read them."""
+    with suppress(CorruptLog):
+        return file.pread(max(size_bytes, 0), position)
+    return b""
+
+
+async def compacted_part(
+    damaged: DamagedLog, source: Source, end_offset: int
+) -> AsyncIterator[Batch]:
+    """Yield all batches of one replica from the log start up to `end_offset`.
+
+    Raises Postponed if it lacks some, has compacted later records, or has another history.
+    """
+    log, offset = damaged.log, damaged.log.log_start_offset
+    is_same_history, standing = True, None
+    while offset < end_offset:
+        answer = await damaged.ask(source, offset)
+        found = batches_in(answer)
+        if not (answer and found) or min(answer.compacted_offset, log.written_offset) > end_offset:
+            raise Postponed
+        for batch, header in found:
+            if header.next_offset <= offset or _gives_up_records(damaged, header):
+                raise Postponed
+            offset, standing = header.next_offset, answer.standing
+            if header.base_offset >= end_offset:
+                break
+            epoch = damaged.epoch_at(header.last_offset)
+            is_committed = epoch == NO_EPOCH and offset <= answer.high_watermark
+            is_same_history = is_committed or epoch == header.partition_leader_epoch
+            yield _with_epoch((batch, header), epoch)
+            await damaged.count_work(len(batch))
+    if not is_same_history:
+        if standing == LEADER and damaged.epoch_at(end_offset - 1) != NO_EPOCH:
+            damaged.diverges_at(log.log_start_offset)
+        raise Postponed
+
+
+def _gives_up_records(damaged: DamagedLog, header: BatchHeader) -> bool:
+    """Return whether an operator has skipped these offsets on another replica, but not here."""
+    if not is_skipped(header):
+        return False
+    with suppress(CorruptLog):
+        own = next(damaged.log.headers(header.base_offset), header)
+        return own != header and own.base_offset < header.next_offset
+    return True
+
+
+def _with_epoch(batch: Batch, epoch: int) -> Batch:
+    """Make a batch agree with our table, whose epochs start late if we copied a compacted log."""
+    view, header = batch
+    if epoch in (NO_EPOCH, header.partition_leader_epoch):
+        return batch
+    changed = memoryview(bytearray(view))
+    assign_offset(changed, header.base_offset, epoch)
+    return changed, read_header(changed)

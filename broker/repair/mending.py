@@ -1,0 +1,240 @@
+"""One attempt to repair a log.
+
+    1  close the active segment if it is damaged, so that appends continue in a new one
+    2  find the holes of the damaged segments
+    3  for an unloaded log, compare the epochs that no table confirms with those of other replicas
+    4  rewrite each damaged segment from its own intact batches and those of other replicas
+
+Invariant: no step removes an intact batch, except where another replica's compaction has done so.
+A hole without a source stays a hole.
+"""
+
+import logging
+from contextlib import suppress
+
+from ..log.cleaner import finish_swaps
+from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.log import Log
+from ..log.recovery import free_path
+from ..log.segment import Batch, Segment, add_to_fingerprint
+from .comparing import compare
+from .copies import MAX_BYTES
+from .damaged_log import DamagedLog, LogChanged, Postponed, Source
+from .filling import Filling, compacted_part, padding, read_remains
+from .rewriting import Rewriting, rewrite
+
+FIRST_PAUSE_S, MAX_PAUSE_S = 0.05, 2.0
+"""The time between two attempts, which doubles."""
+FIRST_WARNING_S, WARNING_INTERVAL_S = 3.0, 60.0
+NO_SOURCE = "no other replica that answers has an intact copy"
+
+logger = logging.getLogger("minikafka.repair")
+
+
+async def mend(damaged: DamagedLog) -> str | None:
+    """Fill all holes that can be filled now; return what the log waits for, or None if whole.
+
+    Raises StorageFailed.
+    """
+    log = damaged.log
+    if log.is_being_rewritten:
+        return "a compaction has not ended yet"
+    log.is_being_rewritten = True
+    try:
+        await _mend(damaged)
+    except LogChanged:
+        return "the log has changed during the repair"
+    except StorageFailed:
+        raise
+    except (StorageError, FileNotFoundError) as error:
+        return str(error)
+    except CorruptLog as damage:
+        log.report(damage)
+        return str(damage)
+    finally:
+        log.is_being_rewritten = False
+    return NO_SOURCE if log.holes or log.suspects else None
+
+
+def offset_to_cut(damaged: DamagedLog) -> int | None:
+    """Return where an unloaded log must end like a follower's, because the leader's diverges."""
+    offset, log = damaged.diverging_offset, damaged.log
+    if offset is None or log.suspects or any(each.start_offset < offset for each in log.holes):
+        return None
+    return offset
+
+
+async def _mend(damaged: DamagedLog) -> None:
+    log = damaged.log
+    await _find_holes(damaged)
+    for files in finish_swaps(log):
+        await damaged.flush(files)
+    if damaged.unloaded is not None:
+        await compare(damaged, damaged.unloaded)
+        await _find_holes(damaged)
+    compacted_end = 0
+    for segment in log.segments[:-1]:
+        if segment.holes and log.holds([segment]):
+            damaged.held = [segment]
+            fillings = [Filling(damaged, segment, hole) for hole in segment.holes]
+            with suppress(Postponed):
+                await _fill(damaged, segment, fillings)
+            for each in fillings:
+                is_open = bool(segment.holes) or not each.is_complete
+                if is_open and (each.is_compacted or each.is_compacted_elsewhere):
+                    compacted_end = each.hole.end_offset
+            await _find_holes(damaged)
+    for source in damaged.sources if compacted_end else ():
+        with suppress(Postponed):
+            await _copy_compacted_part(damaged, source, compacted_end)
+            return
+
+
+async def _find_holes(damaged: DamagedLog) -> None:
+    log, damaged.held = damaged.log, ()
+    while log.suspects or log.segments[-1].holes:
+        segment = (log.suspects or log.segments)[-1]
+        if segment is log.segments[-1]:
+            _roll(log)
+        if segment.base_offset == segment.next_offset:  # It has no batch to lose.
+            damaged.files.open(segment.path("log"), create=True).truncate(0)
+        elif segment not in log.suspects:
+            continue
+        damaged.held = [segment]
+        for size_bytes in segment.find_holes():
+            await damaged.count_work(size_bytes)
+        log.suspects, damaged.held = [each for each in log.suspects if each is not segment], ()
+
+
+def _roll(log: Log) -> None:
+    if log.written_offset < log.log_end_offset:
+        raise LogChanged  # Only the partition may write its staged batches.
+    log.roll()
+
+
+async def _fill(damaged: DamagedLog, segment: Segment, fillings: list[Filling]) -> None:
+    """Rewrite a segment with the batches that its holes can get; raises Postponed."""
+    firsts = [await each.next_batches() for each in fillings]
+    if not any(firsts) and not any(each.is_complete for each in fillings):
+        raise Postponed
+    _check_rest(damaged, fillings)
+    async with rewrite(damaged, [segment], segment.size_bytes) as rewriting:
+        offset = segment.base_offset
+        for filling, first in zip(fillings, firsts, strict=True):
+            await _add_own(damaged, rewriting, offset, filling.hole.start_offset)
+            batches, offset = first, filling.hole.end_offset
+            while batches:
+                await _add(damaged, rewriting, batches)
+                batches = await filling.next_batches()
+            _check_rest(damaged, fillings)
+        await _add_own(damaged, rewriting, offset, segment.next_offset)
+        has_deleted = fillings[0].hole.start_offset < damaged.log.log_start_offset
+        if segment.fingerprint not in (None, rewriting.fingerprint) and not has_deleted:
+            raise Postponed
+        for filling in fillings:
+            if not filling.is_complete:
+                await _keep_remains(damaged, segment, filling)
+                for each in rewriting.new:
+                    each.is_verified = False
+        await rewriting.finish()
+    for filling in fillings:
+        extent = (
+            filling.hole if filling.is_complete else f"what other replicas have of {filling.hole}"
+        )
+        logger.warning("repaired %s of %s; check the disk", extent, damaged.log.directory)
+
+
+def _check_rest(damaged: DamagedLog, fillings: list[Filling]) -> None:
+    """Raise Postponed if a hole without a source must keep its bytes.
+
+    In a new segment it is only a gap, which must not look like one of compaction. An unloaded log
+    gains nothing from a partial repair, unless the rest of it is about to be cut.
+    """
+    is_allowed = (
+        damaged.diverging_offset is not None if damaged.unloaded else not damaged.is_compacted
+    )
+    for each in fillings:
+        stays_visible = each.hole.start_offset >= max(damaged.log.expected.gaps)
+        if not each.is_complete and not (is_allowed and stays_visible):
+            raise Postponed
+
+
+async def _keep_remains(damaged: DamagedLog, segment: Segment, filling: Filling) -> None:
+    """Copy the bytes of a hole to a .cut file: they may be all that is left of its records."""
+    files, hole = damaged.files, filling.hole
+    if hole.position < hole.end_position:
+        path = f"{damaged.log.directory}/{hole.start_offset:020d}.cut"
+        copy = files.write_temporary(path, b"")
+        for position in range(hole.position, hole.end_position, MAX_BYTES):
+            size_bytes = min(MAX_BYTES, hole.end_position - position)
+            copy.append([read_remains(segment.file, position, size_bytes)])
+            await damaged.count_work(size_bytes)
+        await damaged.flush([copy])
+        files.rename(copy.path, free_path(files, path))
+
+
+async def _copy_compacted_part(damaged: DamagedLog, source: Source, min_end: int) -> None:
+    """Replace the log by another replica's, as far as either is compacted; raises Postponed."""
+    log, damaged.held = damaged.log, ()
+    answer = await damaged.ask(source, log.log_start_offset, 1)
+    if answer is None:
+        raise Postponed
+    compacted_offset = max(damaged.compacted_offset, answer.compacted_offset, min_end)
+    end_offset = min(compacted_offset, log.written_offset)
+    last = log.segment_of(end_offset - 1)
+    end_offset = max([end_offset, *(hole.end_offset for hole in last.holes)])
+    # The copy counts only if two passes agree: the other replica may compact its log meanwhile.
+    size_bytes = expected = found = 0
+    async for _, header in compacted_part(damaged, source, end_offset):
+        size_bytes, expected = size_bytes + header.size_bytes, add_to_fingerprint(expected, header)
+    if last is log.segments[-1]:
+        _roll(log)
+    if not log.holds([last]):
+        raise LogChanged
+    old = damaged.held = log.segments[: log.segments.index(last) + 1]
+    async with rewrite(damaged, old, size_bytes + last.size_bytes) as rewriting:
+        epoch = damaged.own_epoch(end_offset - 1)
+        async for batch in compacted_part(damaged, source, end_offset):
+            found, epoch = (
+                add_to_fingerprint(found, batch[1]),
+                max(epoch, batch[1].partition_leader_epoch),
+            )
+            await rewriting.add(batch)
+        if found != expected or rewriting.next_offset > last.next_offset:
+            raise Postponed
+        await _add_own(damaged, rewriting, max(end_offset, rewriting.next_offset), last.next_offset)
+        if rewriting.next_offset < last.next_offset:  # A segment ends with its last offset.
+            await rewriting.add(padding(last.next_offset - 1, last.next_offset, epoch))
+        await rewriting.finish(end_offset)
+    message = "repaired %s with a copy of its compacted part, up to offset %d; check the disk"
+    logger.warning(message, log.directory, end_offset - 1)
+
+
+async def _add(damaged: DamagedLog, rewriting: Rewriting, batches: list[Batch]) -> None:
+    for batch in batches:
+        await rewriting.add(batch)
+        await damaged.count_work(len(batch[0]))
+
+
+async def _add_own(damaged: DamagedLog, rewriting: Rewriting, offset: int, end_offset: int) -> None:
+    async for batch in damaged.own_batches(offset, end_offset):
+        await rewriting.add(batch)
+
+
+class Patience:
+    """When to repeat an attempt that has not repaired everything, and when to warn."""
+
+    def __init__(self, now_s: float) -> None:
+        self._pause_s = FIRST_PAUSE_S / 2
+        self._warning_s = now_s + FIRST_WARNING_S
+
+    def next_pause_s(self) -> float:
+        """Return the time until the next attempt."""
+        self._pause_s = min(2 * self._pause_s, MAX_PAUSE_S)
+        return self._pause_s
+
+    def must_warn(self, now_s: float) -> bool:
+        """Return whether a warning is due, and if so, count it as given."""
+        if is_due := now_s >= self._warning_s:
+            self._warning_s = now_s + WARNING_INTERVAL_S
+        return is_due

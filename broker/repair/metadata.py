@@ -1,0 +1,153 @@
+"""Repairs the metadata log with batches of the voters. That needs no controller and no majority.
+
+A running node goes on voting and leading meanwhile: Raft knows the epochs and the end of the log,
+and the image is in memory. A starting node waits for the repair, because it must replay the whole
+log. It keeps its vote, and gives its intact batches to other nodes.
+"""
+
+import asyncio
+import logging
+from contextlib import suppress
+from copy import copy
+from functools import partial
+
+from ...protocol.control import Batches, ReadBatches, Refused
+from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.unloaded import UnloadedLog
+from ..raft.link import ControllerUnavailable
+from ..raft.metadata_log import REMEDY, MetadataLog
+from ..raft.peers import Peers
+from ..raft.quorum_state import QuorumState
+from .copies import LEADER
+from .damaged_log import DamagedLog
+from .mending import Patience, mend, offset_to_cut
+
+TIMEOUT_MS = 3000
+
+log = logging.getLogger("minikafka.repair")
+
+
+class NoSourceInCluster(CorruptLog):
+    """All other voters run, but with a release that cannot give single batches."""
+
+
+class MetadataRepair:
+    """One repair of a node's metadata log; `peers` is None for the only voter."""
+
+    def __init__(
+        self, metadata: MetadataLog, state: QuorumState, peers: Peers | None, node_id: int
+    ) -> None:
+        self._metadata = metadata
+        self._state = state
+        self._peers = peers
+        self._node_id = node_id
+        self._loop = asyncio.get_running_loop()
+        self._patience = Patience(self._loop.time())
+        self._earlier_releases: set[int] = set()
+        self._leaders: set[int] = set()
+        """The nodes that have given their last response as the leader."""
+
+    async def repair_loaded(self) -> None:
+        """Return when the log of a running node is whole; raises StorageFailed."""
+        while obstacle := await mend(self._attempt()):
+            await self._wait(obstacle)
+        self._metadata.log.damage = None
+
+    async def repair_unloaded(self, unloaded: UnloadedLog, *, is_end_saved: bool) -> None:
+        """Return when the log can be opened again; raises NoSourceInCluster and StorageFailed.
+
+        `is_end_saved` says whether `quorum-manifest` has the end of all acknowledged records.
+        """
+        if unloaded.has_damaged_end and not (is_end_saved and self._state.saved_end):
+            while (end_offset := await self._latest_end()) is None:
+                await self._wait("its end is unknown until the controller or all voters answer")
+            unloaded.extend_to(end_offset)
+        self._confirm_epochs(unloaded)
+        while True:
+            try:
+                obstacle = await self._mend_unloaded(unloaded)
+            except StorageFailed:
+                raise
+            except StorageError as error:
+                obstacle = str(error)
+            if obstacle is None:
+                return
+            await self._wait(obstacle)
+
+    def _confirm_epochs(self, unloaded: UnloadedLog) -> None:
+        """Use the epochs before the first hole as a table, if the manifest shows no later one."""
+        before_hole, end_offset = copy(self._metadata), self._state.saved_end
+        with suppress(CorruptLog):
+            before_hole.read_epochs(end_offset)
+        with suppress(CorruptLog):
+            self._state.check(before_hole)
+            unloaded.saved_epoch_at = before_hole.epoch_at
+            unloaded.confirmed = unloaded.confirmed._replace(recovery_point=end_offset)
+
+    async def _mend_unloaded(self, unloaded: UnloadedLog) -> str | None:
+        damaged, metadata, state = self._attempt(), self._metadata, self._state
+        self._leaders.clear()
+        obstacle = await mend(damaged)
+        offset = offset_to_cut(damaged)
+        if offset is not None and offset < unloaded.confirmed.high_watermark:
+            return "the controller lacks committed records"
+        if offset is None and obstacle:
+            return obstacle
+        end_offset = metadata.end_offset if offset is None else offset
+        try:
+            metadata.read_epochs(end_offset)
+            # A leader may have replaced uncommitted records, and with them their epochs.
+            if offset is None and not self._leaders:
+                state.check(metadata)
+        except CorruptLog as damage:
+            metadata.log.report(damage)
+            return str(damage)
+        await state.before_truncation(metadata, end_offset)
+        if offset is not None:
+            unloaded.cut_at(offset)
+        return None
+
+    async def _latest_end(self) -> int | None:
+        """Return an offset after all records that this node has helped to commit, if it can."""
+        answers = [await self._ask(each, 0, 1) for each in self._other_voters()]
+        ends = [each.log_end_offset for each in answers if each and each.standing == LEADER]
+        if not ends and None not in answers:
+            ends = [each.log_end_offset for each in answers if each]
+        return max(ends, default=None)
+
+    def _other_voters(self) -> list[int]:
+        return [each for each in self._peers.voters if each != self._node_id] if self._peers else []
+
+    def _attempt(self) -> DamagedLog:
+        metadata = self._metadata
+        return DamagedLog(
+            files=metadata.files,
+            log=metadata.log,
+            sources=[partial(self._ask, each) for each in self._other_voters()],
+            epoch_at=(metadata.unloaded or metadata).epoch_at,
+            unloaded=metadata.unloaded,
+            is_partition=False,
+        )
+
+    async def _ask(self, node_id: int, offset: int, max_bytes: int) -> Batches | None:
+        request = ReadBatches(self._state.vote.epoch, offset, max_bytes)
+        self._earlier_releases.discard(node_id)
+        self._leaders.discard(node_id)
+        try:
+            answer = self._peers and await self._peers.send_request(node_id, request, TIMEOUT_MS)
+        except ControllerUnavailable:
+            answer = None
+        if isinstance(answer, Refused) and answer.error == "UNSUPPORTED_VERSION":
+            self._earlier_releases.add(node_id)
+        if isinstance(answer, Batches) and answer.standing == LEADER:
+            self._leaders.add(node_id)
+        return answer if isinstance(answer, Batches) else None
+
+    async def _wait(self, obstacle: str) -> None:
+        damaged = self._metadata.log
+        if self._metadata.unloaded and self._earlier_releases == set(self._other_voters()):
+            raise NoSourceInCluster(damaged.directory, 0, damaged.describe_damage())
+        if self._patience.must_warn(self._loop.time()):
+            message = "the metadata log waits for its repair: %s, and %s; %s"
+            log.error(message, damaged.describe_damage(), obstacle, REMEDY)
+        await asyncio.sleep(self._patience.next_pause_s())

@@ -1,0 +1,325 @@
+"""Repairs the damaged partitions of a node, with one task for each.
+
+A task repeats `mend` until the log is whole, and warns at intervals while it waits. A loaded
+replica keeps its role and its place in the ISR meanwhile. A leader hands over only if that can
+help: if the hole is not committed, or if the other replicas are of a release that answers only as
+the leader.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from functools import partial
+
+from ...protocol.api.fetch import (
+    ANY_REPLICA_ID,
+    FetchRequest,
+    FetchRequestPartition,
+    FetchRequestTopic,
+    FetchResponse,
+    ReplicaState,
+)
+from ...protocol.control import Batches
+from ...protocol.errors import ErrorCode
+from ...transport.connector import Connector
+from ..config.addresses import peer_listener
+from ..log.files import CorruptLog, DiskFull, StorageError, StorageFailed
+from ..log.log import Log
+from ..log.offset_checkpoints import directory_name
+from ..log.scan import Gaps
+from ..log.topic_partition import TopicPartition
+from ..log.unloaded import UnloadedLog
+from ..metadata.image import Image, TopicImage
+from ..metadata.live_config import LiveConfig
+from ..peers.addresses import peer_address
+from ..peers.brokers import Brokers, Purpose
+from ..replica.deleting import move_start
+from ..replica.manager import ReplicaManager
+from ..replica.partition import Partition
+from ..replica.problems import describe_damage
+from ..replica.store import PartitionStore
+from .copies import from_fetch_response
+from .damaged_log import DamagedLog, Source
+from .log_start import MAX_WAIT_S, agreed_start
+from .mending import FIRST_WARNING_S, Patience, mend, offset_to_cut
+
+HAND_OVER_INTERVAL_S = 20.0
+"""Keeps the leadership from circling fast among replicas that have the same hole."""
+
+log = logging.getLogger("minikafka.repair")
+
+
+def _log_failure(broker_id: int, reason: object) -> None:
+    log.debug("cannot ask broker %d for batches: %s", broker_id, reason)
+
+
+REPAIR = Purpose("broker-{node_id}-repair", 2_000, 5_000, _log_failure)
+
+
+class ReplicaRepairs:
+    """The repairs on one node. `reopen` loads a repaired `UnloadedLog`, given its end offset."""
+
+    def __init__(
+        self,
+        image: Image,
+        live: LiveConfig,
+        replicas: ReplicaManager,
+        store: PartitionStore,
+        connector: Connector,
+        reopen: Callable[[TopicPartition, int], None],
+    ) -> None:
+        self._image = image
+        self._live = live
+        self._replicas = replicas
+        self._store = store
+        self._reopen = reopen
+        self._loop = asyncio.get_running_loop()
+        config = live.config
+        address_of = partial(
+            peer_address,
+            brokers=image.brokers,
+            routes=config.routes,
+            listener=peer_listener(config),
+        )
+        self._brokers = Brokers(config.node_id, address_of, self._loop, connector, REPAIR)
+        self._tasks: dict[object, asyncio.Task[None]] = {}
+        self._writing = asyncio.Lock()
+        self._refused: set[TopicPartition] = set()
+        """The partitions for which a replica of an earlier release has refused the last attempt."""
+
+    def repair(self, name: TopicPartition) -> None:
+        """Begin to repair a replica, unless that is under way."""
+        self._start(name, partial(self._repair, name))
+
+    def compare_start(self, partition: Partition) -> None:
+        """Begin to compare `Partition.claimed_start` with the starts of the other replicas."""
+        self._start(partition, partial(self._compare_start, partition))
+
+    async def stop(self) -> None:
+        """End all repairs; no log is being changed on return."""
+        tasks = list(self._tasks.values())
+        for task in tasks:
+            task.cancel()
+        if tasks:
+            await asyncio.wait(tasks)
+        await self._brokers.stop()
+
+    def _start(self, key: object, work: Callable[[], Coroutine[None, None, None]]) -> None:
+        async def run() -> None:
+            try:
+                await work()
+            except StorageFailed as error:
+                self._replicas.on_failure(error)
+            finally:
+                del self._tasks[key]
+
+        if key not in self._tasks:
+            self._tasks[key] = self._loop.create_task(run())
+
+    def _find_damaged(self, name: TopicPartition) -> Partition | UnloadedLog | None:
+        found = self._replicas.find(*name) or self._replicas.unloaded.get(name)
+        return found if found is not None and found.log.damage else None
+
+    async def _repair(self, name: TopicPartition) -> None:
+        patience, hand_over_s = Patience(self._loop.time()), self._loop.time() + FIRST_WARNING_S
+        if isinstance(first := self._find_damaged(name), Partition):
+            log.error("partition %s is damaged: %s", first, first.damage)
+        while replica := self._find_damaged(name):
+            self._refused.discard(name)
+            try:
+                if isinstance(replica, Partition):
+                    obstacle = await self._mend_loaded(replica)
+                else:
+                    obstacle = await self._mend_unloaded(name, replica)
+            except StorageFailed:
+                raise
+            except StorageError as error:
+                obstacle = str(error)
+            if obstacle and patience.must_warn(self._loop.time()):
+                log.error("%s", describe_damage(replica.log, obstacle))
+            is_due = obstacle and self._loop.time() >= hand_over_s
+            if is_due and isinstance(replica, Partition) and self._should_hand_over(replica):
+                replica.hand_over_epoch = replica.leader_epoch
+                self._replicas.faults.has_news.set()
+                hand_over_s = self._loop.time() + HAND_OVER_INTERVAL_S
+            await asyncio.sleep(patience.next_pause_s())
+
+    def _should_hand_over(self, partition: Partition) -> bool:
+        is_uncommitted = any(
+            each.end_offset > partition.high_watermark for each in partition.log.holes
+        )
+        return partition.is_led_here and (is_uncommitted or partition.log_name in self._refused)
+
+    async def _mend_loaded(self, partition: Partition) -> str | None:
+        damaged = DamagedLog(
+            files=self._replicas.files,
+            log=partition.log,
+            sources=self._sources(partition.log_name),
+            epoch_at=partition.epochs.epoch_at,
+            compacted_offset=partition.compacted_offset,
+            before_swap=partial(self._before_swap, partition.log_name, partition),
+            on_swap=partial(self._on_swap, partition.log_name, partition.log),
+            is_compacted=partition.config.is_compacted,
+            is_removed=lambda: partition.is_removed,
+            writing=self._writing,
+        )
+        if obstacle := await mend(damaged):
+            return obstacle
+        try:
+            if partition.log.unindexed_offset is not None:
+                self._store.index_aborted(partition)
+        except CorruptLog as damage:
+            partition.log.report(damage)
+            return str(damage)
+        partition.log.damage = partition.hand_over_epoch = None
+        self._replicas.faults.count_repair()
+        self._replicas.changed_role(partition)
+        after_repair, partition.after_repair = partition.after_repair, None
+        if after_repair is not None:
+            after_repair()
+        return None
+
+    async def _mend_unloaded(self, name: TopicPartition, unloaded: UnloadedLog) -> str | None:
+        damaged = DamagedLog(
+            files=self._replicas.files,
+            log=unloaded.log,
+            sources=self._sources(name),
+            epoch_at=unloaded.epoch_at,
+            unloaded=unloaded,
+            compacted_offset=unloaded.compacted_offset,
+            before_swap=partial(self._before_swap, name, unloaded),
+            on_swap=partial(self._on_swap, name, unloaded.log),
+            is_removed=lambda: self._replicas.unloaded.get(name) is not unloaded,
+            writing=self._writing,
+        )
+        obstacle, end_offset = await mend(damaged), unloaded.log.log_end_offset
+        if damaged.is_removed():
+            return None
+        if (offset := offset_to_cut(damaged)) is not None and self._may_cut(name, unloaded, offset):
+            self._store.checkpoints.lower(name, end_offset := offset)
+            message = "%s: the leader lacks the records from offset %d on; they are now in %s"
+            log.warning(
+                message,
+                directory_name(name),
+                offset,
+                ", ".join(unloaded.cut_at(offset)) or "no file",
+            )
+        elif obstacle:
+            return obstacle
+        self._reopen(name, end_offset)
+        if name not in self._replicas.partitions:
+            return "the log still cannot be loaded"
+        self._replicas.faults.count_repair()
+        return None
+
+    def _may_cut(self, name: TopicPartition, unloaded: UnloadedLog, offset: int) -> bool:
+        """Return whether a log may end at `offset` now; if it could lead, ask to change that."""
+        topic = self._image.topics.get(name[0])
+        if topic is None:
+            return False
+        image = topic.partitions[name[1]]
+        is_committed = offset < unloaded.confirmed.high_watermark
+        if is_committed and image.unclean_epoch <= unloaded.last_epoch:
+            return False
+        unloaded.is_diverging = True
+        self._replicas.faults.has_news.set()
+        return self._live.config.node_id not in (*image.isr, *image.elr)
+
+    def _before_swap(
+        self, name: TopicPartition, replica: Partition | UnloadedLog, copied_offset: int
+    ) -> None:
+        """Save checkpoints that are right for the old segments, and also for the new ones."""
+        row = self._store.checkpoints.find(name)
+        start_offset = max(replica.log.log_start_offset, row.log_start_offset)
+        if copied_offset:  # The other replica may have compacted less, or more.
+            row = row._replace(cleaned_offset=0)
+            if isinstance(replica, Partition):
+                replica.cleaned_offset = 0
+                replica.note_purged(copied_offset)
+        if copied_offset or start_offset > self._store.checkpoints.saved_start(name):
+            row = row._replace(log_start_offset=start_offset, checksums=None)
+            self._store.checkpoints.update({name: row})
+
+    def _on_swap(self, name: TopicPartition, opened: Log, copied_offset: int) -> None:
+        """Allow the gaps of another replica's batches, and forget the fingerprints of our own."""
+        row, gaps = self._store.checkpoints.find(name), Gaps(copied_offset, 0)
+        changed_offset = max(copied_offset, opened.log_start_offset)
+        kept = tuple(each for each in row.fingerprints if each[0] >= changed_offset)
+        opened.expected.gaps = opened.expected.gaps.including(gaps)
+        if copied_offset or kept != row.fingerprints:
+            row = row._replace(gaps=row.gaps.including(gaps), fingerprints=kept)
+            with suppress(DiskFull):  # The next checkpoint saves it.
+                self._store.checkpoints.update({name: row})
+
+    async def _compare_start(self, partition: Partition) -> None:
+        began_s = self._loop.time()
+        patience = Patience(began_s)
+        while (claimed := partition.claimed_start) is not None and not partition.is_removed:
+            sources = self._sources(partition.log_name)
+            answers = await asyncio.gather(*(source(0, 1) for source in sources))
+            if self._loop.time() >= began_s + MAX_WAIT_S:
+                if any(answers) or partition.log_name in self._refused:
+                    answers = [each for each in answers if each]
+                else:
+                    self._let_lead(partition)
+            agreed = agreed_start(claimed, partition.log.segments[0].base_offset, answers)
+            try:
+                if agreed is not None and not partition.is_removed:
+                    self._set_start(partition, claimed, agreed)
+            except StorageFailed:
+                raise
+            except StorageError as error:
+                log.warning("%s: cannot correct the log start, retrying: %s", partition, error)
+            await asyncio.sleep(patience.next_pause_s())
+
+    def _set_start(self, partition: Partition, claimed: int, agreed: int) -> None:
+        opened = partition.log
+        if agreed < claimed:
+            message = "%s: the log starts at offset %d as on the other replicas, and not at %d"
+            log.warning(message, partition, agreed, claimed)
+        if agreed < opened.log_start_offset == opened.segments[0].base_offset <= claimed:
+            opened.lower_start(agreed)
+        move_start(partition, min(agreed, opened.written_offset))
+        partition.high_watermark = max(partition.high_watermark, opened.log_start_offset)
+        partition.claimed_start = None
+        self._let_lead(partition)
+
+    def _let_lead(self, partition: Partition) -> None:
+        if not partition.is_removed:
+            partition.may_lead = True
+            partition.suspend(partition.is_suspended)
+            self._replicas.changed_role(partition)
+
+    def _sources(self, name: TopicPartition) -> list[Source]:
+        """Return the other replicas, beginning with those that are most likely to answer."""
+        topic = self._image.topics.get(name[0])
+        image = topic.partitions.get(name[1]) if topic else None
+        if topic is None or image is None:
+            return []
+        others = [each for each in image.replicas if each != self._live.config.node_id]
+        others.sort(key=lambda each: (not self._image.is_alive(each), each != image.leader))
+        return [partial(self._fetch, each, topic, image.index) for each in others]
+
+    async def _fetch(
+        self, broker_id: int, topic: TopicImage, index: int, offset: int, max_bytes: int
+    ) -> Batches | None:
+        wanted = FetchRequestPartition(
+            partition=index,
+            current_leader_epoch=topic.partitions[index].leader_epoch,
+            fetch_offset=offset,
+            partition_max_bytes=max_bytes,
+        )
+        request = FetchRequest(
+            replica_state=ReplicaState(replica_id=ANY_REPLICA_ID),
+            max_wait_ms=0,
+            min_bytes=0,
+            topics=[FetchRequestTopic(topic_id=topic.topic_id, partitions=[wanted])],
+        )
+        response = await self._brokers.ask(broker_id, request, FetchResponse)
+        if response is None or not response.responses or not response.responses[0].partitions:
+            return None
+        answer = response.responses[0].partitions[0]
+        if answer.error_code == int(ErrorCode.NOT_LEADER_OR_FOLLOWER):
+            self._refused.add((topic.name, index))
+        return from_fetch_response(answer, offset)

@@ -1,0 +1,153 @@
+"""Writes repaired segments beside the damaged ones, and swaps them as a compaction does.
+
+The log keeps its old segments until the new ones are complete and flushed, so a crash or a full
+disk loses nothing. Several new segments count together: see `recovery.UNFINISHED_SWAP`.
+"""
+
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import asynccontextmanager, closing
+
+from ...protocol.batch import MAX_BATCH_OFFSETS
+from ...protocol.markers import read_marker
+from ..log.aborted import decode_aborted
+from ..log.cleaner import WRITE_BYTES, swap
+from ..log.files import DiskFull, StorageError, StorageFailed
+from ..log.recovery import UNFINISHED_SWAP, abandon_swap
+from ..log.segment import CLEANED_ENDING, INDEX_SUFFIXES, Batch, Segment, add_to_fingerprint
+from .damaged_log import DamagedLog, LogChanged
+
+FLUSH_BYTES = 4 << 20
+"""The new files are flushed in pieces, so that the flushes of producers do not wait for long."""
+SPARE_BYTES = 16 << 20
+"""The room that a large repair leaves to other partitions."""
+
+
+@asynccontextmanager
+async def rewrite(
+    damaged: DamagedLog, old: Sequence[Segment], size_bytes: int
+) -> AsyncGenerator["Rewriting"]:
+    """Begin to replace `old` by about `size_bytes`; raises DiskFull if there is no room."""
+    async with damaged.writing:
+        point = damaged.log.begin_flush()  # It includes the name of the next segment.
+        await damaged.flush(point.files)
+        damaged.log.flushed(point)
+        with closing(Rewriting(damaged, old, size_bytes)) as rewriting:
+            yield rewriting
+
+
+class Rewriting:
+    """The replacement of neighbouring, closed segments."""
+
+    def __init__(self, damaged: DamagedLog, old: Sequence[Segment], size_bytes: int) -> None:
+        self.new: list[Segment] = []
+        self.next_offset = old[0].base_offset
+        self.fingerprint = 0
+        """The fingerprint of the last new segment."""
+        self._damaged, self._log, self._old = damaged, damaged.log, old
+        self._max_bytes = max(self._log.options.segment_bytes, *(each.size_bytes for each in old))
+        self._pending: list[Batch] = []
+        self._pending_bytes = self._unflushed_bytes = 0
+        self._has_transactions = self._has_unknown_abort = self._is_swapped = False
+        self._unfinished_path = f"{self._log.directory}/{UNFINISHED_SWAP}"
+        self._check_room(size_bytes)
+
+    def _check_room(self, size_bytes: int) -> None:
+        needed_bytes = size_bytes + min(size_bytes, SPARE_BYTES)
+        if self._damaged.files.volume_space(self._log.directory)[1] < needed_bytes:
+            raise DiskFull(f"the repair needs {needed_bytes} bytes of free space")
+
+    async def add(self, batch: Batch) -> None:
+        """Append the next batch."""
+        header = batch[1]
+        if self._needs_segment(batch):
+            await self._write()
+            self._begin_segment(min(self.next_offset, header.base_offset))
+        self._pending.append(batch)
+        self._pending_bytes += header.size_bytes
+        self.next_offset = header.next_offset
+        self.fingerprint = add_to_fingerprint(self.fingerprint, header)
+        self._has_transactions |= header.is_transactional
+        if header.is_control and (marker := read_marker(*batch)) and not marker.is_commit:
+            is_known = self._log.aborted.encode(header.base_offset, header.next_offset)
+            self._has_unknown_abort |= not is_known
+        if self._pending_bytes >= WRITE_BYTES:
+            await self._write()
+
+    def _needs_segment(self, batch: Batch) -> bool:
+        if not self.new:
+            return True
+        last, header = self.new[-1], batch[1]
+        is_full = last.size_bytes + self._pending_bytes + header.size_bytes > self._max_bytes
+        return is_full or header.next_offset - last.base_offset > MAX_BATCH_OFFSETS
+
+    def _begin_segment(self, base_offset: int) -> None:
+        stem = f"{self._log.directory}/{base_offset:020d}"
+        for suffix in ("log", *INDEX_SUFFIXES):  # A crash may have left them.
+            self._damaged.files.unlink(f"{stem}.{suffix}{CLEANED_ENDING}")
+        self.new.append(self._log.create_segment(base_offset, CLEANED_ENDING))
+        self.fingerprint = 0
+
+    async def _write(self) -> None:
+        if not self._pending:
+            return
+        last = self.new[-1]
+        self._unflushed_bytes += last.append(self._pending)
+        self._pending, self._pending_bytes, last.fingerprint = [], 0, self.fingerprint
+        if self._unflushed_bytes >= FLUSH_BYTES:
+            self._unflushed_bytes = 0
+            await self._damaged.flush([last.file])
+            self._check_room(FLUSH_BYTES)  # The size of a missing file is not known in advance.
+
+    async def finish(self, copied_offset: int = 0) -> None:
+        """Put the new segments into the log; they are another replica's below `copied_offset`."""
+        damaged, log, old, new = self._damaged, self._log, self._old, self.new
+        await self._write()
+        new[-1].next_offset = old[-1].next_offset
+        has_transactions = self._has_transactions or log.aborted.has_files or damaged.unloaded
+        is_unindexed = self._has_unknown_abort or log.unindexed_offset is not None
+        is_unindexed |= bool(copied_offset and has_transactions)
+        for segment in new:
+            if segment.base_offset >= max(damaged.compacted_offset, copied_offset):
+                segment.fingerprint = None
+            # An empty transaction index makes a start rebuild it.
+            content = (
+                b""
+                if is_unindexed
+                else log.aborted.encode(segment.base_offset, segment.next_offset)
+            )
+            paths = segment.save_aborted(content) if content or is_unindexed else []
+            await damaged.flush([segment.file, *segment.save_indexes(), *paths])
+        damaged.before_swap(copied_offset)
+        if len(new) > 1:
+            damaged.files.open(self._unfinished_path, create=True)
+            await damaged.flush([log.directory])
+        aborted = decode_aborted(log.aborted.encode(old[0].base_offset, old[-1].next_offset)) or ()
+        with closing(swap(log, old, new, aborted, lambda: self._commit(copied_offset))) as steps:
+            for files in steps:
+                if self._is_swapped and is_unindexed:
+                    log.aborted.has_files = True
+                    log.forget_aborted()
+                await damaged.flush(files)
+        if not self._is_swapped:
+            raise LogChanged
+
+    def _commit(self, copied_offset: int) -> None:
+        if len(self.new) > 1:
+            self._damaged.files.unlink(self._unfinished_path)
+            self._damaged.files.fsync_directory(self._log.directory)
+        self._damaged.on_swap(copied_offset)
+        self._is_swapped, self._damaged.held = True, ()
+        self._log.suspects += [each for each in self.new if not each.is_verified]
+
+    def close(self) -> None:
+        """Remove the new segments, unless they are part of the log."""
+        if self._is_swapped:
+            return
+        try:
+            for segment in self.new:
+                segment.delete()
+            if self._damaged.files.exists(self._unfinished_path):
+                abandon_swap(self._damaged.files, self._log.directory)
+        except StorageError as error:
+            raise StorageFailed(f"{error}; the next start ends the repair") from error
+        self._log.flush_directory_next()  # After a power failure, a .swap file would be used.
