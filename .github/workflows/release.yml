@@ -1,4 +1,4 @@
-# A tag such as v0.4.0 publishes the packages, the image and the site, but only after all three are
+# A tag such as v0.5.0 publishes the packages, the image and the site, but only after all three are
 # built and tried. The jobs that may publish run none of the project's code.
 #
 # Only the highest final version moves the image's `latest` and the site. Both jobs look that version
