@@ -46,7 +46,7 @@ def _warnings(replicas: ReplicaManager, store: PartitionStore) -> Iterator[str]:
     if names := store.damaged_directories():
         yield (
             f"damaged files were set aside in {store.data_dir}: {_listed(names)}; they may have "
-            'the only copy of some records, see "Logs that were set aside" in operations.md'
+            'the only copy of some records, see "Logs that were set aside" in upgrading.md'
         )
     if count := store.repaired_files + replicas.faults.repaired_replicas:
         yield f"files repaired since the start: {count}; check the disk"
