@@ -453,7 +453,7 @@ def check_until_interrupted(program: str) -> None:
 def test_the_commands_of_a_page_exist(page: Path):
     targets = set(re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
     for block in SHELL.findall(page.read_text()):
-        for line in block.replace("\\\n", "").splitlines():
+        for line in re.split(r"\n| \| (?=minikafka )", block.replace("\\\n", "")):
             match shlex.split(line, comments=True):
                 case ["minikafka", *arguments]:
                     check_arguments(main.cli, None, "minikafka", arguments)
