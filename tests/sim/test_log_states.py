@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import suppress
 from itertools import chain, count, islice
+from multiprocessing import get_context
 from random import Random
 
 import pytest
@@ -50,7 +51,8 @@ def samples(flush: str, wanted: int) -> Iterator[Sample]:
             yield (done := sample(next(seeds), flush))
             states += done.states
         return
-    with ProcessPoolExecutor() as pool:
+    # A new interpreter could not import this module by the name that pytest has given it.
+    with ProcessPoolExecutor(mp_context=get_context("fork")) as pool:
         while states < wanted:
             some = list(islice(seeds, SEEDS_AT_ONCE))
             for done in pool.map(sample, some, [flush] * len(some)):
