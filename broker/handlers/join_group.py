@@ -26,6 +26,8 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
     """Pass the request to the group coordinator, which responds now or later."""
 
     def answer(joined: Joined) -> None:
+        if joined.error_code is ErrorCode.MEMBER_ID_REQUIRED:  # The group waits for this id too.
+            watch_if_prompt(exchange, context, request.group_id, joined.member_id)
         exchange.answer(_response(joined, exchange.version))
 
     config = context.config

@@ -312,6 +312,8 @@ class ClassicGroup:
         if (member := self.roster.members.get(member_id)) is not None:
             member.is_disconnected = True
             member.expires_ms = min(member.expires_ms, now_ms + GRACE_MS)
+        elif member_id in self._pending:
+            self._pending[member_id] = min(self._pending[member_id], now_ms + GRACE_MS)
 
     def check_commit(self, identity: Identity, commits: Sequence[Change], now_ms: int) -> ErrorCode:
         """Return NONE if the sender may commit: a member, or any client if the group is empty."""

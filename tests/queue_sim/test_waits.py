@@ -1,0 +1,28 @@
+"""Moments at which the death of one worker could hold up the jobs of the others."""
+
+import asyncio
+
+from minikafka.protocol.api import ApiKey
+
+from .faults import pause_at
+from .programs import SenderProgram, WorkerProgram
+from .stage import Setup
+from .waits import AFTER_KILL_S
+from .world import QueueWorld
+
+
+def test_a_worker_that_dies_between_its_two_requests_to_join_holds_up_no_delayed_job():
+    async def story(world: QueueWorld) -> None:
+        sender = SenderProgram(world)
+        await sender.send(world.job(delay_s=0.3))
+        await world.finish_jobs()
+        pause_at(dying := WorkerProgram(world), [{ApiKey.JOIN_GROUP}])
+        await world.until(lambda: dying.process.is_paused)
+        await asyncio.sleep(0.1)
+        dying.kill()
+        WorkerProgram(world)  # It starts a rebalance, which waits for all known members.
+        await sender.send(job := world.job(delay_s=2))
+        await world.finish_jobs()
+        assert job.starts_s[0] < dying.killed_s + AFTER_KILL_S
+
+    assert QueueWorld(Setup()).play(story) == []
