@@ -183,7 +183,7 @@ def test_a_read_verifies_batches_across_the_ends_of_its_buffer(value_bytes):
     for offset in range(count):
         batch = build_batch([Record(0, 1, None, bytes(value_bytes))], base_offset=offset)
         log.stage(memoryview(batch), read_header(batch))
-    log.write()
+    log.close(sync=True)
     file = log.segments[0].file
     for position in (VERIFY_WINDOW_BYTES - 1, VERIFY_WINDOW_BYTES, file.size_bytes - 1):
         for is_intact in (False, True):
