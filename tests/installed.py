@@ -26,6 +26,43 @@ packing = Queue("packing", bootstrap_servers="{servers}")
 def pack(fruit):
     print("packed", fruit, flush=True)
 """
+SHOP = """
+from sqlalchemy import MetaData, create_engine
+from sqlalchemy.orm import Session
+
+from minikafka.tasks import Queue
+from minikafka.tasks.sqlalchemy import Outbox
+
+engine, tables = create_engine("sqlite:///shop.db"), MetaData()
+shipping = Queue("shipping", bootstrap_servers="{servers}", outbox=Outbox(engine, tables))
+
+@shipping.task
+def ship(fruit):
+    print("shipped", fruit, flush=True)
+
+def order(fruit):
+    tables.create_all(engine)
+    with Session(engine) as session, session.begin():
+        ship.using(session=session).enqueue(fruit)
+"""
+DJANGO_SETTINGS = """
+INSTALLED_APPS = ["django_tasks", "minikafka.django_backend"]
+DATABASES = dict(default=dict(ENGINE="django.db.backends.sqlite3", NAME="django.db"))
+OPTIONS = dict(bootstrap_servers="{servers}", imports=["billing"])
+TASKS = dict(default=dict(BACKEND="minikafka.django_backend.backend.KafkaBackend", OPTIONS=OPTIONS))
+"""
+BILLING = """
+from django.db import transaction
+from django_tasks import task
+
+@task
+def bill(fruit):
+    print("billed", fruit, flush=True)
+
+@transaction.atomic
+def order(fruit):
+    bill.enqueue(fruit)
+"""
 
 
 def run(*command: str, stdin: str = "") -> str:
@@ -36,9 +73,9 @@ def run(*command: str, stdin: str = "") -> str:
 
 
 @contextmanager
-def running(*arguments: str) -> Iterator[Iterator[str]]:
+def running(*command: str) -> Iterator[Iterator[str]]:
     """Yield the output lines of a command that runs until SIGTERM, and must then end cleanly."""
-    with subprocess.Popen([MINIKAFKA, *arguments], stdout=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         give_up = threading.Timer(DEADLINE_S, process.kill)
         give_up.start()
         try:
@@ -47,7 +84,7 @@ def running(*arguments: str) -> Iterator[Iterator[str]]:
             process.terminate()
             process.communicate()
             give_up.cancel()
-    assert process.returncode == 0, arguments
+    assert process.returncode == 0, command
 
 
 def fetch(url: str, body: object = None) -> bytes:
@@ -68,8 +105,27 @@ def check_worker(servers: str) -> None:
     """A worker runs a job."""
     Path("jobs.py").write_text(JOBS.format(servers=servers))
     run(PYTHON, "-c", "import jobs; jobs.pack.enqueue('plums')")
-    with running("worker", "jobs:packing") as lines:
+    with running(MINIKAFKA, "worker", "jobs:packing") as lines:
         assert "packed plums\n" in lines
+
+
+def check_sqlalchemy(servers: str) -> None:
+    """A job goes through the outbox for SQLAlchemy."""
+    Path("shop.py").write_text(SHOP.format(servers=servers))
+    run(PYTHON, "-c", "import shop; shop.order('pears')")
+    with running(MINIKAFKA, "worker", "shop:shipping") as lines:
+        assert "shipped pears\n" in lines
+
+
+def check_django(servers: str) -> None:
+    """A job goes through Django's outbox, which needs the migrations of the package."""
+    Path("settings.py").write_text(DJANGO_SETTINGS.format(servers=servers))
+    Path("billing.py").write_text(BILLING)
+    manage, settings = (PYTHON, "-m", "django"), "--settings=settings"
+    run(*manage, "migrate", settings)
+    run(*manage, "shell", settings, "-c", "import billing; billing.order('figs')")
+    with running(*manage, "minikafka_worker", settings) as lines:
+        assert "billed figs\n" in lines
 
 
 def check_registry(url: str) -> None:
@@ -88,13 +144,22 @@ def check_tutorials() -> None:
 def check(url: str) -> None:
     """Install a package in the current directory, and use it."""
     run(sys.executable, "-m", "venv", "venv")
-    run(PYTHON, "-m", "pip", "install", "--quiet", f"minikafka[registry,ui] @ {url}")
+    run(
+        PYTHON,
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        f"minikafka[django,registry,sqlalchemy,ui] @ {url}",
+    )
     addresses = [f"--{name}=127.0.0.1:0" for name in ("listen", "ui", "registry")]
-    with running("serve", *addresses) as lines:
+    with running(MINIKAFKA, "serve", *addresses) as lines:
         servers = next(lines).partition("clients ")[2].partition(",")[0]
         ui, registry = (next(lines).split()[-1] for _ in range(2))
         check_records(servers)
         check_worker(servers)
+        check_sqlalchemy(servers)
+        check_django(servers)
         check_registry(registry)
         assert fetch(ui.partition("#")[0] + "static/main.js")
     check_tutorials()
