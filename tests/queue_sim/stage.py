@@ -25,6 +25,8 @@ LOCK_S = 9
 """Shorter than the default, so that long jobs need renewals in a short run."""
 RECOVERY_S = LOCK_S + 3.0
 """The time for the clients after a fault of the cluster; a lost response costs a lock's time."""
+AFTER_REBOOT_S = 33.0
+"""A machine that loses its power closes no connection, so a request may wait for its timeout."""
 MAX_TURNS = 2_000_000
 
 
@@ -116,9 +118,12 @@ class Stage(SimulatedCluster):
     @contextmanager
     def disturbed(self) -> Iterator[None]:
         """Allow delays, errors and repeats in a `with` block, and for a while after it."""
+        earlier_s, boots = self.calm_from_s, [each.disk.boot for each in self.machines]
         self.calm_from_s, self.may_repeat = math.inf, True
         yield
-        self.calm_from_s = self.loop.now_s + RECOVERY_S
+        has_rebooted = boots != [each.disk.boot for each in self.machines]
+        recovery_s = AFTER_REBOOT_S if has_rebooted else RECOVERY_S
+        self.calm_from_s = max(earlier_s, self.loop.now_s + recovery_s)
 
     async def heal(self) -> None:
         """Start the nodes that are off, and wait until all replicas are in sync."""
