@@ -33,9 +33,9 @@ from .results import describe_machine, results_option, run_lab, scratch_director
 )
 @results_option
 def burst(rate: int, seconds: int, results: Path) -> int:
-    """Send a burst through a task queue, and kill one of two workers.
+    """Send a burst through a task queue, and kill a worker.
 
-    The command starts a broker and the workers, with their defaults and temporary data. The exit
+    The command starts a broker and two workers, with their defaults and temporary data. The exit
     status is 1 if a job could not be enqueued, or was enqueued and did not run.
 
     \b
