@@ -11,7 +11,7 @@ def _part(name: str) -> property:
 
 
 class Parts:
-    """The present parts of a node. It has new ones after it has repaired its metadata."""
+    """The parts of a node. A start that has repaired the metadata log replaces them."""
 
     def __init__(self, node: Node) -> None:
         self._node = node

@@ -90,6 +90,7 @@ SOUND: tuple[dict[str, Any], ...] = (
     {"type": "Hello", "nonce": bytes(32)},
     {"type": "Proof", "proof": bytes(32)},
     {"type": "WhoVotes"},
+    {"type": "ReadBatches", "epoch": 1, "offset": 0, "max_bytes": 1000},
     {
         "type": "FetchRequest",
         "epoch": 1,

@@ -36,7 +36,7 @@ class Log:
     def log_end_offset(self) -> int:
         return len(self.batches)
 
-    def read(self, offset: int, max_bytes: int, end_offset: int) -> Any:
+    def read(self, offset: int, max_bytes: int, end_offset: int, verify: bool) -> Any:
         data = b"".join(self.batches[offset:end_offset])
         return SimpleNamespace(read=lambda: data)
 

@@ -84,7 +84,6 @@ class Damage(NamedTuple):
 
     def is_found(self) -> bool:
         """Whether a whole background pass has followed, and no replica waits for its repair."""
-        # A node that repairs its metadata replaces its parts.
         if not self.machine.is_ready or not parts_of(self.machine.node).has_parts:
             return False
         replicas = parts_of(self.machine.node).replicas
@@ -357,7 +356,7 @@ def states_of(node: Any) -> dict[Name, tuple[Any, ...]]:
     states: dict[Name, tuple[Any, ...]] = {}
     controller = getattr(parts_of(node), "controller", None)
     if controller is not None and (committed := controller.committed_offset) is not None:
-        log = controller._log.log
+        log = getattr(controller._log, "log", controller._log)
         leads = getattr(controller, "is_active", True)
         states[METADATA_LOG] = log, log.log_end_offset, committed, leads, controller.epoch
     if (manager := getattr(parts_of(node), "replicas", None)) is not None:

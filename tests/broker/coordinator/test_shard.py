@@ -28,9 +28,8 @@ class StoredPartition:
     def __init__(self) -> None:
         self.read_batches = 0
 
-    def read(self, offset: int, max_bytes: int, at_least_one: bool, check: bool) -> SimpleNamespace:
+    def read(self, offset: int, max_bytes: int, at_least_one: bool) -> SimpleNamespace:
         assert at_least_one
-        assert check
         count = max(max_bytes // len(self.batches[-1]), 1)
         found = self.batches[offset : offset + count]
         self.read_batches += len(found)

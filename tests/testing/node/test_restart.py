@@ -56,28 +56,24 @@ def led_index(node: NodeWithPort) -> int | None:
     return next((i for (name, i), each in partitions if name == "orders" and each.is_leader), None)
 
 
-async def repair(node: NodeWithPort, caplog: pytest.LogCaptureFixture) -> None:
-    """Damage the metadata log, and wait until the node serves with new parts."""
-    caplog.set_level("INFO", "minikafka.node")
+async def repair(node: NodeWithPort) -> None:
+    """Damage the metadata log, and wait until the node has repaired it."""
     segment = Path(node.data_dir) / "-".join(map(str, METADATA_LOG)) / f"{0:020}.log"
     with segment.open("r+b") as file:
         file.seek(70)
         file.write(b"damage")
-    server = parts_of(node).server
     await parts_of(node).housekeeping.verifier.verify_all()
-    await until(lambda: "serves clients again" in caplog.text)
-    await until(lambda: led_index(node) is not None)
-    assert parts_of(node).server is not server
+    await until(lambda: parts_of(node).replicas.faults.repaired_replicas)
 
 
-async def test_faults_of_requests_continue_with_their_count(node, caplog):
+async def test_faults_of_requests_continue_with_their_count(node):
     error = {"fault": "error", "api": "ListGroups", "error": "COORDINATOR_LOAD_IN_PROGRESS"}
     faults.start(node, error | {"count": 1})
     faults.start(node, error | {"count": 2})
     faults.start(node, {"fault": "lose_coordinator"})
 
     before = [(await call(node, ListGroupsRequest())).error_code for _ in range(2)]
-    await repair(node, caplog)
+    await repair(node)
     after = [(await call(node, ListGroupsRequest())).error_code for _ in range(2)]
     assert before + after == [*[ErrorCode.COORDINATOR_LOAD_IN_PROGRESS] * 3, ErrorCode.NONE]
 
@@ -86,9 +82,9 @@ async def test_faults_of_requests_continue_with_their_count(node, caplog):
 
 
 @pytest.mark.long
-async def test_a_slow_flush_still_delays_acknowledgements(node, caplog):
+async def test_a_slow_flush_still_delays_acknowledgements(node):
     fault = faults.start(node, {"fault": "slow_fsync", "delay_ms": 1})
-    await repair(node, caplog)
+    await repair(node)
     log = parts_of(node).replicas.partitions["orders", led_index(node)].log
     assert log.options.flush_mode == "fsync"
     faults.end(node, {}, str(fault["id"]))
@@ -106,9 +102,9 @@ async def test_a_slow_flush_that_starts_during_a_restart_restores_the_flush_mode
 
 
 @pytest.mark.long
-async def test_the_clock_stays_ahead_for_records_and_groups(node, caplog):
+async def test_the_clock_stays_ahead_for_records_and_groups(node):
     await advance(node, {"advance_ms": DAY_MS})
-    await repair(node, caplog)
+    await repair(node)
     index, now_ms = led_index(node), time.time_ns() // 1_000_000
     await call(node, produce_request("orders", batch_of(timestamps=(now_ms,)), index=index), 9)
     response = await call(node, fetch_request("orders", 0, index=index), 12)
