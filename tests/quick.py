@@ -36,7 +36,6 @@ SLOW = (
     "tests/hostile/",
     "tests/sim/test_full_volume.py",
     "tests/test_tidy.py",
-    "tests/testing/node/test_restart.py",
 )
 """These start no process, but take seconds for each test."""
 STARTERS = (

@@ -10,7 +10,7 @@ from ..replica.housekeeping import FIRST_CHECK_MS
 
 
 class Hooks(NamedTuple):
-    """An argument of `Node`. They also apply to the new parts of a node that starts again."""
+    """An argument of `Node`. The last three apply once the partitions are open."""
 
     compares_clocks: bool = True
     """Whether a node in a cluster compares its clock with those of the others."""
@@ -18,8 +18,6 @@ class Hooks(NamedTuple):
     """Returns the event loop that runs the timers of groups."""
     first_retention_check_ms: int = FIRST_CHECK_MS
     """Maximum time from the start to the first check of retention."""
-    before_serving: Callable[[], None] = lambda: None
-    """Called when the partitions are open. The hooks below apply from then on."""
     prepare: Callable[[Sequence[MetadataRecord]], Awaitable[None]] | None = None
     """Awaited with committed metadata records, in place of `ReplicaHost.prepare`."""
     amend: Callable[[CommandResult], CommandResult] | None = None

@@ -217,7 +217,6 @@ class Parts:
         self.controller.amend = hooks.amend
         self.replicas.before_append = hooks.before_append
         self.housekeeping.first_check_ms = hooks.first_retention_check_ms
-        hooks.before_serving()
 
     def _open_metadata(self) -> Controller:
         """Open the metadata log; a damaged one is opened for its repair."""

@@ -54,15 +54,11 @@ class SlowFsyncFault(Fault):
 
     def start(self, node: TestedNode) -> None:
         """Delay all flushes. With `--flush os`, first let acknowledgements wait for flushes."""
-        self.resume(node)
+        partitions = node.parts.replicas.partitions.values()
+        self._unflushed = [each for each in partitions if each.log.options.flush_mode == "os"]
+        _set_flush_mode(self._unflushed, "fsync")
         for name in ("fdatasync", "fsync"):
             node.system_calls.override(name, self._delayed(getattr(SYSTEM_CALLS, name)))
-
-    def resume(self, node: TestedNode) -> None:
-        """Let acknowledgements wait for flushes in the partitions that are open now."""
-        partitions = node.parts.replicas.partitions.values()
-        self._unflushed += [each for each in partitions if each.log.options.flush_mode == "os"]
-        _set_flush_mode(self._unflushed, "fsync")
 
     def end(self, node: TestedNode) -> None:
         """Let the waiting flushes continue."""

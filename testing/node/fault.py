@@ -27,9 +27,6 @@ class Fault:
     def start(self, node: TestedNode) -> None:
         """Let the fault begin."""
 
-    def resume(self, node: TestedNode) -> None:
-        """Apply to the new parts of a node that has repaired its metadata."""
-
     def end(self, node: TestedNode) -> None:
         """Let everything work again; called once."""
 

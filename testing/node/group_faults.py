@@ -46,10 +46,6 @@ class LoseCoordinatorFault(Fault):
             node.groups.resign()
         self.fire()
 
-    def resume(self, node: TestedNode) -> None:
-        """Let the new server find no coordinator either."""
-        self._not_found.resume(node)
-
     def end(self, node: TestedNode) -> None:
         """Coordinate the groups of the partitions that this node leads."""
         self._not_found.end(node)

@@ -36,7 +36,6 @@ class TestedNode(Node):
             group_loop=lambda: self.timers,
             # Tests write records with old timestamps, which must not disappear soon after a start.
             first_retention_check_ms=config.log_retention_check_interval_ms,
-            before_serving=self._before_serving,
             prepare=self._prepare,
             amend=self._with_epochs,
             before_append=self.clock.stamp,
@@ -53,7 +52,6 @@ class TestedNode(Node):
         """Whether groups have the members that they had in a snapshot."""
         self.first_epoch = 0
         """The leader epoch of new partitions, see `snapshots`."""
-        self._is_reset = False
 
     @property
     def server(self) -> Server:
@@ -81,15 +79,11 @@ class TestedNode(Node):
         """Save the offsets of logs that will be opened now, beside those of the open ones."""
         self.parts.checkpointer.save_now(rows)
 
-    def _before_serving(self) -> None:
-        """Give new parts what tests have changed in the previous ones."""
-        self.parts.coordinators.parts.is_reset = self._is_reset
-
     async def _prepare(self, records: Sequence[MetadataRecord]) -> None:
         """Prepare like any node; end the share sessions at a reset, and copy a snapshot's logs."""
         if any(isinstance(each, TopicDeleted) and each.reset for each in records):
             self.first_epoch = self.parts.controller.committed_offset
-            self._is_reset = self.parts.coordinators.parts.is_reset = True
+            self.parts.coordinators.parts.is_reset = True
             if self.parts.coordinators.shares.running is not None:
                 await self.parts.coordinators.shares.running.clear()
         await self.parts.replica_host.prepare(records)

@@ -64,11 +64,6 @@ class NodeWithPort(TestedNode):
             fault.end(self)
         await super().stop()
 
-    def _before_serving(self) -> None:
-        super()._before_serving()
-        for fault in self.faults.values():
-            fault.resume(self)
-
 
 def run(config: BrokerConfig, on_ready: node_process.OnReady | None = None) -> int:
     """Run a broker with a test port until a signal stops it, and return the exit status."""

@@ -142,11 +142,6 @@ class RedeliverFault(Fault):
         for watcher in self._watchers:
             watcher.start(node)
 
-    def resume(self, node: TestedNode) -> None:
-        """Watch the requests of the new server."""
-        for watcher in self._watchers:
-            watcher.resume(node)
-
     def end(self, node: TestedNode) -> None:
         """Store all further commits."""
         for watcher in self._watchers:

@@ -79,11 +79,6 @@ class RequestFault(Fault):
         """Let requests of the API take their way through the faults."""
         FaultHooks.of(node.server).add(self)
 
-    def resume(self, node: TestedNode) -> None:
-        """Get the requests of the new server."""
-        if not self.is_over:
-            FaultHooks.of(node.server).add(self)
-
     def end(self, node: TestedNode) -> None:
         """End the fault."""
         FaultHooks.of(node.server).remove(self)
@@ -217,7 +212,6 @@ class FaultHooks:
 
     def add(self, fault: RequestFault) -> None:
         """Let a fault get the next requests of its API."""
-        self.remove(fault)  # A fault that starts during a restart is also resumed.
         self._faults = sorted([*self._faults, fault], key=lambda each: each.is_last)
 
     def remove(self, fault: RequestFault) -> None:

@@ -111,7 +111,6 @@ export default {
   // Disks and clocks
   "the disk has room again": "디스크에 다시 여유 공간이 생겼습니다",
   "the disk finishes its flushes again": "디스크가 다시 플러시를 완료합니다",
-  "node {} has copied the metadata, and serves clients again": "노드 {1}이/가 메타데이터를 다시 복사했고, 클라이언트 요청을 다시 처리합니다",
   "the clock of this node agrees with the cluster again": "이 노드의 시계가 다시 클러스터와 일치합니다",
 
   // Retention and compaction
