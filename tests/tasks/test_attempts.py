@@ -48,8 +48,10 @@ def noise(size: int) -> str:
     [(1_048_588, MAX_ENVELOPE_BYTES - 300, True), (2400, 1000, False)],
 )
 def test_the_largest_job_is_retried_with_its_error(
-    queue, queues, shared_broker, limit_bytes, job_bytes, has_traceback
+    queue, queues, shared_broker, caplog, limit_bytes, job_bytes, has_traceback
 ):
+    caplog.set_level("CRITICAL", "minikafka")  # pytest-xdist cannot report a lone surrogate.
+
     @queue.task(retry_backoff_s=3600)
     def fail(text: str) -> None:
         raise ValueError("\ud800" + noise(100_000)) from OSError(noise(1000))
