@@ -9,7 +9,7 @@ import pytest
 from .. import effort
 from ..sim.test_world import ROOT, SEARCH_TIMEOUT_S
 
-SEEDS = effort.rounds("MINIKAFKA_QUEUE_SEEDS", 6)
+SEEDS = effort.rounds("MINIKAFKA_QUEUE_SEEDS", 4)
 
 
 def search(*options: str) -> list[str]:

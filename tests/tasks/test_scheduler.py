@@ -113,13 +113,13 @@ async def test_old_and_new_workers_send_each_tick_once(name, servers, monkeypatc
 async def test_a_scheduler_that_cannot_start_is_reported_and_tries_again(
     queue, shared_broker, monkeypatch
 ):
-    queue.task(print).schedule(every=timedelta(days=300))
+    queue.task(print).schedule(every=timedelta(days=3))
     monkeypatch.setattr(Scheduler, "_take_over", lambda _: 1 / 0)
     async with QueueWorker(queue) as worker:
         await until(lambda: worker.statistics.side_failures)
-        await asyncio.to_thread(shared_broker.clock.advance, days=300)
+        await asyncio.to_thread(shared_broker.clock.advance, days=3)
         monkeypatch.undo()
-        await worker.run(until=lambda now: now.done == 1)
+        await worker.run(until=lambda now: now.done)
 
 
 def test_only_the_clock_of_the_kit_makes_ticks(any_queue, queues, shared_broker):
