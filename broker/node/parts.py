@@ -160,6 +160,7 @@ class Parts:
             await self.control.serve(self.control_context())
         else:
             await self.member.finish_start()
+            await self.replica_host.wait_for_log_starts()
         self.housekeeping.start()
         if self._endpoints is not None:
             self._endpoints.started(self.connector)

@@ -13,6 +13,7 @@ keeps it from being loaded.
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence, Set
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
@@ -46,6 +47,8 @@ DELETE_BATCH_SIZE = 50
 """Number of partitions to delete before other tasks run."""
 MAX_NAMES_LOGGED = 5
 """Maximum number of deleted partitions that one log line names."""
+COMPARISON_WAIT_S, COMPARISON_POLL_S = 5.0, 0.02
+"""Enough for nodes that start together; a replica that is down must not hold up the others."""
 
 log = logging.getLogger("minikafka.hosting")
 
@@ -89,6 +92,14 @@ class ReplicaHost:
                 self._image, self._live, self._replicas, self._store, self._connector, self._reopen
             )
         return self._started_repairs
+
+    async def wait_for_log_starts(self) -> None:
+        """Give the replicas time to compare their log starts, which they need to lead."""
+        partitions = self._replicas.partitions.values()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(COMPARISON_WAIT_S):
+                while not all(each.may_lead for each in partitions):
+                    await asyncio.sleep(COMPARISON_POLL_S)
 
     async def stop(self) -> None:
         """End the repairs, and begin no new ones."""

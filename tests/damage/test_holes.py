@@ -199,6 +199,25 @@ def test_data_without_a_manifest_is_compared_with_the_other_replicas(fault):
     ThreeNodes().run(test)
 
 
+def test_ready_nodes_have_compared_their_log_starts():
+    """librdkafka's admin client does not retry a request that a leader refuses."""
+
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2])
+        await nodes.admin.delete_records({("orders", 0): 1})
+        await nodes.checks(2)
+        for node_id in (2, 1):
+            await nodes.stop(node_id)
+            nodes.machine(node_id).disk.lose(f"{DATA_DIR}/checkpoint-manifest")
+        nodes.machine(1).start()
+        await asyncio.sleep(3.5)  # By now, node 1 makes long pauses between its attempts.
+        await nodes.start(2)
+        await nodes.until(lambda: nodes.machine(1).is_ready)
+        assert [nodes.replica(each).claimed_start for each in (1, 2)] == [None, None]
+
+    ThreeNodes().run(test)
+
+
 def test_a_start_that_nobody_could_confirm_is_not_passed_on():
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2], min_insync_replicas="1")
