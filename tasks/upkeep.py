@@ -102,7 +102,9 @@ class Upkeep(AdminClient):
                 if now.leader != NO_LEADER and epochs.get(name) in (None, now.leader_epoch):
                     by_leader.setdefault(now.leader, {})[name] = offset
             await all_of(
-                delete_records_once(network, *each, outage_count, checked_ms, self._timeout_ms)
+                delete_records_once(
+                    network, *each, before.id, outage_count, checked_ms, self._timeout_ms
+                )
                 for each in by_leader.items()
             )
         return progress

@@ -8,6 +8,7 @@ the request's timeout has no effect.
     internal topic                             INVALID_TOPIC_EXCEPTION
     this broker is not the leader              NOT_LEADER_OR_FOLLOWER
     unknown partition                          UNKNOWN_TOPIC_OR_PARTITION
+    the request has another topic's id         UNKNOWN_TOPIC_ID
     the topic is only compacted                POLICY_VIOLATION
     offset above the high watermark, or < -1   OFFSET_OUT_OF_RANGE
     a new leader cannot tell that yet          LEADER_NOT_AVAILABLE, so that clients try again
@@ -23,7 +24,7 @@ from ...protocol.api.delete_records import (
     DeleteRecordsResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ...protocol.primitives import NO_EPOCH
+from ...protocol.primitives import NO_EPOCH, ZERO_UUID
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..log.files import StorageError, StorageFailed
 from ..replica.deleting import TO_HIGH_WATERMARK
@@ -50,6 +51,7 @@ def handle(
     for topic in request.topics:
         for each in topic.partitions:
             offsets.setdefault(topic.name, {})[each.partition_index] = each.offset
+    ids = _topic_ids(request)
     response = DeleteRecordsResponse(topics=[])
     wanted: list[tuple[Partition, int]] = []
     answers: list[DeleteRecordsResponsePartition] = []
@@ -58,6 +60,8 @@ def handle(
         response.topics.append(topic_answer)
         for index, offset in partitions.items():
             found = _find(name, index, offset, context)
+            if isinstance(found, Partition) and ids.get(name) not in (None, found.topic_id):
+                found = ErrorCode.UNKNOWN_TOPIC_ID
             answer = DeleteRecordsResponsePartition(
                 partition_index=index,
                 low_watermark=NO_LOW_WATERMARK,
@@ -72,6 +76,10 @@ def handle(
         if not code:
             answer.low_watermark = partition.log.log_start_offset
     return response
+
+
+def _topic_ids(request: DeleteRecordsRequest) -> dict[str, bytes]:
+    return {each.name: each.topic_id for each in request.topics if each.topic_id != ZERO_UUID}
 
 
 def _find(topic: str, index: int, offset: int, context: Context) -> Partition | ErrorCode:

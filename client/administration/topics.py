@@ -396,13 +396,14 @@ async def delete_records_once(
     network: Network,
     leader: int,
     offsets: Mapping[TopicPartition, int],
+    topic_id: bytes,
     outage_count: int,
     checked_ms: int,
     timeout_ms: int,
 ) -> None:
-    """Delete finished records with one request, which is never repeated; raises KafkaError.
+    """Delete finished records of one topic with a single request; raises KafkaError.
 
-    The request names topics without their ids, and a later one could hit other records at the same
+    Only minikafka checks `topic_id`. Elsewhere, a later request could hit other records at the same
     offsets. So could one after an outage: `outage_count` is that from before the offsets were read.
     `checked_ms` is the network's time from before the last check of the topic's id. The request has
     to follow within MAX_CHECK_AGE_MS, because this process may have been suspended since.
@@ -413,6 +414,8 @@ async def delete_records_once(
     if (age_ms := network.now_ms() - checked_ms) > MAX_CHECK_AGE_MS:
         raise KafkaTimeout(f"the topic was checked {age_ms} ms ago, and may be another one now")
     request = delete_records_request(offsets, timeout_ms)
+    for each in request.topics:
+        each.topic_id = topic_id
     with network.watch(connection, offsets):
         response = await connection.request(request, DeleteRecordsResponse, timeout_ms)
     raise_first(

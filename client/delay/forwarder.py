@@ -438,7 +438,9 @@ class Forwarder(RebalanceListener):
     async def _delete(
         self, network: Network, leader: int, ends: dict[TopicPartition, int], checked_ms: int
     ) -> None:
-        await delete_records_once(network, leader, ends, self._outage_count, checked_ms, TIMEOUT_MS)
+        await delete_records_once(
+            network, leader, ends, self._topic_id, self._outage_count, checked_ms, TIMEOUT_MS
+        )
         self._deleted |= ends
         below = {step.partition: end for step, end in ends.items()}
         self._remembered -= {e for e in self._remembered if e.offset < below.get(e.step, 0)}

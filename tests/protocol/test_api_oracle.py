@@ -50,6 +50,8 @@ KINDS = {"request": (request_class, load_request_schema)}
 KINDS["response"] = (response_class, load_response_schema)
 NEWER_THAN_KIO = {(18, 5), (28, 6), (42, 3)}
 """API key and version of messages that Kafka 4.4 added."""
+OWN_TAG = 16_000
+"""That of the topic id in DeleteRecords, which Kafka does not have."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -170,7 +172,7 @@ def build(cls, kio, version, source):
     fields = kio_fields(kio)
     chosen = {}
     for declaration in schema_of(cls).fields:
-        if version not in declaration.versions:
+        if version not in declaration.versions or declaration.tag == OWN_TAG:
             continue
         if declaration.tag is not None and not source.tag():
             continue
@@ -223,7 +225,7 @@ def to_kio(message, kio, version):
     fields = kio_fields(kio)
     values = {}
     for declaration in schema_of(type(message)).fields:
-        if version in declaration.versions:
+        if version in declaration.versions and declaration.tag != OWN_TAG:
             field = kio_field(fields, declaration.name)
             values[field.name] = kio_value(getattr(message, declaration.name), field, version)
     assert values.keys() == fields.keys()
@@ -300,7 +302,7 @@ def test_kio_declares_the_same_key_tags_nulls_and_defaults(versions):
 def check_declarations(cls, kio, version):
     fields = kio_fields(kio)
     for declaration in schema_of(cls).fields:
-        if version not in declaration.versions:
+        if version not in declaration.versions or declaration.tag == OWN_TAG:
             continue
         field = kio_field(fields, declaration.name)
         assert field.metadata.get("tag") == declaration.tag

@@ -42,6 +42,8 @@ class Setup:
     sweep_every_s: float = 2.0
     jitter_s: float = 0.0
     has_schedule: bool = False
+    checks_topic_ids: bool = False
+    """By default, the brokers ignore the topic id in DeleteRecords, as Apache Kafka does."""
     patience_s: float = 70.0
     """At the end, the jobs that are left count as lost if none has started for so long."""
 

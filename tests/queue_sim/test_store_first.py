@@ -176,6 +176,19 @@ def test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one(moment, s
     play(story, share)
 
 
+@pytest.mark.parametrize("is_checked", [True, False])
+def test_only_the_broker_can_keep_a_late_request_from_a_new_topic(monkeypatch, is_checked):
+    async def story(world: QueueWorld) -> None:
+        await warm_worker(world)
+        await SenderProgram(world).send(*(world.job() for _ in range(30)))
+        with world.disturbed():
+            await replace_topic_at(world, CHECKS_THE_TOPIC)
+
+    monkeypatch.setattr("minikafka.client.administration.topics.MAX_CHECK_AGE_MS", 3_600_000)
+    setup = Setup(partitions=1, sweep_every_s=1, patience_s=PATIENCE_S, checks_topic_ids=is_checked)
+    assert (QueueWorld(setup).play(story) == []) is is_checked
+
+
 def test_the_progress_in_a_deleted_delay_topic_deletes_no_job_of_the_new_one():
     async def story(world: QueueWorld) -> None:
         worker = await warm_worker(world)

@@ -16,7 +16,7 @@ from itertools import chain
 from typing import Any
 from unittest.mock import patch
 
-from minikafka.broker.handlers import share_fetch
+from minikafka.broker.handlers import delete_records, share_fetch
 from minikafka.client.errors import KafkaError
 from minikafka.client.queues.attempts import earlier_deliveries_of
 from minikafka.client.record import ConsumerRecord
@@ -123,7 +123,9 @@ class QueueWorld(Stage):
                 super()._add(key, delivery)
                 world._note_delivery(self._client._exchange.client_host, delivery)
 
+        topic_ids = delete_records._topic_ids if self.setup.checks_topic_ids else lambda _: {}
         with (
+            patch.object(delete_records, "_topic_ids", topic_ids),
             patch.object(Transport, "write", observed_write),
             patch.object(Work, "__init__", observed_admit),
             patch.object(share_fetch, "ShareFetch", ObservedFetch),
