@@ -79,7 +79,7 @@ def handle(
 
 
 def _topic_ids(request: DeleteRecordsRequest) -> dict[str, bytes]:
-    return {each.name: each.topic_id for each in request.topics if each.topic_id != ZERO_UUID}
+    return {each.name: each.expected_id for each in request.topics if each.expected_id != ZERO_UUID}
 
 
 def _find(topic: str, index: int, offset: int, context: Context) -> Partition | ErrorCode:

@@ -415,7 +415,7 @@ async def delete_records_once(
         raise KafkaTimeout(f"the topic was checked {age_ms} ms ago, and may be another one now")
     request = delete_records_request(offsets, timeout_ms)
     for each in request.topics:
-        each.topic_id = topic_id
+        each.expected_id = topic_id
     with network.watch(connection, offsets):
         response = await connection.request(request, DeleteRecordsResponse, timeout_ms)
     raise_first(

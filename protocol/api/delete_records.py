@@ -7,8 +7,8 @@ its internal topics after reading them.
     v1   same fields; the broker responds before it throttles (KIP-219)
     v2   flexible (KIP-482)
 
-The tagged field `topic_id` is minikafka's own, and other brokers skip it. It keeps a late request
-away from a new topic with the same name.
+The tagged field `expected_id` is minikafka's own, and other brokers skip it. It keeps a late
+request away from a new topic with the same name.
 """
 
 from ..codec import array, field, message, struct
@@ -29,7 +29,7 @@ class DeleteRecordsRequestTopic:
 
     name: str = field(STRING)
     partitions: list[DeleteRecordsRequestPartition] = field(array(DeleteRecordsRequestPartition))
-    topic_id: bytes = field(UUID, "2+", tag=16_000, default=ZERO_UUID, ignorable=True)
+    expected_id: bytes = field(UUID, "2+", tag=16_000, default=ZERO_UUID, ignorable=True)
 
 
 @message(key=21, versions="0-2", flexible="2+")
