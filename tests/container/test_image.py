@@ -234,7 +234,8 @@ def test_sigterm_stops_the_first_process_cleanly(image: Path, tmp_path: Path) ->
     reserved = ReservedPorts(1)
     (port,) = reserved.numbers
     variables = {
-        "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{port}",
+        "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:0",
+        "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
         "KAFKA_LOG_DIRS": str(tmp_path / "data"),
         "KAFKA_METRICS": "127.0.0.1:0",
         "SCHEMA_REGISTRY_LISTEN": "127.0.0.1:0",
