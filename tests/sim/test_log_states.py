@@ -70,7 +70,9 @@ def look(flush: str, wanted: int) -> None:
         states += each.states
         seeds += 1
         operations += each.operations
-        found += map(str, each.failures)
+        for failure in map(str, each.failures):
+            print(f"\n{failure}", flush=True)  # A long run takes an hour to reach its summary.
+            found.append(failure)
         if len(found) > MAX_SHOWN:
             break
     seconds = time.perf_counter() - started
