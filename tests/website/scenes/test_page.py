@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import FrameLocator, Locator, expect
 
+from minikafka.website.build import places
 from minikafka.website.scenes.build import PYODIDE
 
 from ...ui.browser import PROGRAM
@@ -28,8 +29,9 @@ expect.set_options(timeout=DEADLINE_MS)
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
-    subprocess.run([sys.executable, "-m", "minikafka.website.build"], cwd=ROOT, check=True)
-    with visit(ROOT / "build/site") as site:
+    command = [sys.executable, "-m", "minikafka.website.build", "--scenes"]
+    subprocess.run(command, cwd=ROOT, check=True)
+    with visit(ROOT / "build/scenes/site") as site:
         yield site
 
 
@@ -63,7 +65,7 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
         button(scene, "Step back").click()
     expect(ledger).not_to_contain_text("still there")
     chapter = scene.locator(".guide a").evaluate("(link) => link.href")
-    assert (ROOT / "build/site" / chapter.removeprefix(site.url)).is_file()
+    assert chapter.removeprefix(site.url).replace(".html", ".md") in places().values()
 
     assert any(url.endswith("pyodide.asm.wasm.gzip") for url in site.requested)
     own = (site.url, f"blob:{site.url}", "data:")
