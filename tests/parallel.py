@@ -18,7 +18,7 @@ import pytest
 from xdist.remote import Producer
 from xdist.scheduler import LoadFileScheduling
 
-SIMULATED = ("tests/damage/test_sweep.py", "tests/sim/", "tests/fuzz/")
+SIMULATED = ("tests/damage/test_sweep.py", "tests/queue_sim/", "tests/sim/", "tests/fuzz/")
 HEAVY = (
     "tests/chaos/test_cluster.py",
     "tests/chaos/test_growth.py",
@@ -50,7 +50,10 @@ LONGEST_FIRST = (
     "tests/test_",
     "tests/tutorials/",
     "tests/ui/",
+    "tests/production/",
+    "tests/outbox/",
     "tests/testing/",
+    "tests/tasks/",
 )
 
 
