@@ -57,7 +57,6 @@ DELETE_HORIZON_BIT: Final = 0x40
 _MIN_LENGTH: Final = 14  # minimum batch length in all formats
 
 _HEADER: Final = struct.Struct(">qiibIhiqqqhii")  # see the table above
-SPAN: Final = struct.Struct(">qi11xi")  # base offset, batch length and last offset delta
 _OFFSET: Final = struct.Struct(">q")  # base offset
 _LENGTH: Final = struct.Struct(">i")  # batch length, at position 8
 _LEADER_EPOCH: Final = struct.Struct(">i")  # partition leader epoch, at position 12

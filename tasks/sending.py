@@ -127,8 +127,8 @@ class Sender:
             if not delivery.done():
                 with contextlib.suppress(KafkaError):
                     await delivery
-        if (now_s := asyncio.get_running_loop().time()) >= self._turn_ends_s:
-            self._turn, self._turn_ends_s = max(self._turn, turn + 1), now_s + self._turn_s
+        if (loop_s := asyncio.get_running_loop().time()) >= self._turn_ends_s:
+            self._turn, self._turn_ends_s = max(self._turn, turn + 1), loop_s + self._turn_s
         return [delivery.exception() for delivery in deliveries]
 
     def _partition(self, _: bytes | None, every: Sequence[int], available: Sequence[int]) -> int:

@@ -238,7 +238,5 @@ class LogRepair:
 
 
 def _describe_hole(path: str, hole: Hole) -> Finding:
-    remedy = "remove these bytes"
-    if hole.end_offset > hole.start_offset:
-        remedy = f"skip offsets {hole.start_offset} to {hole.end_offset - 1}"
+    remedy = f"skip {hole}" if hole.end_offset > hole.start_offset else "remove these bytes"
     return Finding(path, str(hole.error(path)), f"{remedy}; all later records stay")

@@ -195,10 +195,8 @@ async def _copy_compacted_part(damaged: DamagedLog, source: Source, min_end: int
     async with rewrite(damaged, old, size_bytes + last.size_bytes) as rewriting:
         epoch = damaged.own_epoch(end_offset - 1)
         async for batch in compacted_part(damaged, source, end_offset):
-            found, epoch = (
-                add_to_fingerprint(found, batch[1]),
-                max(epoch, batch[1].partition_leader_epoch),
-            )
+            found = add_to_fingerprint(found, batch[1])
+            epoch = max(epoch, batch[1].partition_leader_epoch)
             await rewriting.add(batch)
         if found != expected or rewriting.next_offset > last.next_offset:
             raise Postponed

@@ -229,14 +229,11 @@ class PartitionStore:
         """Open the log of a replica for which `open` has raised `damage`, in order to repair it."""
         from ..log.unloaded import UnloadedLog  # Imported on use, for a fast start.
 
-        directory, (confirmed, _) = (
-            self.directory(name),
-            self._expect(name, config, is_replicated=True),
-        )
+        directory = self.directory(name)
+        confirmed, _ = self._expect(name, config, is_replicated=True)
         unloaded = UnloadedLog(self._files, directory, confirmed, known_end or 0)
-        unloaded.saved_epoch_at = LeaderEpochs(
-            self._sound_epochs(directory, confirmed) or []
-        ).epoch_at
+        epochs = LeaderEpochs(self._sound_epochs(directory, confirmed) or [])
+        unloaded.saved_epoch_at = epochs.epoch_at
         unloaded.is_compacted = config.is_compacted
         unloaded.open(log_options(config, self._flush), damage, self._refuse_hole)
         if unloaded.has_damaged_end and not self.is_clean and known_end is None:
