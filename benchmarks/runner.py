@@ -131,6 +131,8 @@ def _run_case(case: Case, effort: Effort, clusters: list[Cluster], table: Table)
     if not case.is_final:
         _take_turns(case, effort, able, table)
         return
+    for cluster in [each for each in clusters if each not in able]:
+        _discard(cluster, clusters)
     for cluster in able:
         _take_turns(case, effort, [cluster], table)
         _discard(cluster, clusters)

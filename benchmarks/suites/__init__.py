@@ -1,7 +1,8 @@
 """The suites, in the order in which they run.
 
 Neighbours with the same setup share their nodes, so a JVM only gets warmer. A suite that restarts
-nodes leaves it cold, and therefore comes after those that need it warm.
+nodes leaves it cold, and therefore comes after those that need it warm. `repair` comes last,
+because the disk may still be busy after it has deleted 20 GB.
 """
 
 from typing import Final
@@ -37,7 +38,8 @@ SUITES: Final = (
     groups.SUITE,
     three_nodes.CLUSTER,
     three_nodes.FAILOVER,
-    repair.SUITE,
+    throwaway.SUITE,
+    ui.SUITE,
     clients.SUITE,
     worker.SUITE,
     queues.SUITE,
@@ -45,7 +47,6 @@ SUITES: Final = (
     burst.ONE_NODE,
     burst.THREE_NODES,
     following.SUITE,
-    throwaway.SUITE,
-    ui.SUITE,
     registry.SUITE,
+    repair.SUITE,
 )

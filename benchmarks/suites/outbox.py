@@ -34,16 +34,17 @@ def _new_database(cluster: Cluster, backlog: int) -> Generator[Place]:
 
 
 def _latency(cluster: Cluster, effort: Effort) -> Rounds:
-    """Commit one job at a time for a worker that is idle; only one round."""
-    python, count = cluster.target.python, 1 + effort.count(10 * JOBS_PER_SECOND)
-    with (
-        _new_database(cluster, 0) as place,
-        child(python, outbox.note_starts, place, count) as worker,
-        child(python, outbox.commit_evenly, place, count, JOBS_PER_SECOND) as sender,
-    ):
-        sender.pipe.send(worker.receive())
-        commits_s, starts_s = sender.receive(), worker.receive()
-    yield percentiles([(starts_s[n] - commits_s[n]) * 1000 for n in range(1, count)], "ms")
+    """Commit one job at a time for a worker that is idle."""
+    python, count = cluster.target.python, 1 + effort.count(5 * JOBS_PER_SECOND)
+    while True:
+        with (
+            _new_database(cluster, 0) as place,
+            child(python, outbox.note_starts, place, count) as worker,
+            child(python, outbox.commit_evenly, place, count, JOBS_PER_SECOND) as sender,
+        ):
+            sender.pipe.send(worker.receive())
+            commits_s, starts_s = sender.receive(), worker.receive()
+        yield percentiles([(starts_s[n] - commits_s[n]) * 1000 for n in range(1, count)], "ms")
 
 
 def _backlog(rows: int, cluster: Cluster, effort: Effort) -> Rounds:
@@ -64,7 +65,7 @@ SUITE: Final = Suite(
         Target("Procrastinate", None, partial(_version, "Procrastinate"), library="Procrastinate"),
     ],
     [
-        Case("from commit to start (one round)", _latency, warm_up_s=None),
+        Case("from commit to start", _latency, warm_up_s=None),
         *(
             Case(f"{rows:,} rows wait (one round)", partial(_backlog, rows), warm_up_s=None)
             for rows in (10_000, 100_000)

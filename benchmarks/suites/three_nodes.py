@@ -96,6 +96,7 @@ CLUSTER: Final = Suite(
             warm_up_s=0,
             is_goal=True,
             is_final=True,
+            without=[KAFKA],  # On two cores, it times out while it fills so many partitions.
         ),
     ],
     Setup(nodes=3),
