@@ -145,11 +145,17 @@ def canonical_texts(config_class: type, values: Mapping[str, str | None]) -> dic
     return {option_name(field): option_text(value) for field, value in arguments.items()}
 
 
-def warn_of_no_effect(config_class: type, names: Iterable[str]) -> Iterator[str]:
-    """Yield a warning for each of these options that has no effect."""
+def warn_of_no_effect(
+    config_class: type, values: Mapping[str, str | None], flush: str
+) -> Iterator[str]:
+    """Yield a warning for each of these options that has a value, but no effect.
+
+    Task queues ask every cluster to flush each record. A node does that unless `flush` is "os".
+    """
     rules = option_rules(config_class)
-    for name in sorted(names):
-        if name in rules and rules[name].no_effect:
+    for name, text in sorted(values.items()):
+        is_fulfilled = (name, text) == ("flush.messages", "1") and flush != "os"
+        if text is not None and name in rules and rules[name].no_effect and not is_fulfilled:
             yield f"option {name} has no effect: {rules[name].no_effect}"
 
 

@@ -66,10 +66,7 @@ async def _create(
     decision = await context.controller.submit(decide)
     if decision.error_code:
         return _refused(topic.name, decision.error_code, decision.message)
-    # Task queues ask every cluster to flush each record, which this node does by default.
-    fulfilled = ("flush.messages", "1") if context.config.flush != "os" else None
-    names = [name for name, value in (new.configs or {}).items() if (name, value) != fulfilled]
-    for warning in warn_of_no_effect(TopicConfig, names):
+    for warning in warn_of_no_effect(TopicConfig, new.configs or {}, context.config.flush):
         log.warning("topic %s: %s", topic.name, warning)
     answer = _created(decision.value, context)
     if validate_only:

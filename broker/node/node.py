@@ -154,7 +154,7 @@ class Node:
 
 def _check_options(config: BrokerConfig) -> None:
     """Warn of doubtful options; raises ConfigError for addresses that the node must not use."""
-    for warning in warn_of_no_effect(BrokerConfig, config.texts_set()):
+    for warning in warn_of_no_effect(BrokerConfig, config.texts_set(), config.flush):
         log.warning("%s", warning)
     for problem in config.contradictions():
         log.warning("options contradict each other: %s", problem)

@@ -50,7 +50,7 @@ async def _alter(alteration: Alteration, validate_only: bool, context: Context) 
     decision = await context.controller.submit(decide)
     for record in decision.records:
         if isinstance(record, TopicConfigsChanged | BrokerConfigsChanged | GroupConfigsChanged):
-            changes = [name for name, text in record.changes.items() if text is not None]
-            for warning in warn_of_no_effect(_CONFIG_CLASSES[type(record)], changes):
+            config_class = _CONFIG_CLASSES[type(record)]
+            for warning in warn_of_no_effect(config_class, record.changes, context.config.flush):
                 log.warning("%s", warning)
     return decision

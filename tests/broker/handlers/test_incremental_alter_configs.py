@@ -249,3 +249,18 @@ async def test_an_option_that_this_version_refuses_does_not_stop_the_start(
             assert (config.retention_ms, config.segment_bytes) == (7, 1 << 30)
     assert "segment.bytes" in caplog.text
     assert "colour" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("flush", "count", "warnings"), [("fsync", "1", 0), ("fsync", "9", 2), ("os", "1", 2)]
+)
+async def test_flush_messages_warns_unless_the_node_does_what_it_asks(
+    tmp_path, caplog, flush, count, warnings
+):
+    async with serving(tmp_path, flush=flush) as node:
+        await node.create("new", **{"flush.messages": count})
+        await node.create("old")
+        resources = [resource_of(TOPIC, "old", "flush.messages", count)]
+        await node.call(IncrementalAlterConfigsRequest(resources=resources, validate_only=False))
+    logged = [text for _, level, text in caplog.record_tuples if level == logging.WARNING]
+    assert sum("flush.messages" in text for text in logged) == warnings
