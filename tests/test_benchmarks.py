@@ -45,6 +45,14 @@ def test_a_final_case_has_one_target_after_the_other():
     assert "".join(log) == "AAA.BBB."
 
 
+def test_a_final_case_stops_the_targets_that_it_leaves_out(monkeypatch):
+    log, close = [], runner.Cluster.close
+    monkeypatch.setattr(runner.Cluster, "close", lambda self: (log.append("-"), close(self)))
+    case = logging_case(log, is_final=True, without=[B])
+    list(runner.run([Suite("suite", [A, B], [case])], COLD))
+    assert "".join(log) == "-AAA.-"
+
+
 def test_a_failure_and_a_missing_target_are_noted_and_the_others_are_measured():
     def measure(cluster, effort):
         while cluster.target is A:
