@@ -3,8 +3,6 @@
 import shutil
 from pathlib import Path
 
-import pytest
-
 from ..testing.test_pytest_plugin import run_pytest
 
 ROOT = Path(__file__).parents[2]
@@ -17,13 +15,9 @@ def run_its_tests(directory: Path, *options: str, **environment: str) -> str:
     return run_pytest(directory, (SHOP / "test_shop.py").read_text(), *options, **environment)
 
 
-@pytest.mark.long_except("payments")
-@pytest.mark.parametrize(
-    "which", ["not broker_is_down", "broker_is_down"], ids=["payments", "broker"]
-)
-def test_its_tests_pass(tmp_path: Path, which):
-    output = run_its_tests(tmp_path, "-k", which)
-    assert "= 2 passed, 2 deselected in" in output, output
+def test_its_tests_pass(tmp_path: Path):
+    output = run_its_tests(tmp_path)
+    assert "= 4 passed in" in output, output
 
 
 def test_the_guide_shows_the_whole_shop_in_30_lines():

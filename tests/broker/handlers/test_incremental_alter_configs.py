@@ -260,7 +260,6 @@ async def test_flush_messages_warns_unless_the_node_does_what_it_asks(
     async with serving(tmp_path, flush=flush) as node:
         await node.create("new", **{"flush.messages": count})
         await node.create("old")
-        resources = [resource_of(TOPIC, "old", "flush.messages", count)]
-        await node.call(IncrementalAlterConfigsRequest(resources=resources, validate_only=False))
+        await altered(node, resource_of(TOPIC, "old", "flush.messages", count))
     logged = [text for _, level, text in caplog.record_tuples if level == logging.WARNING]
     assert sum("flush.messages" in text for text in logged) == warnings

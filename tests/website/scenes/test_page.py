@@ -65,7 +65,7 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
         button(scene, "Step back").click()
     expect(ledger).not_to_contain_text("still there")
     chapter = scene.locator(".guide a").evaluate("(link) => link.href")
-    assert chapter.removeprefix(site.url).replace(".html", ".md") in places().values()
+    assert chapter in {site.url + each.replace(".md", ".html") for each in places().values()}
 
     assert any(url.endswith("pyodide.asm.wasm.gzip") for url in site.requested)
     own = (site.url, f"blob:{site.url}", "data:")
