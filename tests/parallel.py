@@ -18,7 +18,13 @@ import pytest
 from xdist.remote import Producer
 from xdist.scheduler import LoadFileScheduling
 
-SIMULATED = ("tests/damage/test_sweep.py", "tests/queue_sim/", "tests/sim/", "tests/fuzz/")
+SIMULATED = (
+    "tests/damage/test_sweep.py",
+    "tests/sim/test_world.py",
+    "tests/queue_sim/",
+    "tests/fuzz/",
+    "tests/sim/",
+)
 HEAVY = (
     "tests/chaos/test_cluster.py",
     "tests/chaos/test_growth.py",
