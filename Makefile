@@ -55,7 +55,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-quick test-long kills chaos streams churn scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
+.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs testcontainers pyodide mermaid
 
@@ -81,6 +81,11 @@ test: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run one
 
 test-long: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run all variants and random examples (one folder: ARGS="tests/cli")
 	$(LONG_RUN) $(ARGS)
+
+test-site: $(VENV)/.dev pyodide mermaid ## build the documentation site, and try its scenes in Chromium
+	@$(PROGRAMS) require chromium
+	@test -d "$(NODE_PYODIDE)/node_modules/pyodide"
+	$(BIN)/pytest --full tests/website/scenes/test_page.py $(ARGS)
 
 check: check-format check-lint check-types check-imports check-tidy ## check format, lint, types, imports and house rules
 

@@ -9,7 +9,6 @@ And each notebook becomes a page: notebooks.py. The order of the pages is in mkd
 warning of the builder fails the build.
 """
 
-import argparse
 import ast
 import os
 import re
@@ -21,7 +20,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any, Final
 
 from .notebooks import output_fence, page_of
-from .scenes.build import WIDE_PAGE, build_scenes, with_scenes
+from .scenes.build import build_scenes, with_scenes
 from .sources import place_of, write_sources
 
 ROOT: Final = Path(__file__).parent.parent
@@ -146,38 +145,19 @@ def path_to(place: str, page: str) -> str:
     return os.path.relpath(place, PurePosixPath(page).parent)
 
 
-def move_scene_pages(target: Path) -> None:
-    """Move the pages to another folder, and keep only those that show a scene."""
-    shutil.rmtree(target, ignore_errors=True)
-    target.parent.mkdir(exist_ok=True)
-    for page in list(PAGES.rename(target).rglob("*.md")):
-        if not page.read_text().startswith(WIDE_PAGE):
-            page.unlink()
-
-
 def main() -> int:
     """Write the pages and build the site; the builder's exit status."""
-    parser = argparse.ArgumentParser(description="build the site in build/site")
-    parser.add_argument(
-        "--scenes", action="store_true", help="only the pages with a scene, in build/scenes/site"
-    )
-    is_partial = parser.parse_args().scenes
-    folder = ROOT / ("build/scenes" if is_partial else "build")
     write_pages()
+    write_sources(PAGES)
     if MERMAID.exists():
         shutil.copy(MERMAID, PAGES)
-    if is_partial:
-        move_scene_pages(folder / PAGES.name)
-    else:
-        write_sources(PAGES)
     # The builder reads and writes only below the folder of its configuration.
-    shutil.copy(ROOT / "website/mkdocs.yml", folder)
+    shutil.copy(ROOT / "website/mkdocs.yml", PAGES.parent)
     zensical = Path(sys.executable).with_name("zensical")
-    command = [str(zensical), "build", "--clean", "--config-file", "mkdocs.yml"]
-    command += [] if is_partial else ["--strict"]  # A part has links to missing pages.
-    status = subprocess.run(command, cwd=folder, check=False).returncode
+    command = [str(zensical), "build", "--clean", "--strict", "--config-file", "mkdocs.yml"]
+    status = subprocess.run(command, cwd=PAGES.parent, check=False).returncode
     if status == 0:
-        build_scenes(folder / "site")
+        build_scenes(ROOT / "build/site")
     return status
 
 

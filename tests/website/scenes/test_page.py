@@ -1,4 +1,7 @@
-"""The built site in a real browser: its scenes run, with the files of a plain file server."""
+"""The built site in a real browser: its scenes run, with the files of a plain file server.
+
+Building the site takes longer than any test. So CI builds it only once, with `make test-site`.
+"""
 
 import re
 import subprocess
@@ -9,16 +12,18 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import FrameLocator, Locator, expect
 
-from minikafka.website.build import places
 from minikafka.website.scenes.build import PYODIDE
 
 from ...ui.browser import PROGRAM
 from ...waiting import DEADLINE_MS
 from .visit import PHONE, Site, visit
 
-pytestmark = pytest.mark.skipif(
-    PROGRAM is None or not PYODIDE.is_dir(), reason="needs Chromium, and `make pyodide`"
-)
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(
+        PROGRAM is None or not PYODIDE.is_dir(), reason="needs Chromium, and `make pyodide`"
+    ),
+]
 
 ROOT = Path(__file__).parents[3]
 MAX_BYTES = 10_000_000
@@ -29,9 +34,8 @@ expect.set_options(timeout=DEADLINE_MS)
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
-    command = [sys.executable, "-m", "minikafka.website.build", "--scenes"]
-    subprocess.run(command, cwd=ROOT, check=True)
-    with visit(ROOT / "build/scenes/site") as site:
+    subprocess.run([sys.executable, "-m", "minikafka.website.build"], cwd=ROOT, check=True)
+    with visit(ROOT / "build/site") as site:
         yield site
 
 
@@ -65,7 +69,7 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
         button(scene, "Step back").click()
     expect(ledger).not_to_contain_text("still there")
     chapter = scene.locator(".guide a").evaluate("(link) => link.href")
-    assert chapter in {site.url + each.replace(".md", ".html") for each in places().values()}
+    assert (ROOT / "build/site" / chapter.removeprefix(site.url)).is_file()
 
     assert any(url.endswith("pyodide.asm.wasm.gzip") for url in site.requested)
     own = (site.url, f"blob:{site.url}", "data:")
@@ -73,7 +77,6 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
     assert downloaded_bytes(site) <= MAX_BYTES
 
 
-@pytest.mark.long
 def test_workers_and_an_election_on_a_korean_phone(site):
     page = site.open("browser.ko.html", viewport=PHONE)
     scene = page.frame_locator("iframe[src*=workers]")
