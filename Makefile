@@ -73,7 +73,7 @@ demo: $(VENV)/.runtime ## kill nodes while a million records are written, and co
 burst: $(VENV)/.runtime ## enqueue 5,000 jobs a second for a minute, kill a worker, and count the lost jobs
 	$(BIN)/minikafka lab burst $(ARGS)
 
-test-quick: $(VENV)/.dev ## run the fast tests, which start no process, in about two minutes
+test-quick: $(VENV)/.dev ## run the fast tests, which start no process, in about three minutes
 	PYTHONHASHSEED=0 $(BIN)/pytest --quick --numprocesses $(JOBS) --dist loadfile $(ARGS)
 
 test: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run one test of each kind (pytest options: ARGS="-k fetch -x")
