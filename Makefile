@@ -82,6 +82,7 @@ test: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run one
 test-long: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run all variants and random examples (one folder: ARGS="tests/cli")
 	$(LONG_RUN) $(ARGS)
 
+# The first two lines let it fail where pytest would skip the tests, and build no site.
 test-site: $(VENV)/.dev pyodide mermaid ## build the documentation site, and try its scenes in Chromium
 	@$(PROGRAMS) require chromium
 	@test -d "$(NODE_PYODIDE)/node_modules/pyodide"

@@ -37,7 +37,6 @@ def run(broker: Broker, name: str, *arguments: str) -> str:
 @pytest.mark.parametrize(
     "name", ["producer.py", "consumer_group.py", "worker_pool.py", "cluster_tree.py"]
 )
-@pytest.mark.long_except("producer.py", "worker_pool.py")
 def test_without_a_broker_a_demo_has_help_and_one_line_of_error(name: str):
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))

@@ -3,8 +3,6 @@
 from dataclasses import replace
 from pathlib import Path
 
-import pytest
-
 from minikafka.testing.broker import Broker
 from minikafka.tutorials.labs import lessons
 from minikafka.tutorials.labs.cell import Load, series_of
@@ -31,12 +29,8 @@ async def test_each_way_finishes_each_record(tmp_path: Path, broker: Broker):
     assert [(cell.sent, cell.finished, cell.handled_again) for cell in cells] == [(50, 50, 0)] * 4
     results = series_of(cells)
     assert all(way in lessons.workers(results) for way in WAYS)
-
-
-@pytest.mark.long
-def test_the_matrix_and_the_sweep_are_drawn(tmp_path: Path):
-    results, pools = recorded("workers"), recorded("workers-sweep")
     files = draw_workers(results, lessons.workers(results), tmp_path / "matrix")
+    pools = [replace(each, kind="waiting", size=size) for size, each in enumerate(results, 1)]
     files += draw_sweep(pools, lessons.sweep(pools), tmp_path / "sweep")
     assert len(files) == 4
     assert all(file.stat().st_size > 0 for file in files)
