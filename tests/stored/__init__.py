@@ -3,7 +3,7 @@
 Each release has a folder, named after its commit, with
 
     *.tar.gz       data directories that this version wrote
-    tasks-*        those with queues, a Django outbox and schemas; test_queues says what they hold
+    tasks-*        those with queues; test_queues and test_schedules say what they hold
     manifest.json  what is in the others: topics, records, options, committed offsets
     surface.json   its public names, commands and options
 

@@ -1,4 +1,4 @@
-"""Senders and workers of the last release and of this version share a queue, and lose no job."""
+"""Senders and workers of a release and of this version share a queue, and lose no job."""
 
 import os
 import subprocess
@@ -13,7 +13,7 @@ from minikafka.tasks import Job, Queue
 from minikafka.testing import Broker, Queues
 
 from ..waiting import DEADLINE_S, block_until
-from .test_upgrade import LATEST, unpack
+from .test_upgrade import LATEST, WITHOUT_REPAIR, unpack
 
 PROGRAM = (sys.executable, Path(__file__).with_name("queue_program.py"))
 KINDS = ("quick",) * 30 + ("delayed", "rejected", "old", "new") + ("slow",) * 4
@@ -82,8 +82,9 @@ class Deployment:
 @pytest.mark.parametrize(
     ("share", "broker_version"), [(True, "old"), (True, "new"), (False, "new")]
 )
-def test_an_upgrade_and_its_rollback_lose_no_job(share, broker_version, tmp_path):
-    versions = {"old": {"PYTHONPATH": str(unpack(LATEST, tmp_path / "release"))}, "new": {}}
+@pytest.mark.parametrize("release", [WITHOUT_REPAIR, LATEST])
+def test_an_upgrade_and_its_rollback_lose_no_job(release, share, broker_version, tmp_path):
+    versions = {"old": {"PYTHONPATH": str(unpack(release, tmp_path / "release"))}, "new": {}}
     with ExitStack() as stack:
         broker = stack.enter_context(Broker(*SHORT_SESSIONS, environment=versions[broker_version]))
         common = {"MINIKAFKA_BOOTSTRAP": broker.bootstrap_servers, "SHARE": str(share)}

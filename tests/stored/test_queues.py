@@ -42,11 +42,17 @@ def note(text):
 @pytest.fixture(scope="module", params=effort.variants(NODES, "tasks-lone"))
 def stored(request, tmp_path_factory) -> Iterator[tuple[Cluster, Path]]:
     """The running nodes of an archive, and its directory."""
-    directory, archive = tmp_path_factory.mktemp("stored"), f"70a12dc/{request.param}.tar.gz"
-    subprocess.run(["tar", "-xf", RELEASES / archive, "-C", directory], check=True)
-    options = [part for key, value in NO_EXPIRY.items() for part in ("-c", f"{key}={value}")]
-    with Cluster(*options, nodes=NODES[request.param], data_dir=directory) as cluster:
+    directory = tmp_path_factory.mktemp("stored")
+    with cluster_of("70a12dc", request.param, directory) as cluster:
         yield cluster, directory
+
+
+def cluster_of(release: str, archive: str, directory: Path) -> Cluster:
+    """Unpack an archive, and return the cluster that serves it."""
+    path = RELEASES / release / f"{archive}.tar.gz"
+    subprocess.run(["tar", "-xf", path, "-C", directory], check=True)
+    options = [part for key, value in NO_EXPIRY.items() for part in ("-c", f"{key}={value}")]
+    return Cluster(*options, nodes=NODES[archive], data_dir=directory)
 
 
 @pytest.mark.parametrize("name", ["shared", "plain"])

@@ -32,7 +32,8 @@ RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/sur
 WITHOUT_TRANSACTIONS = "1618d42"
 WITHOUT_NEW_GROUPS = "e687fdc"
 WITHOUT_QUEUES = "3f07961"
-LATEST = "70a12dc"
+WITHOUT_REPAIR = "70a12dc"
+LATEST = "6793a972"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
@@ -72,7 +73,9 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
 
 
 @pytest.mark.parametrize(
-    "release", effort.variants([WITHOUT_NEW_GROUPS, WITHOUT_QUEUES, LATEST], LATEST), indirect=True
+    "release",
+    effort.variants([WITHOUT_NEW_GROUPS, WITHOUT_QUEUES, WITHOUT_REPAIR, LATEST], LATEST),
+    indirect=True,
 )
 def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
     with TransactionTrial(tmp_path, environment=release) as trial:
@@ -124,6 +127,7 @@ async def test_a_controller_of_a_release_registers_a_broker_with_listeners(
         await new.stop()
 
 
+@pytest.mark.long_except(WITHOUT_TRANSACTIONS, LATEST)
 def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
     with (
         Broker(data_dir=tmp_path / "data") as new,
