@@ -15,6 +15,7 @@ from typing import TypeAlias
 from ...transport.descriptors import raise_descriptor_limit
 from ..config.broker import BrokerConfig
 from ..log.files import StorageError, StorageFailed
+from ..runtime.process import shorten_collections
 from .node import Node
 
 OnReady: TypeAlias = Callable[[Node], Iterable[str]]
@@ -33,6 +34,7 @@ def run(
     Raises ConfigError or NodeError if the start is refused.
     """
     raise_descriptor_limit()
+    shorten_collections()
     try:
         import uvloop
     except ImportError:

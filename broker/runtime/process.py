@@ -1,4 +1,4 @@
-"""The resources of this process: the wall clock, and unused memory.
+"""The resources of this process: the wall clock, the garbage collector, and unused memory.
 
 The node passes its `WallClock` to all parts, so that tests and simulations can advance the time. It
 is for record timestamps, retention and transactions; order and other timeouts use the event loop's
@@ -16,6 +16,9 @@ MAX_JUMPS = 1000
 """Number of jumps that are remembered."""
 NEVER_MS = -(1 << 65)
 """A time before all timestamps, also after adding an age to it."""
+MAX_SURVIVORS = 20_000
+"""Number of old objects that each full garbage collection may visit again, in about 10 ms."""
+OLDEST_GENERATION = 2
 
 
 stopwatch_s = time.perf_counter
@@ -96,6 +99,24 @@ class ExpirationClock:
         return self.before_ms(age_ms) + age_ms
 
 
+def shorten_collections() -> None:
+    """Keep the pauses of the garbage collector short. Call this only in a node's own process.
+
+    A full collection visits every object, which takes a second with 60,000 groups. So whenever many
+    objects have survived one, they are *frozen*: later collections skip them. They are still freed
+    with their last reference, but not as part of a cycle, so numerous objects must not form any.
+    """
+    young, middle, _ = gc.get_threshold()
+    gc.set_threshold(young, middle, 1)  # By default, 90,000 new objects would pile up first.
+    gc.callbacks.append(_freeze_survivors)
+
+
+def _freeze_survivors(phase: str, collection: dict[str, int]) -> None:
+    is_after_full = phase == "stop" and collection["generation"] == OLDEST_GENERATION
+    if is_after_full and len(gc.get_objects()) > MAX_SURVIVORS:
+        gc.freeze()
+
+
 def release_memory(collect_garbage: bool = False) -> None:
     """Return freed memory to the operating system, where the C library is glibc.
 
@@ -104,9 +125,10 @@ def release_memory(collect_garbage: bool = False) -> None:
 
     `collect_garbage` first runs a full collection. Python keeps a few free objects of common
     types, and each can hold on to an arena of a megabyte; a collection frees them. It takes tens of
-    milliseconds, so it is worthwhile only after many connections have closed.
+    milliseconds, so it is worthwhile only after many connections have closed. It is left out in a
+    process that is not the node's own.
     """
-    if collect_garbage:
+    if collect_garbage and _freeze_survivors in gc.callbacks:
         gc.collect()
     import ctypes  # Imported on use, for a fast start.
 

@@ -1,13 +1,16 @@
 """The wall clock and the memory of a process."""
 
 import ctypes
+import gc
+import subprocess
+import sys
 import time
 from unittest.mock import Mock, patch
 
 from minikafka.broker.runtime import process
 from minikafka.broker.runtime.process import ExpirationClock, WallClock
 
-from ..in_process import SetClock
+from ..in_process import SetClock, serving
 
 DAY_MS = 24 * 3_600_000
 
@@ -21,6 +24,30 @@ def test_the_wall_clock_counts_milliseconds_since_1970():
 def test_memory_can_be_released():
     process.release_memory()
     process.release_memory(collect_garbage=True)
+
+
+async def test_a_node_leaves_the_collector_of_its_user_alone(tmp_path):
+    before = gc.get_threshold(), [*gc.callbacks]
+    with patch.object(gc, "collect") as collect:
+        async with serving(tmp_path):
+            process.release_memory(collect_garbage=True)
+    assert not collect.called
+    assert (gc.get_threshold(), gc.callbacks) == before
+
+
+def test_a_collection_visits_no_more_objects_in_a_larger_process():
+    program = """if True:
+        import gc
+        from minikafka.broker.runtime.process import shorten_collections
+        shorten_collections()
+        kept = []
+        for count in 50_000, 500_000:
+            kept += ([] for _ in range(count))
+            gc.collect()
+            print(len(gc.get_objects()))
+    """
+    visited = subprocess.check_output([sys.executable, "-c", program]).split()
+    assert max(map(int, visited)) <= process.MAX_SURVIVORS
 
 
 def test_systems_without_malloc_trim_are_supported():
