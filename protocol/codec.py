@@ -17,9 +17,10 @@ binary format.
 """
 
 import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Iterator
+from functools import cache
 from struct import error as struct_error
-from typing import Any, Literal, TypeVar, cast, dataclass_transform
+from typing import TYPE_CHECKING, Any, TypeVar, cast, dataclass_transform
 
 from .lazy_dataclass import dataclass
 from .primitives import Buffer, ProtocolError
@@ -34,6 +35,11 @@ from .schema import (
     Versions,
     schema_of,
 )
+
+if TYPE_CHECKING:
+    from .compiler import Function
+
+CHUNKS_PER_JOIN = 1024
 
 T = TypeVar("T")
 
@@ -98,6 +104,21 @@ def encode(message: object, version: int) -> list[Buffer]:
     return chunks
 
 
+def encode_in_steps(message: object, version: int) -> Generator[int, None, list[Buffer]]:
+    """Encode a message that may have long arrays, and yield 1 after each structure in them.
+
+    Unlike `encode`, it returns few chunks, and copies record batches.
+    """
+    joined: list[Buffer] = []
+    chunks: list[Buffer] = []
+    for elements in _stepped_encoder_of(type(message), version)(message, chunks.append):
+        if len(chunks) > CHUNKS_PER_JOIN:
+            joined.append(b"".join(chunks))
+            chunks.clear()
+        yield elements
+    return [*joined, b"".join(chunks)]
+
+
 def decode(cls: type[T], view: memoryview, version: int, position: int = 0) -> tuple[T, int]:
     """Return the message at `position` and the position after it; raises ProtocolError."""
     try:
@@ -129,7 +150,12 @@ def source(cls: type, version: int) -> str:
     return f"{generate(cls, version, 'encode').text}\n{generate(cls, version, 'decode').text}"
 
 
-def _compile(cls: type, version: int, function: Literal["encode", "decode"]) -> Any:
+@cache
+def _stepped_encoder_of(cls: type, version: int) -> Callable[..., Iterator[int]]:
+    return _compile(cls, version, "encode_in_steps")
+
+
+def _compile(cls: type, version: int, function: "Function") -> Any:
     from .compiler import generate
 
     schema = schema_of(cls)

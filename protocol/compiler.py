@@ -31,6 +31,8 @@ from .lazy_dataclass import dataclass
 from .primitives import BYTES, STRING, Fixed, Variable
 from .schema import Array, FieldDeclaration, FieldType, Schema, Versions, schema_of
 
+Function = Literal["encode", "encode_in_steps", "decode"]
+
 _NEVER = Versions.parse("none")
 
 
@@ -42,12 +44,13 @@ class Generated:
     names: dict[str, Any]
 
 
-def generate(cls: type, version: int, function: Literal["encode", "decode"]) -> Generated:
+def generate(cls: type, version: int, function: Function) -> Generated:
     """Generate the encoder or the decoder for one version of a message."""
     names = {name: value for name, value in vars(primitives).items() if name.islower()}
     names |= {"ProtocolError": primitives.ProtocolError, "cannot_carry": cannot_carry}
     names |= {"max_cost": primitives.MAX_COST, "max_plain_bytes": primitives.MAX_PLAIN_BYTES}
-    source = (_Encoder if function == "encode" else _Decoder)(schema_of(cls), version, names)
+    writers = {"encode": _Encoder, "encode_in_steps": _SteppedEncoder, "decode": _Decoder}
+    source = writers[function](schema_of(cls), version, names)
     source.function(cls)
     return Generated("\n".join([*source.lines, ""]), names)
 
@@ -194,11 +197,14 @@ class _Encoder(_Source):
 
         def body() -> None:
             if isinstance(element, type):
-                self.structure(element, item, append)
+                self.element(element, item, append)
             else:
                 self.field(_element_of(field, element), item, append)
 
         self.block(f"for {item} in {items}:", body)
+
+    def element(self, cls: type, value: str, append: str) -> None:
+        self.structure(cls, value, append)
 
     def nested(self, field: FieldDeclaration, cls: type, value: str, append: str) -> None:
         name = self.unique_name(field.name)
@@ -231,6 +237,21 @@ class _Encoder(_Source):
 
             self.block(f"if {self.default_test(field, f'{value}.{field.name}')}:", body)
         self.add(f"encode_tags({tags}, {append})")
+
+
+class _SteppedEncoder(_Encoder):
+    """Generates `encode_in_steps`, which yields after each structure in an array."""
+
+    def function(self, cls: type) -> None:
+        def body() -> None:
+            self.add("yield 0")  # A message without such arrays needs a generator too.
+            self.structure(cls, "message", "append")
+
+        self.block("def encode_in_steps(message, append):", body)
+
+    def element(self, cls: type, value: str, append: str) -> None:
+        super().element(cls, value, append)
+        self.add("yield 1")
 
 
 class _Decoder(_Source):

@@ -5,6 +5,7 @@
 The leader of a partition coordinates the ids that belong to it during its leader epoch: `lead`
 starts that, `resign_partition` ends it. Requests find their shard with `_shard_of`, which refuses
 them while the shard is loading or belongs to another node. Regular work uses `_current_shards`.
+All work that visits each id runs in steps (`runtime/steps.py`).
 """
 
 import asyncio
@@ -19,6 +20,7 @@ from ...protocol.primitives import ProtocolError
 from ..log.files import CorruptLog, StorageError
 from ..peers.leaders import partition_of
 from ..replica.partition import Partition
+from ..runtime.steps import Work
 from .node_parts import NodeParts
 from .shard import Shard
 
@@ -50,6 +52,9 @@ class Coordinator(ABC, Generic[ShardT]):
         """Functions that run regularly while this node leads a shard, with their interval in ms."""
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         """The next run of each of these functions."""
+        self._background = parts.background
+        self._sweeps: dict[object, asyncio.Task[None] | None] = {}
+        """The last task of `_sweep`, by its function."""
 
     def lead(self, partition: Partition, partition_count: int) -> None:
         """Coordinate the ids of this partition as soon as their state is loaded.
@@ -73,6 +78,7 @@ class Coordinator(ABC, Generic[ShardT]):
         shard.is_resigned = True
         if shard.loading is not None:
             shard.loading.cancel()
+            shard.loading = None  # The traceback of the cancelled task refers to the shard.
         self._resigned(shard)
 
     def resign(self) -> None:
@@ -84,16 +90,20 @@ class Coordinator(ABC, Generic[ShardT]):
             timer.cancel()
         self._timers.clear()
 
-    def forget_deleted_topics(self) -> None:
-        """Delete the state that belongs to topics that no longer exist, if there can be any."""
+    def forget_deleted_topics(self) -> Work[None]:
+        """Delete the state that belongs to topics that no longer exist, if there can be any.
+
+        The node applies no further metadata until this work is done.
+        """
+        yield from ()
 
     @abstractmethod
     def _new_shard(self, partition: Partition) -> ShardT:
         """Create the shard for a partition's current leader epoch."""
 
     @abstractmethod
-    def _loaded(self, shard: ShardT) -> None:
-        """Continue the work that the loaded state contains, such as timeouts."""
+    def _loaded(self, shard: ShardT) -> Work[None]:
+        """Continue what the loaded state contains, such as timeouts; requests come afterwards."""
 
     @abstractmethod
     def _resigned(self, shard: ShardT) -> None:
@@ -108,6 +118,13 @@ class Coordinator(ABC, Generic[ShardT]):
         self._run_later(work)
         work()
 
+    def _sweep(self, work_in: Callable[[ShardT], Work[None]]) -> None:
+        """Start work in each current shard, unless that of the last call is still running."""
+        last = self._sweeps.get(work_in)
+        if last is None or last.done():
+            work = (entries for shard in self._current_shards() for entries in work_in(shard))
+            self._sweeps[work_in] = self._background.start(work)
+
     def _shard_of(self, key: str) -> ShardT | ErrorCode:
         """Return the shard of a group or transactional id, or an error for the client."""
         if not self._partition_count:
@@ -121,7 +138,7 @@ class Coordinator(ABC, Generic[ShardT]):
 
     def _current_shards(self) -> Iterator[ShardT]:
         """Yield the shards that may be changed now, and load the outdated ones again."""
-        for shard in list(self._shards.values()):
+        for shard in filter(None, map(self._shards.get, list(self._shards))):
             if shard.is_current:
                 yield shard
             elif shard.is_outdated and shard.partition.is_leader:
@@ -150,7 +167,8 @@ class Coordinator(ABC, Generic[ShardT]):
 
     async def _load(self, shard: ShardT) -> None:
         try:
-            await shard.load()
+            await shard.wait_for_high_watermark()
+            await self._background.finish(shard.load())
         except (CorruptLog, ProtocolError, StorageError) as error:
             log.error(
                 "cannot load the groups or transactions in %s: %s; they are unavailable until the "
@@ -160,7 +178,8 @@ class Coordinator(ABC, Generic[ShardT]):
             )
             shard.partition.after_repair = partial(self._load_again, shard)
             return
-        self._loaded(shard)
+        await self._background.finish(self._loaded(shard))
+        shard.is_loaded = True
 
     def _load_again(self, shard: ShardT) -> None:
         if not shard.is_resigned:

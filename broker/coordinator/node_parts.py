@@ -15,6 +15,7 @@ from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig
 from ..replica.manager import ReplicaManager
 from ..runtime.process import ExpirationClock, WallClock
+from ..runtime.steps import Background
 
 if TYPE_CHECKING:
     from ..config.group import GroupConfig
@@ -51,6 +52,8 @@ class NodeParts:
     """Whether the test kit has deleted all groups, whose members may still be running."""
     rebalances: Counter[str] = field(default_factory=Counter[str])
     """The number of generations or target assignments on this node, by the type of the group."""
+    background: Background = field(default_factory=Background)
+    """Runs the work that concerns all keys of a shard, such as loading and expiration."""
     _brokers: "Brokers | None" = field(default=None, init=False)
 
     @property

@@ -2,6 +2,7 @@
 
     load      reads the partition from its start, and replays its records in the order of the log
     append    writes records, and reports in the order of the log when they are replicated
+    sweep     visits many keys in steps, and writes the records of each step together
 
 A `Shard` gets every record, so a state may be a snapshot and the updates after it; its topic must
 not be compacted then. A `CompactedShard` gets only the records that compaction keeps.
@@ -20,8 +21,8 @@ change still applies later. While a shard loads, its coordinator answers no requ
 import asyncio
 import logging
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
-from typing import TypeAlias
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple, TypeAlias, TypeVar
 
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import read_marker
@@ -31,23 +32,29 @@ from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from ..runtime.process import WallClock
+from ..runtime.steps import ENTRIES_PER_STEP, Work
 from .table import NO_PRODUCER_ID, Table
 
 READ_BYTES = 32 << 10
-"""Number of bytes that are read at a time while a shard loads; other tasks run in between.
-
-They take about 2 ms to decode, and a node that starts loads all its shards at the same time.
-"""
+"""Number of bytes that are read at a time while a shard loads."""
 WRITE_TIMEOUT_MS = 5_000
 """How long a client waits for a change (Kafka's offsets.commit.timeout.ms)."""
 NO_DEADLINE_MS = 2**53
 """Timeout of an append that is awaited until the replicas and the disk report its result, however
 late."""
 
+T = TypeVar("T")
 KeyValue: TypeAlias = tuple[bytes, bytes | None]
 Done: TypeAlias = Callable[[ErrorCode], None]
 
 log = logging.getLogger("minikafka.coordinator")
+
+
+class Write(NamedTuple):
+    """Records for one batch, and the function that gets the result of their append."""
+
+    entries: Sequence[KeyValue]
+    done: Done
 
 
 class Shard(ABC):
@@ -69,6 +76,7 @@ class Shard(ABC):
         self.is_resigned = False
         """Whether the leader epoch has ended, so that no more timers may start."""
         self._end_offset = partition.log.log_end_offset
+        self._replayed_offset = 0
         self._replicas = replicas
         self._clock = clock
         self._loop = loop
@@ -94,14 +102,19 @@ class Shard(ABC):
         """Whether the state is loaded, up to date, and may be changed here."""
         return self.is_loaded and not self.is_outdated and self.partition.is_leader
 
-    async def load(self) -> None:
-        """Load the state from the partition; raises CorruptLog, ProtocolError and StorageError.
+    def load(self) -> Work[None]:
+        """Replay the log up to the high watermark; call `wait_for_high_watermark` first.
 
-        While it is read, the log may grow by the markers of transactions that end.
+        Between the steps, the log may grow by the markers of transactions that end. Raises
+        CorruptLog, ProtocolError and StorageError.
         """
-        await self._wait_for_high_watermark()
-        await self._replay_log()
-        self.is_loaded = True
+        while self._replayed_offset < self.partition.high_watermark:
+            offset = max(self._replayed_offset, self.partition.log.log_start_offset)
+            part = self.partition.read(offset, READ_BYTES, True)
+            if part is None:
+                break
+            for batch in iterate_batches(part.read()):
+                yield from self._replay_batch(batch)
 
     def append(
         self,
@@ -137,7 +150,54 @@ class Shard(ABC):
         # call then has nothing left to do.
         self._replicas.settle_soon()
 
-    async def _wait_for_high_watermark(self) -> None:
+    def sweep(self, keys: Iterable[T], visit: Callable[[T], Iterable[Write]]) -> Work[None]:
+        """Append what `visit` returns for each of these keys, which may be gone by its turn.
+
+        The work ends early if the shard may no longer be changed; its successor does it again.
+        """
+        waiting = list(keys)
+        while waiting and not (self.is_resigned or self.is_outdated):
+            writes: list[Write] = []
+            entries = 0
+            while waiting and entries < ENTRIES_PER_STEP:
+                entries += 1
+                for write in visit(waiting.pop()):
+                    writes.append(write)
+                    entries += len(write.entries)
+            for batch in self.batches(writes, lambda write: write.entries):
+                self._append_together(batch)
+            yield entries
+
+    def batches(
+        self, items: Iterable[T], entries_of: Callable[[T], Iterable[KeyValue]]
+    ) -> list[list[T]]:
+        """Split items into runs whose records fit into one batch."""
+        batches: list[list[T]] = []
+        room_bytes = 0
+        for item in items:
+            size_bytes = sum(len(key) + len(value or b"") for key, value in entries_of(item))
+            if not batches or size_bytes > room_bytes:
+                batches.append([])
+                room_bytes = self.partition.config.max_message_bytes // 2
+            batches[-1].append(item)
+            room_bytes -= size_bytes
+        return batches
+
+    def _append_together(self, writes: Sequence[Write]) -> None:
+        def done(error: ErrorCode) -> None:
+            for write in writes:
+                write.done(error)
+            if error:
+                message = "cannot delete obsolete records of %s, trying again later: %s"
+                log.warning(message, self.partition, error.name)
+
+        if entries := [entry for write in writes for entry in write.entries]:
+            self.append(entries, done)
+        else:
+            done(ErrorCode.NONE)
+
+    async def wait_for_high_watermark(self) -> None:
+        """Wait until all records of earlier leaders are replicated."""
         over: asyncio.Future[None] = self._loop.create_future()
         wait = HighWatermarkWait(self.partition, self._end_offset, over)
         if not wait.is_ready():
@@ -147,32 +207,23 @@ class Shard(ABC):
             finally:
                 self._replicas.cancel(number)
 
-    async def _replay_log(self) -> None:
-        """Replay the log up to the high watermark; only READ_BYTES of it are in memory at once."""
-        offset = self.partition.log.log_start_offset
-        while offset < self.partition.high_watermark:
-            part = self.partition.read(offset, READ_BYTES, True)
-            if part is None:
-                break
-            for batch in iterate_batches(part.read()):
-                offset = self._replay_batch(batch)
-            await asyncio.sleep(0)
-
-    def _replay_batch(self, batch: Buffer) -> int:
-        """Replay a batch of the log, and return the offset after it."""
+    def _replay_batch(self, batch: Buffer) -> Work[None]:
         header = read_header(batch)
+        self._replayed_offset = header.next_offset
         if header.is_control:
             marker = read_marker(batch, header)
             if marker is not None:
                 self.replay_marker(header.producer_id, is_commit=marker.is_commit)
-            return header.next_offset
+            yield 1
+            return
+        yield 1  # Compaction leaves batches without records.
         producer_id = header.producer_id if header.is_transactional else NO_PRODUCER_ID
         for record in iterate(batch, header):
             try:
                 self.replay(record.key or b"", record.value, producer_id)
             except ProtocolError as error:
                 self._skip(error)
-        return header.next_offset
+            yield 1
 
     def _skip(self, error: ProtocolError) -> None:
         log.error("ignoring an invalid record in %s: %s", self.partition, error)
@@ -185,7 +236,7 @@ class CompactedShard(Shard):
     """
 
     _table: Table[bytes, bytes]
-    """The records that count so far; it exists only while the shard loads."""
+    """The records that are replayed, but not yet restored."""
 
     @abstractmethod
     def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
@@ -203,18 +254,20 @@ class CompactedShard(Shard):
         """Keep or discard the records of a transaction."""
         self._table.end_transaction(producer_id, is_commit=is_commit)
 
-    async def _replay_log(self) -> None:
-        self._table = table = Table[bytes, bytes]()
-        try:
-            await super()._replay_log()
-        finally:
-            del self._table
-        for key, value, producer_id in table.records():
-            if value is not None:
-                try:
-                    self.restore(key, value, producer_id)
-                except ProtocolError as error:
-                    self._skip(error)
+    def load(self) -> Work[None]:
+        """Restore the newest records, and then replay what the log has got in the meantime."""
+        restored_offset = None
+        while restored_offset != self._replayed_offset:
+            restored_offset = self._replayed_offset
+            self._table = Table[bytes, bytes]()
+            yield from super().load()
+            for key, value, producer_id in self._table.records():
+                if value is not None:
+                    try:
+                        self.restore(key, value, producer_id)
+                    except ProtocolError as error:
+                        self._skip(error)
+                yield 1
 
 
 class AppendWait:

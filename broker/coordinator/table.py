@@ -11,8 +11,9 @@ The reason is compaction, which keeps only the newest record of each key and mus
 state.
 """
 
-from collections.abc import Iterator
-from typing import Generic, TypeAlias, TypeVar
+from collections.abc import Iterator, Mapping
+from heapq import merge
+from typing import Any, Generic, TypeAlias, TypeVar
 
 NO_PRODUCER_ID = -1
 """Stands for the producer id of a record outside of transactions."""
@@ -68,13 +69,16 @@ class Table(Generic[KeyT, ValueT]):
 
     def records(self) -> Iterator[tuple[KeyT, ValueT | None, int]]:
         """Return the arguments with which `add` rebuilds the table, in the order of the log."""
-        found = [
-            (position, key, value, producer_id)
-            for producer_id, values in ((NO_PRODUCER_ID, self._newest), *self._pending.items())
-            for key, (position, value) in values.items()
-        ]
-        found.sort(key=lambda each: each[0])
-        return ((key, value, producer_id) for _, key, value, producer_id in found)
+
+        def in_order(
+            producer_id: int, values: Mapping[KeyT, Placed[Any]]
+        ) -> Iterator[tuple[int, ValueT | None, KeyT, int]]:
+            keys = sorted(values, key=values.__getitem__)
+            return ((*values[key], key, producer_id) for key in keys)
+
+        writers = (NO_PRODUCER_ID, self._newest), *self._pending.items()
+        found = merge(*(in_order(*each) for each in writers))
+        return ((key, value, producer_id) for _, value, key, producer_id in found)
 
     def _apply(self, key: KeyT, value: ValueT | None, position: int) -> None:
         newest = self._newest.get(key)

@@ -9,8 +9,8 @@ are answered with NOT_COORDINATOR, which makes clients look for the new coordina
 operations count only if their records are in the log, which the next coordinator reads.
 """
 
-from collections.abc import Iterator
 from functools import cached_property, partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from ...protocol.errors import ErrorCode
@@ -18,6 +18,7 @@ from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
+from ..runtime.steps import Work, release
 from .classic.service import ClassicGroups
 from .offset_manager import OffsetManager
 from .records import GROUP_TYPES, ModernKey
@@ -27,6 +28,9 @@ if TYPE_CHECKING:
     from .consumer.service import ConsumerGroups
     from .modern.service import ModernGroups
     from .share.service import ShareGroups
+
+ENTRIES_PER_WRITE = 8
+"""An append of its own takes as long as this many entries of a step."""
 
 
 class GroupCoordinator(Coordinator[GroupShard]):
@@ -77,16 +81,16 @@ class GroupCoordinator(Coordinator[GroupShard]):
         shard = self._shard_of(group_id)
         return shard if isinstance(shard, ErrorCode) else shard.groups.get(group_id)
 
-    def groups(self) -> Iterator[GroupState] | ErrorCode:
+    def groups(self) -> list[GroupState] | ErrorCode:
         """Return all groups that this node coordinates, or COORDINATOR_LOAD_IN_PROGRESS."""
         shards = self._listed_shards()
         if isinstance(shards, ErrorCode):
             return shards
-        return (state for shard in shards for state in shard.groups.values())
+        return [*chain.from_iterable(shard.groups.values() for shard in shards)]
 
     def loaded_groups(self) -> list[GroupState]:
         """Return the groups that this node coordinates, except those that are still loading."""
-        return [state for shard in self._current_shards() for state in shard.groups.values()]
+        return [*chain.from_iterable(shard.groups.values() for shard in self._current_shards())]
 
     async def delete(self, group_id: str) -> ErrorCode:
         """Delete a group without members, and all that is stored for it."""
@@ -98,42 +102,55 @@ class GroupCoordinator(Coordinator[GroupShard]):
 
     def is_idle(self) -> bool:
         """Return whether all groups are loaded, and all their changes are replicated."""
+        if not self._background.is_idle:
+            return False
         groups = self.groups()
         is_saved = not isinstance(groups, ErrorCode) and not any(each.writes for each in groups)
         return is_saved and all(each.is_idle for each in self._modern.values())
 
-    def forget_deleted_topics(self) -> None:
+    def forget_deleted_topics(self) -> Work[None]:
         """Delete the offsets that groups have committed for topics that no longer exist."""
-        for shard in self._shards.values():
-            if shard.is_loaded:  # The others do this when they are loaded.
-                self.offsets.forget_deleted_topics(shard)
+        for shard in list(self._shards.values()):
+            if shard.is_loaded:
+                yield from self.offsets.forget_deleted_topics(shard)
+            else:
+                self.offsets.note_deleted_topics(shard)
 
     def expire(self) -> None:
-        """Delete expired committed offsets, and groups without members and offsets."""
-        before_ms = self._expiration_clock.before_ms(self._retention_ms)
-        for shard in self._current_shards():
-            self.offsets.expire(shard, before_ms)
-            self.offsets.forget_deleted_topics(shard)  # Again, if a full disk has prevented it.
+        """Start to delete expired committed offsets, and groups without members and offsets."""
+        self._sweep(self._expire_in)
+
+    def _expire_in(self, shard: GroupShard) -> Work[None]:
+        return self.offsets.expire(shard, self._expiration_clock.before_ms(self._retention_ms))
 
     def _new_shard(self, partition: Partition) -> GroupShard:
         new_group, restore = self.classic.new_group, self._restore_modern
         shard = GroupShard(partition, self._replicas, self._clock, self._loop, new_group, restore)
         partition.on_transaction_end = shard.end_transaction
+        if not shard.is_empty:  # A topic may be deleted and created again before it is loaded.
+            shard.topics.update(self._parts.image.topics)
         return shard
 
     def _restore_modern(self, state: GroupState, key: ModernKey, value: bytes) -> None:
         groups = self.share if GROUP_TYPES[key.record_type] == "share" else self.consumer
         groups.restore(state, key, value)
 
-    def _loaded(self, shard: GroupShard) -> None:
-        self.classic.loaded(shard)
-        for groups in list(self._modern.values()):
-            groups.loaded(shard)
-        self.offsets.forget_deleted_topics(shard)
+    def _loaded(self, shard: GroupShard) -> Work[None]:
+        yield from self.offsets.forget_deleted_topics(shard)
+        for is_empty in True, False:  # Sessions start last, just before heartbeats are accepted.
+            for state in list(shard.groups.values()):
+                if state.group.is_empty == is_empty:
+                    for groups in self.classic, *self._modern.values():
+                        groups.loaded(shard, state)
+                yield 1 + ENTRIES_PER_WRITE * state.writes
+        yield from self.offsets.forget_deleted_topics(shard)  # Those of the meantime.
 
     def _resigned(self, shard: GroupShard) -> None:
-        for group_id, state in list(shard.groups.items()):
+        shard.partition.on_transaction_end = None
+        for group_id, state in list(shard.active.items()):
             shard.forget(group_id)
             self.classic.resigned(shard, state)
+        idle, shard.groups = shard.groups, {}
+        self._background.start(release(idle))
         for groups in self._modern.values():
             groups.resigned(shard)

@@ -5,12 +5,13 @@ offsets: it is deleted when it has neither members nor offsets, or on request.
 """
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.shard import Done
+from ..coordinator.shard import Done, Write
 from ..log.topic_partition import TopicPartition
+from ..runtime.steps import Work
 from . import records
 from .kind import Identity, loggable
 from .offsets import Change
@@ -54,7 +55,7 @@ class OffsetManager:
                 if committed is not None
             )
             log.debug("group %s: commits %s", loggable(group_id), loggable(", ".join(offsets)))
-        self._write(shard, state, commits, done)
+        shard.append(*_begin_write(shard, state, commits), done)
 
     def commit_in_transaction(
         self,
@@ -81,7 +82,7 @@ class OffsetManager:
         producer_id, _ = producer
         shard.begin_transaction(producer_id, group_id)
         pending = [each._replace(producer_id=producer_id) for each in commits]
-        self._write(shard, state, pending, done, producer=producer)
+        shard.append(*_begin_write(shard, state, pending), done, producer)
 
     def delete_group(self, group_id: str, done: Done) -> None:
         """Delete a group without members, and its committed offsets."""
@@ -94,7 +95,7 @@ class OffsetManager:
         if error:
             done(error)
             return
-        self._delete_offsets(shard, state, [*state.offsets.partitions()], done, is_end=True)
+        _append(shard, _deletion(shard, state, state.offsets.partitions(), is_end=True), done)
 
     def delete(self, group_id: str, partitions: Sequence[TopicPartition], done: Done) -> None:
         """Delete a group's committed offsets for these partitions.
@@ -108,92 +109,47 @@ class OffsetManager:
         shard, state = found
         stored = state.offsets.partitions()
         known = [each for each in dict.fromkeys(partitions) if each in stored]
-        self._delete_offsets(shard, state, known, done)
+        _append(shard, _deletion(shard, state, known), done)
 
-    def forget_deleted_topics(self, shard: GroupShard) -> None:
-        """Delete the offsets that groups have committed for topics that no longer exist.
+    def note_deleted_topics(self, shard: GroupShard) -> None:
+        """Find the topics that no longer exist, for `forget_deleted_topics`."""
+        shard.deleted_topics |= shard.topics.difference(self._topics)
+        shard.topics -= shard.deleted_topics
+
+    def forget_deleted_topics(self, shard: GroupShard) -> Work[None]:
+        """Delete the offsets that groups have committed for deleted topics.
 
         Otherwise, consumers of a new topic with the same name would start from these offsets.
         """
-        for state in list(shard.groups.values()):
-            gone = [each for each in state.offsets.partitions() if each[0] not in self._topics]
-            if gone:
-                self._delete_offsets(shard, state, gone, _log_failure)
 
-    def expire(self, shard: GroupShard, before_ms: int) -> None:
+        def visit(group_id: str) -> list[Write]:
+            if (state := shard.groups.get(group_id)) is None:
+                return []
+            gone = [each for each in state.offsets.partitions() if each[0] in deleted]
+            return _deletion(shard, state, gone) if gone else []
+
+        self.note_deleted_topics(shard)
+        while deleted := shard.deleted_topics:
+            shard.deleted_topics = set()
+            yield from shard.sweep(shard.groups, visit)
+
+    def expire(self, shard: GroupShard, before_ms: int) -> Work[None]:
         """Delete offsets that are unused since `before_ms`, and groups that have nothing left."""
-        for state in list(shard.groups.values()):
-            self._expire_group(shard, state, before_ms)
+        return shard.sweep(shard.groups, lambda group_id: self._expire(shard, group_id, before_ms))
 
-    def _expire_group(self, shard: GroupShard, state: GroupState, before_ms: int) -> None:
-        group = state.group
-        subscribed = group.subscribed_topics()
-        if subscribed is None:
-            return
-        # A group that never had members expires each offset by its own age alone.
-        empty_since_ms = state.empty_since_ms if group.is_empty and state.is_saved else None
-        old = state.offsets.expired(before_ms, empty_since_ms, subscribed)
-        is_end = group.is_vacant and len(old) == len(state.offsets.partitions())
-        if old or is_end:
-            self._delete_offsets(shard, state, old, _log_failure, is_end=is_end)
-
-    def _delete_offsets(
-        self,
-        shard: GroupShard,
-        state: GroupState,
-        partitions: Sequence[TopicPartition],
-        done: Done,
-        *,
-        is_end: bool = False,
-    ) -> None:
-        """Write tombstones, in several batches if there are many; `done` is called after the last.
-
-        They are written together, so the last result holds for all. `is_end` as in `_write`.
-        """
-        changes = [Change(partition, None) for partition in partitions]
-        while len(changes) > OFFSETS_PER_BATCH:
-            self._write(shard, state, changes[:OFFSETS_PER_BATCH], lambda _: None)
-            changes = changes[OFFSETS_PER_BATCH:]
-        self._write(shard, state, changes, done, is_end=is_end)
-
-    def _write(
-        self,
-        shard: GroupShard,
-        state: GroupState,
-        changes: Sequence[Change],
-        done: Done,
-        *,
-        producer: tuple[int, int] | None = None,
-        is_end: bool = False,
-    ) -> None:
-        """Write changes of a group's offsets to the log; `done` is called after replication.
-
-        `is_end` also deletes the group, unless it is in use again when the tombstone is in the log.
-        """
-        group_id = state.group.group_id
-        entries = [
-            (records.offset_key(group_id, *partition),
-             None if committed is None else records.encode_offset(committed))
-            for partition, committed, _ in changes
-        ]  # fmt: skip
-        if is_end and state.is_saved:
-            entries += ((key, None) for key in state.group.stored_keys())
-        state.writes += 1
-        for change in changes:
-            state.offsets.begin(change)
-
-        def appended(error: ErrorCode) -> None:
-            state.writes -= 1
-            for change in changes:
-                state.offsets.end(change, is_safe=not error)
-            if is_end and not error and state.is_unused:
-                shard.forget(group_id)
-
-        if entries:
-            shard.append(entries, appended, done, producer)
-        else:
-            appended(ErrorCode.NONE)
-            done(ErrorCode.NONE)
+    def _expire(self, shard: GroupShard, group_id: str, before_ms: int) -> list[Write]:
+        if (state := shard.groups.get(group_id)) is None:
+            return []
+        group, stored = state.group, state.offsets.partitions()
+        # A full disk may have kept `forget_deleted_topics` from deleting these.
+        old = {each for each in stored if each[0] not in self._topics}
+        is_end = False
+        if (subscribed := group.subscribed_topics()) is not None:
+            # A group that never had members expires each offset by its own age alone.
+            empty_since_ms = state.empty_since_ms if group.is_empty and state.is_saved else None
+            old.update(state.offsets.expired(before_ms, empty_since_ms, subscribed))
+            is_end = old == stored and group.is_vacant
+        return _deletion(shard, state, sorted(old), is_end=is_end) if old or is_end else []
 
     def _find_for_commit(
         self, group_id: str, identity: Identity
@@ -214,7 +170,60 @@ class OffsetManager:
         return ErrorCode.GROUP_ID_NOT_FOUND if state is None else (shard, state)
 
 
-def _log_failure(error: ErrorCode) -> None:
-    """Log that a clean-up of offsets or groups has failed: no client waits for its result."""
-    if error:
-        log.warning("cannot delete obsolete committed offsets, trying again later: %s", error.name)
+def _append(shard: GroupShard, writes: Sequence[Write], done: Done) -> None:
+    """Append several batches. They are written together, so the last result holds for all."""
+    *others, last = writes
+    for write in others:
+        shard.append(*write)
+    if last.entries:
+        shard.append(*last, done)
+    else:
+        last.done(ErrorCode.NONE)
+        done(ErrorCode.NONE)
+
+
+def _deletion(
+    shard: GroupShard,
+    state: GroupState,
+    partitions: Iterable[TopicPartition],
+    *,
+    is_end: bool = False,
+) -> list[Write]:
+    """Call `_begin_write` for the tombstones of these offsets, several times if they are many."""
+    changes = [Change(partition, None) for partition in partitions]
+    writes: list[Write] = []
+    while len(changes) > OFFSETS_PER_BATCH:
+        writes.append(_begin_write(shard, state, changes[:OFFSETS_PER_BATCH]))
+        changes = changes[OFFSETS_PER_BATCH:]
+    return [*writes, _begin_write(shard, state, changes, is_end=is_end)]
+
+
+def _begin_write(
+    shard: GroupShard, state: GroupState, changes: Sequence[Change], *, is_end: bool = False
+) -> Write:
+    """Note changes of a group's offsets, and return their records, which the caller must append.
+
+    `is_end` also deletes the group, unless it is in use again when the tombstone is in the log.
+    """
+    group_id = state.group.group_id
+    entries = [
+        (records.offset_key(group_id, *partition),
+         None if committed is None else records.encode_offset(committed))
+        for partition, committed, _ in changes
+    ]  # fmt: skip
+    if is_end and state.is_saved:
+        entries += ((key, None) for key in state.group.stored_keys())
+    state.writes += 1
+    for change in changes:
+        state.offsets.begin(change)
+        if change.committed is not None:
+            shard.topics.add(change.partition[0])
+
+    def appended(error: ErrorCode) -> None:
+        state.writes -= 1
+        for change in changes:
+            state.offsets.end(change, is_safe=not error)
+        if is_end and not error and state.is_unused:
+            shard.forget(group_id)
+
+    return Write(entries, appended)

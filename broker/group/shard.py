@@ -91,6 +91,12 @@ class GroupShard(CompactedShard):
     ) -> None:
         super().__init__(partition, replicas, clock, loop)
         self.groups: dict[str, GroupState] = {}
+        self.active: dict[str, GroupState] = {}
+        """The groups that may have members or a timer; most groups of an old cluster have none."""
+        self.topics: set[str] = set()
+        """The topics for which a group may have offsets."""
+        self.deleted_topics: set[str] = set()
+        """The topics whose offsets must still be deleted, even if the name is in use again."""
         self._transactions: dict[int, set[str]] = {}
         """The ids of the groups with pending offsets of a producer, by producer id."""
         self._new_group = new_group
@@ -106,9 +112,11 @@ class GroupShard(CompactedShard):
 
     def forget(self, group_id: str) -> None:
         """Remove a group from memory and cancel its timer."""
+        self.active.pop(group_id, None)
         state = self.groups.pop(group_id, None)
         if state is not None and state.timer is not None:
             state.timer.cancel()
+            state.timer = None
 
     def save(self, state: GroupState, entries: Sequence[KeyValue]) -> None:
         """Write changes that a group has made in memory; a failure makes the shard outdated."""
@@ -133,7 +141,8 @@ class GroupShard(CompactedShard):
         def part_appended(error: ErrorCode) -> None:
             self.is_outdated |= bool(error)
 
-        *parts, last = _batches(entries, self.partition.config.max_message_bytes // 2)
+        # Only the assignment of a very large group needs several batches.
+        *parts, last = self.batches(entries, lambda entry: [entry])
         for part in parts:
             self.append(part, part_appended)
         self.append(last, appended, answer)
@@ -149,12 +158,18 @@ class GroupShard(CompactedShard):
             if state is not None:
                 state.offsets.end_transaction(producer_id, is_commit=is_commit)
 
+    def replay_marker(self, producer_id: int, *, is_commit: bool) -> None:
+        """End a transaction, also if its offsets are restored already."""
+        super().replay_marker(producer_id, is_commit=is_commit)
+        self.end_transaction(producer_id, is_commit)
+
     def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
         """Restore an offset or a group's metadata; may raise ProtocolError."""
         match records.decode_key(key):
             case records.OffsetCommitKey(group=group_id, topic=topic, partition=partition):
                 change = Change((topic, partition), records.decode_offset(value), producer_id)
                 self.state_of(group_id).offsets.apply(change)
+                self.topics.add(topic)
                 if producer_id != NO_PRODUCER_ID:
                     self.begin_transaction(producer_id, group_id)
             case records.GroupMetadataKey(group=group_id):
@@ -172,20 +187,6 @@ class GroupShard(CompactedShard):
         state.is_saved = True
         if saved.current_state_timestamp >= 0:
             state.empty_since_ms = saved.current_state_timestamp
-
-
-def _batches(entries: Sequence[KeyValue], max_bytes: int) -> list[list[KeyValue]]:
-    """Split records into batches; only the assignment of a very large group needs several."""
-    batches: list[list[KeyValue]] = [[]]
-    size_bytes = 0
-    for key, value in entries:
-        record_bytes = len(key) + len(value or b"")
-        if size_bytes and size_bytes + record_bytes > max_bytes:
-            batches.append([])
-            size_bytes = 0
-        batches[-1].append((key, value))
-        size_bytes += record_bytes
-    return batches
 
 
 FindShard: TypeAlias = Callable[[str], GroupShard | ErrorCode]

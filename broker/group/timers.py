@@ -39,9 +39,16 @@ class GroupTimers:
     ) -> None:
         """Call `tick` with the time at a deadline, unless the group has an earlier timer.
 
-        So every `tick` must schedule the next one.
+        So every `tick` must schedule the next one. This also keeps `GroupShard.active` up to date.
         """
-        if deadline_ms is None or shard.is_resigned:
+        group = state.group
+        if shard.groups.get(group.group_id) is not state:  # It is deleted, or no longer led here.
+            return
+        if deadline_ms is None and state.timer is None and group.is_empty:
+            shard.active.pop(group.group_id, None)
+        else:
+            shard.active[group.group_id] = state
+        if deadline_ms is None:
             return
         if state.timer is not None:
             if state.timer_ms <= deadline_ms:

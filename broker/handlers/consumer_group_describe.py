@@ -21,19 +21,21 @@ from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
+from ..runtime.steps import Work
 from .shared.consumer_groups import refuse_unless_enabled
 
 
 def handle(
     exchange: Exchange, request: ConsumerGroupDescribeRequest, context: Context
-) -> ConsumerGroupDescribeResponse:
+) -> Work[ConsumerGroupDescribeResponse]:
     """Return the state and the members of each requested group."""
     access = exchange.session.access
-    answers = [_describe(group_id, access, context) for group_id in request.group_ids]
-    if request.include_authorized_operations:
-        for answer in answers:
-            if not answer.error_code:
-                answer.authorized_operations = access.operations(GROUP, answer.group_id)
+    answers: list[ConsumerGroupDescribeResponseGroup] = []
+    for group_id in request.group_ids:
+        answers.append(answer := _describe(group_id, access, context))
+        if request.include_authorized_operations and not answer.error_code:
+            answer.authorized_operations = access.operations(GROUP, group_id)
+        yield 1 + len(answer.members)
     return ConsumerGroupDescribeResponse(groups=answers)
 
 

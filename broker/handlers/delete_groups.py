@@ -11,6 +11,9 @@ from ...protocol.errors import ErrorCode
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 
+GROUPS_AT_A_TIME = 64
+"""Number of groups that are deleted together; other clients wait for each stage of that."""
+
 
 async def handle(
     exchange: Exchange, request: DeleteGroupsRequest, context: Context
@@ -20,9 +23,12 @@ async def handle(
     A group that is named twice is deleted once.
     """
     del exchange
-    group_ids = dict.fromkeys(request.groups_names)
-    errors = await asyncio.gather(*map(context.groups.delete, group_ids))
-    return DeleteGroupsResponse(results=list(map(_result, group_ids, errors)))
+    group_ids = list(dict.fromkeys(request.groups_names))
+    results: list[DeleteGroupsResponseResult] = []
+    for first in range(0, len(group_ids), GROUPS_AT_A_TIME):
+        some = group_ids[first : first + GROUPS_AT_A_TIME]
+        results += map(_result, some, await asyncio.gather(*map(context.groups.delete, some)))
+    return DeleteGroupsResponse(results=results)
 
 
 def _result(group_id: str, error: ErrorCode) -> DeleteGroupsResponseResult:

@@ -15,20 +15,21 @@ from ..group.kind import MemberDescription
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import GROUP
+from ..runtime.steps import Work
 
 FIRST_VERSION_WITH_NOT_FOUND = 6
 
 
 def handle(
     exchange: Exchange, request: DescribeGroupsRequest, context: Context
-) -> DescribeGroupsResponse:
+) -> Work[DescribeGroupsResponse]:
     """Return the state and the members of each requested group."""
-    answers = [_describe(group_id, exchange.version, context) for group_id in request.groups]
-    if request.include_authorized_operations:
-        access = exchange.session.access
-        for answer in answers:
-            if not answer.error_code:
-                answer.authorized_operations = access.operations(GROUP, answer.group_id)
+    answers: list[DescribeGroupsResponseGroup] = []
+    for group_id in request.groups:
+        answers.append(answer := _describe(group_id, exchange.version, context))
+        if request.include_authorized_operations and not answer.error_code:
+            answer.authorized_operations = exchange.session.access.operations(GROUP, group_id)
+        yield 1 + len(answer.members)
     return DescribeGroupsResponse(groups=answers)
 
 

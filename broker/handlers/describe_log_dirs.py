@@ -15,11 +15,12 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..runtime.steps import Work
 
 
 def handle(
     exchange: Exchange, request: DescribeLogDirsRequest, context: Context
-) -> DescribeLogDirsResponse:
+) -> Work[DescribeLogDirsResponse]:
     """Return the size of each requested partition; those without a replica here are omitted."""
     del exchange
     directory = DescribeLogDirsResult(
@@ -30,21 +31,23 @@ def handle(
     except StorageError:
         directory.error_code = ErrorCode.KAFKA_STORAGE_ERROR
     else:
-        directory.topics = _topics(request, context.replicas)
+        directory.topics = yield from _topics(request, context.replicas)
     return DescribeLogDirsResponse(results=[directory])
 
 
 def _topics(
     request: DescribeLogDirsRequest, replicas: ReplicaManager
-) -> list[DescribeLogDirsTopic]:
+) -> Work[list[DescribeLogDirsTopic]]:
     if request.topics is None:
-        wanted = set(replicas.partitions)
+        wanted = replicas.partitions.keys()
     else:
         wanted = {(topic.topic, index) for topic in request.topics for index in topic.partitions}
     topics: dict[str, DescribeLogDirsTopic] = {}
-    for name, index in sorted(wanted & replicas.partitions.keys()):
-        topic = topics.setdefault(name, DescribeLogDirsTopic(name=name, partitions=[]))
-        topic.partitions.append(_describe(replicas.partitions[name, index]))
+    for name, index in sorted(wanted):
+        if (partition := replicas.partitions.get((name, index))) is not None:
+            topic = topics.setdefault(name, DescribeLogDirsTopic(name=name, partitions=[]))
+            topic.partitions.append(_describe(partition))
+        yield 1
     return list(topics.values())
 
 

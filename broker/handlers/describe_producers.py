@@ -4,8 +4,6 @@
 the broker forgets a producer; in Kafka it is the timestamp of the last record.
 """
 
-from collections.abc import Iterable
-
 from ...protocol.api.describe_producers import (
     DescribeProducersRequest,
     DescribeProducersResponse,
@@ -20,12 +18,13 @@ from ..replica.partition import Partition
 from ..replica.producers import NO_SEQUENCE, TransactionState
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..runtime.steps import Work, collect
 from .shared.topics import look_up
 
 
 def handle(
     exchange: Exchange, request: DescribeProducersRequest, context: Context
-) -> DescribeProducersResponse:
+) -> Work[DescribeProducersResponse]:
     """Return the producers of each requested partition, in the order of the request.
 
     A partition that is repeated gets one result.
@@ -34,23 +33,19 @@ def handle(
     wanted: dict[str, dict[int, None]] = {}
     for topic in request.topics:
         wanted.setdefault(topic.name, {}).update(dict.fromkeys(topic.partition_indexes))
-    topics = [_describe(name, indexes, context) for name, indexes in wanted.items()]
+    topics = [TopicResponse(name=name, partitions=[]) for name in wanted]
+    for topic in topics:
+        reason = refuse_topic_name(topic.name)
+        for index in wanted[topic.name]:
+            partition = look_up(topic.name, index, context)
+            topic.partitions.append((yield from _describe_partition(index, partition, reason)))
+            yield 1
     return DescribeProducersResponse(topics=topics)
-
-
-def _describe(name: str, indexes: Iterable[int], context: Context) -> TopicResponse:
-    reason = refuse_topic_name(name)
-    return TopicResponse(
-        name=name,
-        partitions=[
-            _describe_partition(index, look_up(name, index, context), reason) for index in indexes
-        ],
-    )
 
 
 def _describe_partition(
     index: int, partition: Partition | Unserved, reason: str | None
-) -> PartitionResponse:
+) -> Work[PartitionResponse]:
     answer = PartitionResponse(
         partition_index=index, error_code=ErrorCode.NONE, active_producers=[]
     )
@@ -60,12 +55,12 @@ def _describe_partition(
         answer.error_code = partition.error_code
         answer.error_message = partition.message or partition.error_code.message
     else:
-        answer.active_producers = _producers(partition)
+        answer.active_producers = yield from _producers(partition)
     return answer
 
 
-def _producers(partition: Partition) -> list[ProducerState]:
-    return [
+def _producers(partition: Partition) -> Work[list[ProducerState]]:
+    return collect(
         ProducerState(
             producer_id=producer_id,
             producer_epoch=producer.epoch,
@@ -74,6 +69,6 @@ def _producers(partition: Partition) -> list[ProducerState]:
             coordinator_epoch=state.coordinator_epoch,
             current_txn_start_offset=state.first_offset,
         )
-        for producer_id, producer in partition.producers.items()
+        for producer_id, producer in list(partition.producers.items())
         for state in (producer.transaction or TransactionState(),)
-    ]
+    )

@@ -45,7 +45,10 @@ async def handle(
     access = exchange.session.access
     # A short request could ask for all partitions of a group thousands of times.
     wanted = {each.group_id if each.topics is None else id(each): each for each in request.groups}
-    groups = [await _describe_group(each, access, context) for each in wanted.values()]
+    groups: list[DescribeShareGroupOffsetsResponseGroup] = []
+    for each in wanted.values():
+        groups.append(await _describe_group(each, access, context))
+        await asyncio.sleep(0)
     return DescribeShareGroupOffsetsResponse(groups=groups)
 
 

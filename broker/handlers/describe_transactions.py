@@ -11,17 +11,17 @@ from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
+from ..runtime.steps import Work, collect
 from ..transaction.transaction import TransactionMetadata, indexes_by_topic
 
 
 def handle(
     exchange: Exchange, request: DescribeTransactionsRequest, context: Context
-) -> DescribeTransactionsResponse:
+) -> Work[DescribeTransactionsResponse]:
     """Return the state of each transactional id, or an error."""
     access = exchange.session.access
-    return DescribeTransactionsResponse(
-        transaction_states=[_describe(each, access, context) for each in request.transactional_ids]
-    )
+    states = (_describe(each, access, context) for each in request.transactional_ids)
+    return DescribeTransactionsResponse(transaction_states=(yield from collect(states)))
 
 
 def _describe(transactional_id: str, access: Access, context: Context) -> TransactionState:

@@ -24,6 +24,7 @@ from ..peers.leaders import coordinator_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.topic_creation import create_topic
+from ..runtime.steps import Work, collect, finish
 from .shared.topics import alive_endpoint
 
 FIRST_VERSION_WITH_KEYS = 4
@@ -34,7 +35,7 @@ NO_SUCH_KIND = "coordinators are supported only for groups, transactions and sha
 
 def handle(
     exchange: Exchange, request: FindCoordinatorRequest, context: Context
-) -> FindCoordinatorResponse | Coroutine[Any, Any, FindCoordinatorResponse]:
+) -> Work[FindCoordinatorResponse] | Coroutine[Any, Any, FindCoordinatorResponse]:
     """Return the coordinator of each key.
 
     The response is immediate, unless the internal topic has to be created first.
@@ -49,16 +50,16 @@ async def _create_and_answer(
     name: str, exchange: Exchange, request: FindCoordinatorRequest, context: Context
 ) -> FindCoordinatorResponse:
     await create_topic(name, {}, context)
-    return _answer(exchange, request, context)
+    return await finish(_answer(exchange, request, context))
 
 
 def _answer(
     exchange: Exchange, request: FindCoordinatorRequest, context: Context
-) -> FindCoordinatorResponse:
+) -> Work[FindCoordinatorResponse]:
     if exchange.version >= FIRST_VERSION_WITH_KEYS:
-        found = [
+        found = yield from collect(
             _find(key, request.key_type, exchange, context) for key in request.coordinator_keys
-        ]
+        )
         return FindCoordinatorResponse(coordinators=found)
     found = _find(request.key, request.key_type, exchange, context)
     return FindCoordinatorResponse(

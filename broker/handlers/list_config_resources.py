@@ -11,13 +11,14 @@ from ...protocol.errors import ErrorCode
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..runtime.steps import Work, collect
 
 FIRST_VERSION_WITH_TYPES = 1
 
 
 def handle(
     exchange: Exchange, request: ListConfigResourcesRequest, context: Context
-) -> ListConfigResourcesResponse:
+) -> Work[ListConfigResourcesResponse]:
     """Return the names of all resources of the requested types; an unknown type is an error."""
     wanted = set(request.resource_types or ConfigResourceType)
     if exchange.version < FIRST_VERSION_WITH_TYPES:
@@ -25,12 +26,12 @@ def handle(
     if not wanted <= set(ConfigResourceType):
         error_code = ErrorCode.UNSUPPORTED_VERSION
         return ListConfigResourcesResponse(error_code=error_code, config_resources=[])
-    resources = [
+    resources = yield from collect(
         ConfigResource(resource_name=name, resource_type=type_)
         for type_, names in _names(context.controller.image).items()
         if type_ in wanted
         for name in names
-    ]
+    )
     return ListConfigResourcesResponse(error_code=ErrorCode.NONE, config_resources=resources)
 
 

@@ -6,9 +6,11 @@ from ...protocol.api.list_groups import (
     ListGroupsResponseGroup,
 )
 from ...protocol.errors import ErrorCode
+from ..group.shard import GroupState
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import CLUSTER, DESCRIBE, GROUP
+from ..runtime.steps import Work, finish
 
 
 async def handle(
@@ -18,22 +20,26 @@ async def handle(
     groups = context.groups.groups()
     if isinstance(groups, ErrorCode):
         return ListGroupsResponse(error_code=groups, groups=[])
-    described, access = [each.group.summarize() for each in groups], exchange.session.access
+    access = exchange.session.access
     if not access.allows(DESCRIBE, CLUSTER):
-        described = await access.visible(GROUP, described, lambda group: group.group_id)
+        groups = await access.visible(GROUP, groups, lambda state: state.group.group_id)
+    listed = await finish(_list(groups, request))
+    return ListGroupsResponse(error_code=ErrorCode.NONE, groups=listed)
+
+
+def _list(
+    groups: list[GroupState], request: ListGroupsRequest
+) -> Work[list[ListGroupsResponseGroup]]:
     states = {text.lower() for text in request.states_filter}
     types = {text.lower() for text in request.types_filter}
-    return ListGroupsResponse(
-        error_code=ErrorCode.NONE,
-        groups=[
-            ListGroupsResponseGroup(
-                group_id=group.group_id,
-                protocol_type=group.protocol_type,
-                group_state=group.state,
-                group_type=group.group_type,
+    listed: list[ListGroupsResponseGroup] = []
+    for each in groups:
+        name, kind, state, protocol, _ = each.group.summarize()
+        if (not states or state.lower() in states) and (not types or kind in types):
+            listed.append(
+                ListGroupsResponseGroup(
+                    group_id=name, protocol_type=protocol, group_state=state, group_type=kind
+                )
             )
-            for group in described
-            if not states or group.state.lower() in states
-            if not types or group.group_type in types
-        ],
-    )
+        yield 1
+    return listed

@@ -15,10 +15,9 @@ from ...protocol.patterns import InvalidPattern, Pattern
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import TRANSACTIONAL_ID
+from ..runtime.steps import collect, finish
 from ..transaction.transaction import State, TransactionMetadata
 
-IDS_PER_TURN = 2_000
-"""Number of transactional ids that are described before other tasks run."""
 _STATES = frozenset({*(each.value for each in State), "Dead", "PrepareEpochFence"})
 """The states that Kafka knows; transactional ids are never in the last two here."""
 
@@ -32,13 +31,15 @@ async def handle(
         return _failure(found)
     now_ms = context.clock.now_ms()
     states, producer_ids = dict.fromkeys(request.state_filters), set(request.producer_id_filters)
-    selected = [
-        each
-        for each in found
-        if (not states or each.state.value in states)
-        and (not producer_ids or each.producer_id in producer_ids)
-        and (request.duration_filter < 0 or now_ms - each.started_ms > request.duration_filter)
-    ]
+
+    def is_wanted(each: TransactionMetadata) -> bool:
+        return (
+            (not states or each.state.value in states)
+            and (not producer_ids or each.producer_id in producer_ids)
+            and (request.duration_filter < 0 or now_ms - each.started_ms > request.duration_filter)
+        )
+
+    selected = await finish(collect(found, is_wanted))
     access = exchange.session.access
     selected = await access.visible(TRANSACTIONAL_ID, selected, lambda each: each.transactional_id)
     if request.transactional_id_pattern:
@@ -49,7 +50,7 @@ async def handle(
     return ListTransactionsResponse(
         error_code=ErrorCode.NONE,
         unknown_state_filters=[each for each in states if each not in _STATES],
-        transaction_states=await _describe(selected),
+        transaction_states=await finish(collect(map(_describe, selected))),
     )
 
 
@@ -71,17 +72,9 @@ async def _matching(
     return selected
 
 
-async def _describe(transactions: list[TransactionMetadata]) -> list[TransactionState]:
-    """Return the entries of the response; other tasks run in between, and before it is encoded."""
-    described: list[TransactionState] = []
-    for first in range(0, len(transactions), IDS_PER_TURN):
-        described += [
-            TransactionState(
-                transactional_id=each.transactional_id,
-                producer_id=each.producer_id,
-                transaction_state=each.state.value,
-            )
-            for each in transactions[first : first + IDS_PER_TURN]
-        ]
-        await asyncio.sleep(0)
-    return described
+def _describe(transaction: TransactionMetadata) -> TransactionState:
+    return TransactionState(
+        transactional_id=transaction.transactional_id,
+        producer_id=transaction.producer_id,
+        transaction_state=transaction.state.value,
+    )

@@ -29,6 +29,7 @@ from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.forwarding import controller_of
 from ..requests.permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
+from ..runtime.steps import Work, finish
 from .shared.topics import alive_endpoints, auto_create, find_topic, leader_of
 
 ALL_TOPICS_BY_EMPTY_LIST = 0
@@ -42,8 +43,8 @@ Found = TopicImage | MetadataResponseTopic
 
 def handle(
     exchange: Exchange, request: MetadataRequest, context: Context
-) -> MetadataResponse | Coroutine[Any, Any, MetadataResponse] | None:
-    """Return brokers, topics and leaders, at once unless topics have to be created first.
+) -> Work[MetadataResponse] | Coroutine[Any, Any, MetadataResponse] | None:
+    """Return brokers, topics and leaders, at once unless they are many or must be created first.
 
     Returns None and closes the connection if the request names too many topics, or if the client
     should ask another broker because this one cannot learn of new leaders.
@@ -74,7 +75,7 @@ async def _describe_visible(
     exchange: Exchange, request: MetadataRequest, context: Context, topics: list[TopicImage]
 ) -> MetadataResponse:
     visible = await exchange.session.access.visible(TOPIC, topics, lambda topic: topic.name)
-    return _describe(exchange, request, context, visible)
+    return await finish(_describe(exchange, request, context, visible))
 
 
 def _creates_topics(request: MetadataRequest, context: Context) -> bool:
@@ -99,17 +100,25 @@ async def _create_and_describe(
     exchange: Exchange, request: MetadataRequest, context: Context, names: list[str]
 ) -> MetadataResponse:
     await auto_create(names, exchange, context)
-    answer = _describe(exchange, request, context, _find_all(exchange, request, context))
+    found = _find_all(exchange, request, context)
+    missing = {name for name in names if name not in context.controller.image.topics}
+    answer = await finish(_describe(exchange, request, context, found))
     for topic in answer.topics:
-        if topic.name in names and topic.name not in context.controller.image.topics:
+        if topic.name in missing:
             topic.error_code = ErrorCode.LEADER_NOT_AVAILABLE
     return answer
 
 
 def _describe(
     exchange: Exchange, request: MetadataRequest, context: Context, found: Sequence[Found]
-) -> MetadataResponse:
+) -> Work[MetadataResponse]:
     image, access = context.controller.image, exchange.session.access
+    topics: list[MetadataResponseTopic] = []
+    for topic in found:
+        if isinstance(topic, TopicImage):
+            topics.append((yield from _describe_topic(topic, request, access, context)))
+        else:
+            topics.append(topic)
     return MetadataResponse(
         brokers=[
             MetadataResponseBroker(node_id=each.node_id, host=each.host, port=each.port)
@@ -117,12 +126,7 @@ def _describe(
         ],
         cluster_id=image.cluster_id,
         controller_id=controller_of(context),
-        topics=[
-            _describe_topic(topic, request, access, context)
-            if isinstance(topic, TopicImage)
-            else topic
-            for topic in found
-        ],
+        topics=topics,
         cluster_authorized_operations=(
             access.cluster_operations()
             if request.include_cluster_authorized_operations
@@ -170,16 +174,17 @@ def _refuse_missing(name: str, creates: bool, access: Access) -> ErrorCode:
 
 def _describe_topic(
     topic: TopicImage, request: MetadataRequest, access: Access, context: Context
-) -> MetadataResponseTopic:
+) -> Work[MetadataResponseTopic]:
+    partitions: list[MetadataResponsePartition] = []
+    for index in sorted(topic.partitions):
+        partitions.append(_describe_partition(topic.name, topic.partitions[index], context))
+        yield 1
     return MetadataResponseTopic(
         error_code=ErrorCode.NONE,
         name=topic.name,
         topic_id=topic.topic_id,
         is_internal=topic.name in INTERNAL_TOPICS,
-        partitions=[
-            _describe_partition(topic.name, partition, context)
-            for _, partition in sorted(topic.partitions.items())
-        ],
+        partitions=partitions,
         topic_authorized_operations=(
             access.operations(TOPIC, topic.name)
             if request.include_topic_authorized_operations

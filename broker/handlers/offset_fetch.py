@@ -29,6 +29,7 @@ from ..metadata.image import Image, TopicImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
+from ..runtime.steps import Work
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_GROUPS = 8
@@ -69,16 +70,16 @@ class GroupOffsets(NamedTuple):
 
 def handle(
     exchange: Exchange, request: OffsetFetchRequest, context: Context
-) -> OffsetFetchResponse:
+) -> Work[OffsetFetchResponse]:
     """Return the committed offsets of each group, from memory: it has only replicated offsets."""
     access = exchange.session.access
     if exchange.version >= FIRST_VERSION_WITH_GROUPS:
-        return OffsetFetchResponse(
-            groups=[
-                _fetch_group(group, request.require_stable, exchange, context)
-                for group in request.groups
-            ]
-        )
+        response = OffsetFetchResponse()
+        for wanted in request.groups:
+            group = _fetch_group(wanted, request.require_stable, exchange, context)
+            response.groups.append(group)
+            yield 1 + sum(len(topic.partitions) for topic in group.topics)
+        return response
     error, found = _find(request.group_id, Identity(""), request.require_stable, access, context)
     topics = request.topics
     if topics is None:

@@ -19,18 +19,21 @@ from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
+from ..runtime.steps import Work
 from .shared.share_groups import share_groups_for
 
 
 def handle(
     exchange: Exchange, request: ShareGroupDescribeRequest, context: Context
-) -> ShareGroupDescribeResponse:
+) -> Work[ShareGroupDescribeResponse]:
     """Return the state and the members of each requested group."""
     access = exchange.session.access
-    answers = [_describe(group_id, access, context) for group_id in request.group_ids]
-    for answer in answers:
+    answers: list[ShareGroupDescribeResponseGroup] = []
+    for group_id in request.group_ids:
+        answers.append(answer := _describe(group_id, access, context))
         if request.include_authorized_operations and not answer.error_code:
-            answer.authorized_operations = access.operations(GROUP, answer.group_id)
+            answer.authorized_operations = access.operations(GROUP, group_id)
+        yield 1 + len(answer.members)
     return ShareGroupDescribeResponse(groups=answers)
 
 

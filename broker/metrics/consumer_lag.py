@@ -97,7 +97,11 @@ class ConsumerLag:
 
     async def add(self, page: Page, readers: Sequence[Reader], now_ms: int) -> None:
         """Add the offsets and the lag of these readers; `now_ms` is wall clock time."""
-        ends = await self._end_offsets({reader.position[0] for reader in readers})
+        partitions: set[TopicPartition] = set()
+        for reader in readers:
+            partitions.add(reader.position[0])
+            await page.pause()
+        ends = await self._end_offsets(partitions)
         searches: dict[Position, _Search] = {}
         sums = Counter[tuple[Family, str, str]]()
         for kind, group_id, position, finished in readers:
@@ -106,7 +110,9 @@ class ConsumerLag:
             end_offset = ends.get((topic, index))
             if end_offset is not None:
                 row[kind.lag] = lag_of(offset, end_offset, finished)
-                search = searches[position] = await self._search(page, position, end_offset, now_ms)
+                if position not in searches:
+                    searches[position] = await self._search(page, position, end_offset, now_ms)
+                search = searches[position]
                 timestamp = search.timestamp if search.offset < end_offset else now_ms
                 if timestamp != NO_TIMESTAMP:
                     row[kind.lag_seconds] = max(now_ms - timestamp, 0) / 1000
@@ -182,11 +188,13 @@ async def committed_readers(page: Page, groups: Iterable[GroupState]) -> list[Re
 
 
 async def share_readers(
-    page: Page, states: Mapping["SharePartitionKey", "ShareState"], topic_names: Mapping[bytes, str]
+    page: Page,
+    states: Iterable[tuple["SharePartitionKey", "ShareState"]],
+    topic_names: Mapping[bytes, str],
 ) -> list[Reader]:
     """Return the start offsets in these states, except where a group has not fetched yet."""
     readers: list[Reader] = []
-    for key, state in states.items():
+    for key, state in states:
         if state.start_offset >= 0 and key.topic_id in topic_names:
             position = (topic_names[key.topic_id], key.partition), state.start_offset
             finished = state.summary().delivery_complete_count

@@ -206,7 +206,7 @@ class ReplicaHost:
             for name in [*self._replicas.partitions, *self._replicas.unserved]
             if not self._is_placed_here(name)
         ]
-        self._coordinators.forget_deleted_topics()
+        await self._coordinators.forget_deleted_topics()
         for first in range(0, len(names), DELETE_BATCH_SIZE):
             some = names[first : first + DELETE_BATCH_SIZE]
             for name in some:

@@ -12,6 +12,7 @@ from ..coordinator.node_parts import NodeParts
 from ..coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC
 from ..metadata.live_config import LiveConfig
 from ..replica.partition import Partition
+from ..runtime.steps import finish
 
 if TYPE_CHECKING:
     from ..coordinator.coordinator import Coordinator
@@ -87,11 +88,11 @@ class Coordinators:
         if topic in self.by_topic and (coordinator := self.by_topic[topic].running) is not None:
             coordinator.resign_partition(index)
 
-    def forget_deleted_topics(self) -> None:
+    async def forget_deleted_topics(self) -> None:
         """Delete what the coordinators store about topics that no longer exist."""
         for topic, coordinator in self._running().items():
             if topic in self.parts.image.topics:
-                coordinator.forget_deleted_topics()
+                await finish(coordinator.forget_deleted_topics())
             else:  # Clients cannot delete an internal topic; the test kit's `reset` does.
                 coordinator.resign()
 
@@ -106,6 +107,7 @@ class Coordinators:
             await self.shares.running.stop()
         for coordinator in self._running().values():
             coordinator.resign()
+        await self.parts.background.stop()
         await self.parts.disconnect()
 
     def _running(self) -> "dict[str, Coordinator[Any]]":

@@ -14,8 +14,10 @@ has made it. If the hook closes the exchange, the response is not sent.
 """
 
 from collections.abc import Callable, Coroutine
+from types import GeneratorType
 from typing import Any, cast
 
+from ..runtime.steps import Work, begin
 from .context import Context
 from .exchange import Exchange, Handle, Route
 
@@ -44,6 +46,8 @@ class Dispatcher:
         response = handle(exchange, request, context)
         if response is None:
             return
+        if isinstance(response, GeneratorType):
+            response = begin(cast(Work[Any], response))
         if isinstance(response, Coroutine):
             exchange.answer_later(cast(Coroutine[Any, Any, Any], response))
         else:

@@ -10,10 +10,11 @@ from collections.abc import Callable, Coroutine
 from dataclasses import field
 from typing import Any, Protocol
 
-from ...protocol.codec import Decoder, Encoder
+from ...protocol.codec import Decoder, Encoder, encode_in_steps
 from ...protocol.header import encode_response
 from ...protocol.lazy_dataclass import dataclass
 from ...transport.outbox import Chunk
+from ..runtime.steps import finish
 from .api import Api
 from .permissions import FULL_ACCESS, Access
 
@@ -181,6 +182,8 @@ class Exchange:
         route = self.route
         chunks: list[Any] = []
         try:
+            if route.amend is not None:
+                route.amend(response)
             route.encode(response, chunks.append)
             has_flexible_header = route.has_flexible_response
             self.chunks = [*encode_response(chunks, self.correlation_id, has_flexible_header)]
@@ -190,12 +193,17 @@ class Exchange:
         self._origin.response_ready()
 
     def answer_later(self, response: Coroutine[Any, Any, Any]) -> None:
-        """Run a coroutine that returns the response, and send that."""
+        """Run a coroutine that returns the response, and send that; it is encoded in steps."""
         self._origin.run(self._answer_with(response))
 
-    async def _answer_with(self, response: Coroutine[Any, Any, Any]) -> None:
+    async def _answer_with(self, handling: Coroutine[Any, Any, Any]) -> None:
         try:
-            self.answer(await response)
+            response, route = await handling, self.route
+            if route.amend is not None:
+                route.amend(response)
+            body = await finish(encode_in_steps(response, self.version))
+            self.chunks = [*encode_response(body, self.correlation_id, route.has_flexible_response)]
+            self._origin.response_ready()
         except Exception as error:  # noqa: BLE001 - it is logged
             self.fail(error)
 
@@ -226,7 +234,7 @@ class Exchange:
 
 Handle = Callable[[Exchange, Any, Any], Any]
 """A request handler: gets the exchange, the request and the `Context`. It returns the response, a
-coroutine that returns it, or None if it calls `exchange.answer` later."""
+coroutine or `Work` that returns it, or None if it calls `exchange.answer` later."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,3 +249,5 @@ class Route:
     decode: Decoder
     encode: Encoder
     handle: Handle
+    amend: Callable[[Any], None] | None = None
+    """Changes the response before it is encoded."""

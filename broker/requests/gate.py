@@ -161,12 +161,13 @@ class Gate:
         """Let the handler answer the rest of a request, and add the refused elements to that."""
         route = exchange.route
 
-        def encode(response: Any, write: Any) -> None:
+        def amend(response: Any) -> None:
             for element, refusal in refused:
                 add_failed_element(response, route.version, element, refusal)
-            route.encode(response, write)
+            if route.amend is not None:
+                route.amend(response)
 
-        exchange.route = replace(route, encode=encode)
+        exchange.route = replace(route, amend=amend)
         if has_rest:
             self._dispatcher.dispatch(exchange, rest, route.handle, self._context)
         if not has_rest or _expects_no_response(route, rest):

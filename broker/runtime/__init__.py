@@ -3,5 +3,6 @@
 process      clocks and memory
 events       the latest log lines, for `minikafka events` and the web UI
 refusal_log  log lines for refused requests
+steps        runs long work in short steps
 outcome      lets a coroutine wait for a callback
 """

@@ -11,16 +11,17 @@ Reads and writes append a record even if they change nothing. So a coordinator t
 replaced neither returns an old state nor confirms a former leader.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
-from ..coordinator.shard import CompactedShard, Done
+from ..coordinator.shard import CompactedShard, Write
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
+from ..runtime.steps import Work, release
 from . import records
 from .records import Stored
 from .state import SharePartitionKey, ShareState, ShareSummary, StateBatch
@@ -46,23 +47,22 @@ class ShareShard(CompactedShard):
         del producer_id
         records.restore(self.states, key, value)
 
-    def store(self, key: SharePartitionKey, stored: Stored | None, answer: Done | None) -> None:
-        """Write a state, or delete it with None; `answer` as in `append`."""
+    def begin_write(self, key: SharePartitionKey, stored: Stored | None) -> Write:
+        """Return the records that store a state, or delete it with None; append them at once."""
 
         def appended(error: ErrorCode) -> None:
             self.writing.remove(key)
             if error:
                 return
             if stored is None:
-                del self.states[key]
+                self.states.pop(key, None)
             else:
                 self.states[key] = stored
 
         self.writing.add(key)
         if stored is None:
-            self.append(records.tombstones(key), appended, answer)
-        else:
-            self.append([records.encode(key, stored, self._clock.now_ms())], appended, answer)
+            return Write(records.tombstones(key), appended)
+        return Write([records.encode(key, stored, self._clock.now_ms())], appended)
 
 
 class ShareCoordinator(Coordinator[ShareShard]):
@@ -72,7 +72,7 @@ class ShareCoordinator(Coordinator[ShareShard]):
     """
 
     def __init__(self, parts: NodeParts) -> None:
-        super().__init__(parts, {self.forget_deleted_topics: CLEAN_UP_INTERVAL_MS})
+        super().__init__(parts, {self._clean_up: CLEAN_UP_INTERVAL_MS})
         self._parts = parts
 
     async def initialize(
@@ -127,19 +127,23 @@ class ShareCoordinator(Coordinator[ShareShard]):
         stored = shard.states.get(key)
         return ShareSummary() if stored is None else stored.state.summary()
 
-    def loaded_states(self) -> dict[SharePartitionKey, ShareState]:
-        """Return the states that this node coordinates, except those that are still loading."""
-        shards = self._current_shards()
-        return {key: stored.state for shard in shards for key, stored in shard.states.items()}
+    def loaded_states(self) -> Iterator[tuple[SharePartitionKey, ShareState]]:
+        """Yield the states that this node coordinates, except those that are still loading."""
+        for shard in self._current_shards():
+            for key, stored in shard.states.copy().items():
+                yield key, stored.state
 
     def is_loading(self) -> bool:
         """Return whether `loaded_states` will have further states soon."""
         return isinstance(self._listed_shards(), ErrorCode)
 
-    def forget_deleted_topics(self) -> None:
-        """Delete the states of topics that no longer exist."""
-        for shard in self._current_shards():
-            self._loaded(shard)
+    def forget_deleted_topics(self) -> Work[None]:
+        """Start to delete the states of deleted topics. A new topic has another id: none waits."""
+        self._clean_up()
+        yield from ()
+
+    def _clean_up(self) -> None:
+        self._sweep(self._loaded)
 
     def _find_shard(self, key: SharePartitionKey) -> ShareShard | ErrorCode:
         if not key.group_id or key.partition < 0:
@@ -159,21 +163,28 @@ class ShareCoordinator(Coordinator[ShareShard]):
         after = change(before)
         if isinstance(after, ErrorCode):
             return after
-        if after is not before and (error := await outcome(partial(shard.store, key, after))):
-            return error
+        if after is not before:
+            write = shard.begin_write(key, after)
+            if error := await outcome(partial(shard.append, *write)):
+                return error
         return ErrorCode.NONE if after is None else after.state
 
     def _new_shard(self, partition: Partition) -> ShareShard:
         return ShareShard(partition, self._parts)
 
-    def _loaded(self, shard: ShareShard) -> None:
-        topic_ids = self._parts.image.topic_names
-        for key in list(shard.states):
-            if key.topic_id not in topic_ids and key not in shard.writing:
-                shard.store(key, None, None)
+    def _loaded(self, shard: ShareShard) -> Work[None]:
+        def visit(key: SharePartitionKey) -> list[Write]:
+            is_obsolete = key.topic_id not in self._parts.image.topic_names and key in shard.states
+            return (
+                [shard.begin_write(key, None)] if is_obsolete and key not in shard.writing else []
+            )
+
+        return shard.sweep(shard.states, visit)
 
     def _resigned(self, shard: ShareShard) -> None:
         """Requests wait only for appends, which end with the leader epoch."""
+        states, shard.states = shard.states, {}
+        self._background.start(release(states))
 
 
 def _replaced(stored: Stored, result: Result) -> Stored | ErrorCode:

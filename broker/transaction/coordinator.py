@@ -22,6 +22,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Collection, Coroutine, Iterator
 from functools import partial
+from itertools import chain
 from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
@@ -32,13 +33,14 @@ from ..coordinator.shard import Done
 from ..coordinator.table import NO_PRODUCER_ID
 from ..log.topic_partition import TopicPartition
 from ..replica.partition import Partition
+from ..runtime.steps import ENTRIES_PER_STEP, Work, release
 from .markers import MarkerWriter
 from .shard import IdState, TransactionShard, log_failure
 from .transaction import ProducerEpoch, TransactionMetadata, TransactionStateMachine
 
 NO_PRODUCER = ProducerEpoch(NO_PRODUCER_ID, NO_EPOCH)
-IDS_PER_BATCH = 30
-"""The number of ids that are deleted together; ids of any length fit into one batch."""
+ENDINGS_PER_STEP = 16
+"""The number of transactions that one step of the event loop aborts or completes."""
 
 Step: TypeAlias = Callable[
     [TransactionStateMachine, int, int | None], TransactionMetadata | ErrorCode | None
@@ -170,22 +172,23 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         shards = self._listed_shards()
         if isinstance(shards, ErrorCode):
             return shards
-        return (
-            state.machine.saved
-            for shard in shards
-            for state in shard.ids.values()
-            if state.machine.saved is not None
-        )
+        states = [*chain.from_iterable(shard.ids.values() for shard in shards)]
+        return (state.machine.saved for state in states if state.machine.saved is not None)
 
     def is_changing(self) -> bool:
         """Whether any state is being written to the log, or any marker to a partition."""
-        return any(state.machine.is_busy for _, state in self._current())
+        active = (state for shard in self._current_shards() for state in shard.active.values())
+        return not self._background.is_idle or any(state.machine.is_busy for state in active)
 
     def abort_timed_out(self) -> None:
         """Abort the transactions that have exceeded their timeout, and fence their producers."""
-        now_ms = self._clock.now_ms()
-        for shard, state in self._current():
-            transaction = state.machine.time_out(state.open_ms, now_ms)
+        self._sweep(self._abort_timed_out_in)
+
+    def _abort_timed_out_in(self, shard: TransactionShard) -> Work[None]:
+        for state in list(shard.active.values()):
+            if shard.is_resigned or not shard.is_current:
+                return
+            transaction = state.machine.time_out(state.open_ms, self._clock.now_ms())
             if transaction is not None:
                 log.info(
                     "aborting the transaction of transactional id %r: it exceeded its timeout of "
@@ -194,14 +197,15 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
                     transaction.timeout_ms,
                 )
                 self._write(shard, state, transaction, log_failure)
+            yield 1 if transaction is None else ENTRIES_PER_STEP // ENDINGS_PER_STEP
 
     def remove_expired(self) -> None:
         """Delete the transactional ids that have not been used for a long time."""
+        self._sweep(self._remove_expired_in)
+
+    def _remove_expired_in(self, shard: TransactionShard) -> Work[None]:
         before_ms = self._expiration_clock.before_ms(self._config.transactional_id_expiration_ms)
-        for shard in self._current_shards():
-            old = [key for key, state in shard.ids.items() if state.machine.has_expired(before_ms)]
-            for start in range(0, len(old), IDS_PER_BATCH):
-                shard.remove(old[start : start + IDS_PER_BATCH], before_ms)
+        return shard.sweep(shard.ids, partial(shard.expire, before_ms=before_ms))
 
     def _change(
         self,
@@ -256,13 +260,15 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         `done` is called when it is replicated and, at the end of a transaction, the markers too.
         """
         shard.ids[transaction.transactional_id] = state
+        shard.track(state)
 
         def written(error: ErrorCode) -> None:
             state.written(error)
+            shard.track(state)
             if not error:
                 _log_state(transaction)
             if state.machine.saved is None:
-                del shard.ids[transaction.transactional_id]
+                shard.ids.pop(transaction.transactional_id, None)
             elif not error and transaction.is_ending:
                 self._write_markers(shard, state, transaction)
             state.next_turn()
@@ -283,6 +289,7 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         def completed() -> None:
             complete = state.machine.complete(self._clock.now_ms())
             if complete is not None and not shard.is_resigned:
+                shard.track(state)
                 shard.save_later(complete)
                 _log_state(complete)
                 state.next_turn()
@@ -296,23 +303,20 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
     def _new_shard(self, partition: Partition) -> TransactionShard:
         return TransactionShard(partition, self._replicas, self._clock, self._loop)
 
-    def _loaded(self, shard: TransactionShard) -> None:
-        for state in shard.ids.values():
+    def _loaded(self, shard: TransactionShard) -> Work[None]:
+        for state in list(shard.active.values()):
             saved = state.machine.saved
             if saved is not None and saved.is_ending:
                 self._write_markers(shard, state, saved)
+            yield ENTRIES_PER_STEP // ENDINGS_PER_STEP
 
     def _resigned(self, shard: TransactionShard) -> None:
         shard.save_completed()
-        self._markers.cancel(shard.ids)
-        for state in shard.ids.values():
+        self._markers.cancel(shard.active)
+        for state in list(shard.active.values()):
             state.stop_waiting()
-
-    def _current(self) -> Iterator[tuple[TransactionShard, IdState]]:
-        """Yield the transactional ids that may be changed now."""
-        for shard in self._current_shards():
-            for state in list(shard.ids.values()):
-                yield shard, state
+        ids, shard.ids = shard.ids, {}
+        self._background.start(release(ids))
 
 
 def _log_state(transaction: TransactionMetadata) -> None:

@@ -12,10 +12,10 @@ the turns, a producer that starts its next transaction at once would have to do 
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 
 from ...protocol.errors import ErrorCode
-from ..coordinator.shard import CompactedShard, Done
+from ..coordinator.shard import CompactedShard, Done, Write
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..runtime.process import WallClock
@@ -100,6 +100,8 @@ class TransactionShard(CompactedShard):
     ) -> None:
         super().__init__(partition, replicas, clock, loop)
         self.ids: dict[str, IdState] = {}
+        self.active: dict[str, IdState] = {}
+        """The ids that are changing or have an open transaction; see `track`."""
         self._completed: dict[str, TransactionMetadata] = {}
         """The states that `save_completed` writes, unless a newer one has replaced them."""
         self._timer: asyncio.TimerHandle | None = None
@@ -108,6 +110,13 @@ class TransactionShard(CompactedShard):
         """Return a transactional id; an unknown one is not stored until it has a producer."""
         known = self.ids.get(transactional_id)
         return known or self._new_state(transactional_id)
+
+    def track(self, state: IdState) -> None:
+        """Update `active` after a change of a transactional id."""
+        if state.machine.is_idle:
+            self.active.pop(state.machine.transactional_id, None)
+        else:
+            self.active[state.machine.transactional_id] = state
 
     def save(
         self, transaction: TransactionMetadata, done: Done, answer: Done | None = None
@@ -139,22 +148,27 @@ class TransactionShard(CompactedShard):
                 if machine.saved is complete and machine.writing is None:
                     self.save(complete, lambda _: None)  # It may be missing; see `save_later`.
 
-    def remove(self, transactional_ids: Collection[str], before_ms: int) -> None:
-        """Delete ids that have been unused since `before_ms`, unless one is in use again."""
+    def expire(self, transactional_id: str, before_ms: int) -> list[Write]:
+        """Return the tombstone of an id if it has been unused since `before_ms`."""
+
+        def has_expired() -> bool:
+            state = self.ids.get(transactional_id)
+            return state is not None and state.machine.has_expired(before_ms)
 
         def written(error: ErrorCode) -> None:
-            for each in transactional_ids:
-                state = self.ids.get(each)
-                if not error and state is not None and state.machine.has_expired(before_ms):
-                    del self.ids[each]
+            if not error and has_expired():  # It may be in use again.
+                del self.ids[transactional_id]
 
-        self.append([(records.encode_key(each), None) for each in transactional_ids], written)
+        if not has_expired():
+            return []
+        return [Write([(records.encode_key(transactional_id), None)], written)]
 
     def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
         """Restore a transactional id; may raise ProtocolError."""
         del producer_id  # The records of this topic do not belong to transactions.
         saved = records.decode_transaction(key, value)
-        self.ids[saved.transactional_id] = self._new_state(saved.transactional_id, saved)
+        state = self.ids[saved.transactional_id] = self._new_state(saved.transactional_id, saved)
+        self.track(state)
 
     def _new_state(
         self, transactional_id: str, saved: TransactionMetadata | None = None

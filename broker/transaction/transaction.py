@@ -152,6 +152,11 @@ class TransactionStateMachine:
         """Whether a new state is being written to the log, or markers to the partitions."""
         return self.writing is not None or (self.saved is not None and self.saved.is_ending)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether it is not busy, and has no open transaction."""
+        return not self.is_busy and (self.saved is None or self.saved.state is not State.ONGOING)
+
     def initialize(
         self,
         expected: ProducerEpoch | None,
@@ -289,10 +294,7 @@ class TransactionStateMachine:
 
     def has_expired(self, before_ms: int) -> bool:
         """Whether the transactional id has been unused since `before_ms` and can be deleted."""
-        saved = self.saved
-        if saved is None or self.is_busy or saved.state is State.ONGOING:
-            return False
-        return saved.updated_ms <= before_ms
+        return self.saved is not None and self.is_idle and self.saved.updated_ms <= before_ms
 
     def written(self, error: ErrorCode) -> None:
         """Report that the state which a method returned is replicated, or was not saved."""

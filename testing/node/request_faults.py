@@ -10,7 +10,8 @@ forwarded requests, which have passed the faults of the client's broker.
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any, ClassVar, Final, NamedTuple
+from types import GeneratorType
+from typing import Any, ClassVar, Final, NamedTuple, cast
 from weakref import WeakSet
 
 from ...broker.handlers.produce import note_rejected
@@ -19,6 +20,7 @@ from ...broker.requests.context import Context
 from ...broker.requests.error_response import ERRORS_OF_ALL, error_response
 from ...broker.requests.exchange import Exchange
 from ...broker.requests.routes import APIS
+from ...broker.runtime.steps import Work, finish_at_once
 from ...broker.share.request import Request as ShareRequest
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse
@@ -271,6 +273,8 @@ def _fail_topics(request: Request, error: ErrorCode) -> MetadataResponse | None:
     """Return the ordinary response, with the brokers, but with an error for each topic."""
     message = replace(request.message, allow_auto_topic_creation=False)
     response = request.exchange.route.handle(request.exchange, message, request.context)
+    if isinstance(response, GeneratorType):
+        response = finish_at_once(cast(Work[object], response))
     if not isinstance(response, MetadataResponse) or not response.topics:
         return None
     for topic in response.topics:

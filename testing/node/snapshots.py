@@ -294,7 +294,7 @@ async def _fence_share_states(node: TestedNode) -> list[asyncio.Task[object]]:
     await wait_until(lambda: not coordinator.is_loading())
     reads: list[asyncio.Task[object]] = [
         asyncio.create_task(coordinator.read(key, topic.partitions[key.partition].leader_epoch))
-        for key in coordinator.loaded_states()
+        for key, _ in coordinator.loaded_states()
         if (topic := context.controller.image.topic_by_id(key.topic_id)) is not None
     ]
     await asyncio.sleep(0)

@@ -43,6 +43,7 @@ TRANSACTION = "tests/broker/transaction/test_transaction.py"
 COORDINATOR = "tests/broker/transaction/test_coordinator.py"
 MARKERS = "tests/broker/transaction/test_markers.py"
 WHOLE_TRANSACTIONS = "tests/broker/transaction/test_whole_transactions.py"
+COORDINATOR_AGE = "tests/broker/coordinator/test_age.py"
 GROUP_TRANSACTIONS = "tests/broker/group/test_transactions.py"
 GATE = "tests/broker/requests/test_gate.py"
 PERMISSIONS = "tests/broker/requests/test_permissions.py"
@@ -600,18 +601,15 @@ MUTATIONS = (
     _mutation(
         "group: a commit is answered before the replicas have it",
         "broker/group/offset_manager.py",
-        "            shard.append(entries, appended, done, producer)\n",
-        "            shard.append(entries, appended, None, producer)\n"
-        "            done(ErrorCode.NONE)\n",
+        "shard.append(*_begin_write(shard, state, commits), done)",
+        "shard.append(*_begin_write(shard, state, commits)); done(ErrorCode.NONE)",
         MOVES,
     ),
     _mutation(
         "group: a commit counts before the replicas have it",
         "broker/group/offset_manager.py",
-        "        state.writes += 1\n        for change in changes:\n",
-        "        for change in changes:\n"
-        "            state.offsets.apply(change)\n"
-        "        state.writes += 1\n        for change in changes:\n",
+        "state.offsets.begin(change)",
+        "state.offsets.begin(change); state.offsets.apply(change)",
         MOVES,
     ),
     _mutation(
@@ -1123,9 +1121,44 @@ MUTATIONS = (
     _mutation(
         "share state: a write is confirmed before it is stored",
         "broker/share/coordinator.py",
-        "(error := await outcome(partial(shard.store, key, after)))",
-        "(error := shard.store(key, after, None))",
+        "await outcome(partial(shard.append, *write))",
+        "shard.append(*write)",
         "tests/sim/test_share_states.py",
+    ),
+    _mutation(
+        "age: a coordinator restores all its keys in one step",
+        "broker/coordinator/shard.py",
+        "                yield 1\n",
+        "",
+        COORDINATOR_AGE,
+    ),
+    _mutation(
+        "age: all groups expire in one step",
+        "broker/coordinator/shard.py",
+        "while waiting and entries < ENTRIES_PER_STEP:",
+        "while waiting:",
+        COORDINATOR_AGE,
+    ),
+    _mutation(
+        "age: a long response is encoded in one step",
+        "protocol/compiler.py",
+        'self.add("yield 1")',
+        'self.add("yield 0")',
+        COORDINATOR_AGE,
+    ),
+    _mutation(
+        "age: each idle share group checks its states after a load",
+        "broker/group/share/group.py",
+        "None\n        if self.members:",
+        "None\n        if True:",
+        COORDINATOR_AGE,
+    ),
+    _mutation(
+        "age: a marker between two steps of a load is ignored",
+        "broker/group/shard.py",
+        "        self.end_transaction(producer_id, is_commit)\n",
+        "",
+        GROUP_TRANSACTIONS,
     ),
     _mutation(
         "share state: an update forgets the updates before it",

@@ -126,11 +126,11 @@ class ClassicGroups:
             found.group.disconnected(member_id, self._timers.now_ms())
             self._schedule_tick(found)
 
-    def loaded(self, shard: GroupShard) -> None:
-        """Start the timers of the groups in a shard that was just loaded."""
-        for state in shard.groups.values():
-            if (found := _as_classic(shard, state)) is not None:
-                self._schedule_tick(found)
+    def loaded(self, shard: GroupShard, state: GroupState) -> None:
+        """Start the sessions and the timer of a group that was just loaded, if it is classic."""
+        if (found := _as_classic(shard, state)) is not None:
+            found.group.extend_sessions(self._timers.now_ms())
+            self._schedule_tick(found)
 
     def resigned(self, shard: GroupShard, state: GroupState) -> None:
         """Answer the waiting requests of a group with NOT_COORDINATOR."""

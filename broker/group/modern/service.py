@@ -114,12 +114,11 @@ class ModernGroups(ABC, Generic[GroupT]):
         state.group, state.is_saved = group, True
         state.empty_since_ms = group.assigned_at_ms or state.empty_since_ms
 
-    def loaded(self, shard: GroupShard) -> None:
-        """Start the sessions and timers of the groups in a shard that was just loaded."""
-        for state in list(shard.groups.values()):
-            if (group := self.group_of(state)) is not None:
-                group.start(self._timers.now_ms())
-                self.save(shard, state)
+    def loaded(self, shard: GroupShard, state: GroupState) -> None:
+        """Start the sessions and the timer of a group that was just loaded, if it has this kind."""
+        if (group := self.group_of(state)) is not None:
+            group.start(self._timers.now_ms())
+            self.save(shard, state)
 
     def resigned(self, shard: GroupShard) -> None:
         """End the work for the groups of a shard, if there can be any besides timers and writes."""

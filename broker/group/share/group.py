@@ -59,9 +59,9 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
         """The initialized partitions, after the group or its share coordinators were loaded.
 
         They are initialized again. That restores a state that a power cut or an unclean election
-        has taken, and changes no other one.
+        has taken, and changes no other one. A group without members waits for its first one.
         """
-        self._checked_epochs = self._coordinator_epochs()
+        self._checked_epochs: int | None = self._coordinator_epochs()
         self.is_closed = False
         """Whether an administrator is changing the states, so that no member may join yet."""
 
@@ -108,6 +108,13 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
             if self.members:
                 self.raise_epoch(f"the state of {self.names_of(ready)} is initialized")
         self._notice_coordinators()
+
+    def start(self, now_ms: int) -> None:
+        """Start the sessions, and check the states if the group has members."""
+        super().start(now_ms)
+        self._checked_epochs = None
+        if self.members:
+            self._notice_coordinators()
 
     def refresh_topics(self) -> None:
         """Notice changes of the subscribed topics, and new share coordinators."""
@@ -249,7 +256,6 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
             topics = decode_versioned(ShareGroupStatePartitionMetadataValue, value)
             self.initializing = set(partition_ids(topics.initializing_topics))
             self.initialized = set(partition_ids(topics.initialized_topics))
-            self.unchecked = set(self.initialized)
             known = {topic_id for topic_id, _ in self.initialized}
             self._added = {each for each in self.initializing if each[0] in known}
             self.deleting = {each.topic_id for each in topics.deleting_topics}

@@ -4,6 +4,7 @@ import asyncio
 from types import SimpleNamespace
 
 from minikafka.broker.coordinator.shard import CompactedShard
+from minikafka.broker.runtime.steps import Background
 from minikafka.protocol.records import BatchBuilder
 
 BATCHES = 2_000
@@ -47,7 +48,8 @@ async def test_other_tasks_run_often_while_many_shards_load() -> None:
     loop = asyncio.get_running_loop()
     partition = StoredPartition()
     shards = [KeptShard(partition, None, None, loop) for _ in range(SHARDS)]
-    loading = asyncio.gather(*(shard.load() for shard in shards))
+    background = Background()
+    loading = asyncio.gather(*(background.finish(shard.load()) for shard in shards))
     most = 0
     while not loading.done():
         before = partition.read_batches
@@ -58,4 +60,4 @@ async def test_other_tasks_run_often_while_many_shards_load() -> None:
         {b"a group, a topic and a partition": b"1999"}
     ] * SHARDS
     assert partition.read_batches == BATCHES * SHARDS
-    assert most < 3_000
+    assert most < 400

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 import uvloop
@@ -245,7 +244,7 @@ async def test_a_failed_clean_up_of_many_offsets_is_logged_once(
         assert "obsolete" not in caplog.text
         writes.groups.expire()
         await until(lambda: not writes.groups.find(GROUP).writes)
-        assert caplog.text.count("cannot delete obsolete committed offsets") == 1
+        assert caplog.text.count("cannot delete obsolete") == 1
         files.append_error = None
 
 
@@ -260,7 +259,7 @@ async def test_the_regular_check_deletes_offsets_that_a_deleted_topic_has_left(
     writes = await Writes.of(node)
     writes.commit(7, WallClock().now_ms())
     await writes.end()
-    monkeypatch.setattr(writes.groups, "forget_deleted_topics", Mock())  # as on a full disk
+    monkeypatch.setattr(writes.groups, "forget_deleted_topics", lambda: iter(()))  # a full disk
     await delete_topic(node)
     assert await committed(node) == 7
     writes.groups.expire()

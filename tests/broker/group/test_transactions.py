@@ -3,6 +3,8 @@
 import asyncio
 import json
 from collections.abc import Sequence
+from functools import partial
+from itertools import islice
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,7 @@ from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import NO_TRANSACTION
+from minikafka.broker.runtime.steps import finish_at_once
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers
 from minikafka.broker.transaction.transaction import ProducerEpoch
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
@@ -282,3 +285,23 @@ async def test_a_deletion_includes_pending_offsets(node: ServedNode, what: str) 
     assert group.offset() is None
     await group.reload()
     assert group.offset() is None
+
+
+@pytest.mark.parametrize("is_commit", [True, False])
+async def test_a_marker_counts_at_any_step_of_a_load(node: ServedNode, is_commit: bool) -> None:
+    group = await Transactions.of(node)
+    await group.commit(3)
+    await group.commit(7, 1)
+    await group.commit(8, 1, partition=1)
+    new_shard = partial(group.groups._new_shard, group.log)
+    shards = [new_shard() for _ in new_shard().load()]
+    loads = [shard.load() for shard in shards]
+    for steps, load in enumerate(loads, 1):
+        assert len([*islice(load, steps)]) == steps
+    await group.end(1, is_commit=is_commit)
+    for shard, load in zip(shards, loads, strict=True):
+        shard.end_transaction(1, is_commit)  # as the partition does for its current shard
+        finish_at_once(load)
+        offsets = shard.groups[GROUP].offsets
+        assert not offsets.pending()
+        assert [each.offset for each in offsets.newest().values()] == ([7, 8] if is_commit else [3])

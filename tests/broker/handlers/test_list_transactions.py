@@ -31,7 +31,7 @@ async def test_unknown_states_are_returned(node: ServedNode) -> None:
 async def test_filters_select_transactional_ids(
     node: ServedNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("minikafka.broker.handlers.list_transactions.IDS_PER_TURN", 1)
+    monkeypatch.setattr("minikafka.broker.runtime.steps.ENTRIES_PER_STEP", 1)
     await node.create("orders")
     producers = {name: await RawProducer.of(node, name) for name in ("open", "empty")}
     for producer in producers.values():

@@ -393,7 +393,7 @@ async def test_expired_ids_share_a_batch(tmp_path: Path) -> None:
         part = partition.read(end_offset, 1_000_000, True)
         assert part is not None
         batches = iterate_batches(part.read())
-        assert [read_header(each).record_count for each in batches] == [30, 20]
+        assert [read_header(each).record_count for each in batches] == [50]
 
 
 async def test_the_log_shows_each_state_in_order(
