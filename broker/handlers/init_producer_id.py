@@ -4,8 +4,8 @@ An idempotent producer gets a new id. The controller commits a block of ids befo
 out the first of them, so that no id is used twice. A producer that has to reset its sequence sends
 its old id and epoch: as in Kafka, it gets a new id, and its sequence starts at 0.
 
-A transactional id keeps its producer id. Its coordinator increases the epoch, which fences the
-earlier producer, and first aborts the transaction that this has left open.
+A transactional id usually keeps its producer id (`transaction/transaction.py`). Its coordinator
+increases the epoch, which fences the earlier producer, and first aborts its open transaction.
 """
 
 from collections.abc import Coroutine

@@ -37,6 +37,10 @@ two protocols:
                        cannot reach the next transaction (KIP-890)
 
 The epoch is a 16-bit number. When it is exhausted, the producer gets another id.
+
+**Restores.** The log may come from a backup, so a running producer may have any later epoch. Two
+producers with the same epoch would take each other's records for duplicates. Unlike in Kafka, the
+first InitProducerId after a load therefore gives another id as well.
 """
 
 from collections.abc import Collection, Iterable
@@ -84,10 +88,9 @@ class TransactionMetadata(NamedTuple):
     partitions: frozenset[TopicPartition] = frozenset()
     started_ms: int = NO_TIME
     previous_id: int = NO_PRODUCER_ID
-    """The producer id before the last change, which may be the same.
+    """The producer id before the current one; earlier releases may have stored the current one.
 
-    It identifies a producer that has not received the id after an exhausted epoch, and repeats its
-    request.
+    It identifies a producer that is fenced, or has not received its new id and repeats its request.
     """
     next_id: int = NO_PRODUCER_ID
     """The producer id after this transaction, if the epoch is exhausted."""
@@ -118,6 +121,10 @@ class TransactionMetadata(NamedTuple):
         """Whether the last transaction was committed, or is about to be."""
         return self.state in (State.PREPARE_COMMIT, State.COMPLETE_COMMIT)
 
+    def has_given(self, producer_id: int) -> bool:
+        """Whether this is the current producer id, or the one before."""
+        return producer_id != NO_PRODUCER_ID and producer_id in (self.producer_id, self.previous_id)
+
     def completed(self, now_ms: int) -> "TransactionMetadata":
         """Return the state when all markers of an ending transaction are written."""
         producer_id, epoch = self.next_producer
@@ -127,7 +134,7 @@ class TransactionMetadata(NamedTuple):
             updated_ms=now_ms,
             state=State.COMPLETE_COMMIT if self.is_commit else State.COMPLETE_ABORT,
             partitions=frozenset(),
-            previous_id=self.producer_id,
+            previous_id=self.previous_id if producer_id == self.producer_id else self.producer_id,
             next_id=NO_PRODUCER_ID,
         )
 
@@ -146,6 +153,7 @@ class TransactionStateMachine:
         """The state in the log."""
         self.writing: TransactionMetadata | None = None
         """The next state, which is being written to the log."""
+        self._loaded_id = NO_PRODUCER_ID if saved is None else saved.producer_id
 
     @property
     def is_busy(self) -> bool:
@@ -186,18 +194,19 @@ class TransactionStateMachine:
             timeout_ms=timeout_ms,
             updated_ms=now_ms,
             started_ms=NO_TIME,
-            previous_id=saved.producer_id,
             version=0,
         )
-        is_repeated = expected is not None and expected.epoch != saved.epoch
-        if is_repeated and saved.epoch <= LAST_EPOCH:
+        knows_all_epochs = saved.producer_id != self._loaded_id
+        is_repeated = expected is not None and expected != saved.producer
+        if knows_all_epochs and is_repeated and saved.epoch <= LAST_EPOCH:
             return self._write(ready)
         last_epoch = NO_EPOCH if expected is None else expected.epoch
-        if saved.epoch < LAST_EPOCH:
+        if knows_all_epochs and saved.epoch < LAST_EPOCH:
             return self._write(ready._replace(epoch=saved.epoch + 1, last_epoch=last_epoch))
         if new_id is None:
             return None
-        return self._write(ready._replace(producer_id=new_id, epoch=0, last_epoch=last_epoch))
+        ready = ready._replace(producer_id=new_id, previous_id=saved.producer_id)
+        return self._write(ready._replace(epoch=0, last_epoch=last_epoch))
 
     def add_partitions(
         self, producer: ProducerEpoch, partitions: Collection[TopicPartition], now_ms: int
@@ -308,9 +317,9 @@ class TransactionStateMachine:
 
     def _refuse(self, producer: ProducerEpoch) -> ErrorCode:
         saved = self.saved
-        if saved is None or saved.producer_id != producer.producer_id:
+        if saved is None or not saved.has_given(producer.producer_id):
             return ErrorCode.INVALID_PRODUCER_ID_MAPPING
-        is_current = producer.epoch == saved.epoch <= LAST_EPOCH
+        is_current = producer == saved.producer and saved.epoch <= LAST_EPOCH
         return ErrorCode.NONE if is_current else ErrorCode.PRODUCER_FENCED
 
     def _end(
@@ -358,8 +367,8 @@ class TransactionStateMachine:
 def _may_continue(expected: ProducerEpoch, saved: TransactionMetadata) -> bool:
     """Whether the producer that sends its id and epoch is the current one (KIP-360).
 
-    It may not have received its last epoch, or the id that followed an exhausted epoch. But if that
-    is in use, the request is late. (Kafka would abort the new transaction.)
+    It may not have received its last epoch, or its new id. But if that is in use, the request is
+    late. (Kafka would abort the new transaction.)
     """
     if expected == saved.producer:
         return True
@@ -367,7 +376,7 @@ def _may_continue(expected: ProducerEpoch, saved: TransactionMetadata) -> bool:
         return False
     if expected.producer_id == saved.producer_id:
         return expected.epoch == saved.last_epoch
-    return expected == (saved.previous_id, saved.last_epoch) and expected.epoch >= LAST_EPOCH
+    return expected == (saved.previous_id, saved.last_epoch) and saved.epoch == 0
 
 
 def _repeats_end(producer: ProducerEpoch, saved: TransactionMetadata) -> bool:

@@ -669,6 +669,13 @@ MUTATIONS = (
         TRANSACTION,
     ),
     _mutation(
+        "transactions: an epoch is given again after a restore",
+        "broker/transaction/transaction.py",
+        "saved.producer_id != self._loaded_id",
+        "True",
+        TRANSACTION,
+    ),
+    _mutation(
         "transactions: the next coordinator writes no markers",
         "broker/transaction/coordinator.py",
         "            if saved is not None and saved.is_ending:\n",

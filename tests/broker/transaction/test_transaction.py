@@ -1,5 +1,9 @@
 """The state machine of one transactional id."""
 
+from itertools import count
+
+import pytest
+
 from minikafka.broker.transaction.transaction import (
     LAST_EPOCH,
     ProducerEpoch,
@@ -20,7 +24,8 @@ def saved(machine: TransactionStateMachine, result: object) -> TransactionMetada
 
 
 def initialized(epoch: int = 0) -> tuple[TransactionStateMachine, ProducerEpoch]:
-    machine = TransactionStateMachine("a", TransactionMetadata("a", 7, epoch, 60_000, 0))
+    machine = TransactionStateMachine("a")
+    machine.saved = TransactionMetadata("a", 7, epoch, 60_000, 0)
     return machine, ProducerEpoch(7, epoch)
 
 
@@ -32,6 +37,35 @@ def test_a_new_id_gets_epoch_0_and_the_next_producer_fences_the_first():
     second = saved(machine, machine.initialize(None, 60_000, 2))
     assert second.producer == (7, 1)
     assert machine.add_partitions(first.producer, [T0], 3) is ErrorCode.PRODUCER_FENCED
+
+
+@pytest.mark.parametrize("is_open", [False, True])
+@pytest.mark.parametrize("expected", [None, ProducerEpoch(7, 0)])
+def test_no_epoch_is_given_twice_after_a_restore(expected, is_open):
+    machine, first = initialized()
+    if is_open:
+        saved(machine, machine.add_partitions(first, [T0], 1))
+    backup, new_ids = machine.saved, count(8)
+
+    def start(machine: TransactionStateMachine, expected: ProducerEpoch | None) -> ProducerEpoch:
+        while saved(machine, machine.initialize(expected, 60_000, 2, next(new_ids))).is_ending:
+            machine.complete(2)
+        return machine.saved.producer
+
+    given = [first, start(machine, None), start(machine, None)]
+    for _ in range(2):
+        restored = TransactionStateMachine("a", backup)
+        producer = start(restored, expected)
+        assert producer.producer_id not in {each.producer_id for each in given}
+        if expected:
+            assert start(restored, expected) == producer  # The response was lost.
+        saved(restored, restored.end(producer, 2, 3, is_commit=False))
+        restored.complete(3)
+        assert start(restored, None) == (producer.producer_id, 2)
+        for each in given[:3]:
+            assert restored.add_partitions(each, [T0], 4) is ErrorCode.PRODUCER_FENCED
+            assert restored.initialize(each, 60_000, 4) is ErrorCode.PRODUCER_FENCED
+        given.append(producer)
 
 
 def test_a_transaction_is_committed_when_every_partition_has_its_marker():

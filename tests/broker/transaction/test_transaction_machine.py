@@ -67,7 +67,8 @@ class TransactionMachine(RuleBasedStateMachine):
         self.now_ms = 0
         self.last_id = 7
         self.log = [TransactionMetadata(NAME, self.last_id, FIRST_EPOCH, TIMEOUT_MS, 0)]
-        self.machine = TransactionStateMachine(NAME, self.log[0])
+        self.machine = TransactionStateMachine(NAME)
+        self.machine.saved = self.log[0]  # After a load, it would not use up the epochs.
         self.answer = None
         """Called with the result of the write in progress."""
         self.transactions = 0
