@@ -157,9 +157,9 @@ notebooks: $(VENV)/.notebooks ## run the tutorials, and write the notebooks that
 	$(BIN)/python -m tests.tutorials.notebooks $(ARGS)
 	$(BIN)/python -m tests.tutorials.korean
 
-notebooks-slow: $(VENV)/.notebooks ## run the tutorials with pauses of 8 s between the cells, then with each cell twice
+notebooks-slow: $(VENV)/.notebooks ## run the tutorials with pauses of 8 s between the cells, then with repeated cells
 	$(BIN)/python -m tests.tutorials.notebooks --pause 8 $(ARGS)
-	$(BIN)/python -m tests.tutorials.notebooks --twice $(ARGS)
+	$(BIN)/python -m tests.tutorials.notebooks --twice --again $(ARGS)
 
 readme: ## test the instructions of the README in a fresh clone
 	$(PYTHON) tests/readme.py

@@ -2,7 +2,7 @@
 
 copy    copies the notebooks into the reader's folder          tutorials/course_copy.py
 start   writes the broker of a chapter, finished or unsolved   tutorials/stages.py
-check   tests a reader's broker against a chapter              tutorials/checks
+check   tests a reader's broker against a chapter              tutorials/checks, tutorials/checker
 """
 
 import os
@@ -13,16 +13,26 @@ from pathlib import Path
 from typing import Final
 
 import click
+from click.core import ParameterSource
 
 from ..hosting.installation import how_to_install
+from ..tutorials.checker.files import FILES
 from ..tutorials.checks.check import check as run_checks
 from ..tutorials.checks.missing import Missing
 from ..tutorials.course_copy import LANGUAGES, copy_course, missing_packages
-from ..tutorials.stages import CHAPTERS, RUNS_FROM, CannotEdit, stage
-from ..tutorials.workshop import prepare
+from ..tutorials.language import translated
+from ..tutorials.stages import CHAPTERS, RUNS_FROM, CannotEdit
+from ..tutorials.workshop import file_of, finished, prepare
 from .failure import Failure
 
-CHAPTER: Final = click.IntRange(CHAPTERS[0], CHAPTERS[-1])
+CHAPTER: Final = click.IntRange(CHAPTERS[0], max(FILES))
+language_option: Final = click.option(
+    "--language",
+    type=click.Choice(list(LANGUAGES)),
+    default="en",
+    show_default=True,
+    help="Language of the text: English or Korean.",
+)
 
 
 @click.group()
@@ -39,13 +49,7 @@ def tutorial() -> None:
 
 @tutorial.command()
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
-@click.option(
-    "--language",
-    type=click.Choice(list(LANGUAGES)),
-    default="en",
-    show_default=True,
-    help="Language of the text: English or Korean.",
-)
+@language_option
 def copy(directory: Path, language: str) -> None:
     """Copy the tutorial's notebooks into DIRECTORY, to work in them.
 
@@ -82,21 +86,26 @@ def _jupyter() -> str:
     metavar="FILE",
     default="my_broker.py",
     show_default=True,
-    help="File to write.",
+    help="File to write; my_voter.py in chapter 9, and my_in_sync.py in chapter 10.",
 )
 @click.option("--force", is_flag=True, help="Overwrite the file if it exists.")
 @click.option("--exercise", is_flag=True, help="Leave the chapter's ideas for you to write.")
 def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
     """Write the tutorial's broker, as it is after CHAPTER, to a file.
 
-    CHAPTER is a number from 1 to 8. With --exercise, a file that has the chapter before gets the
-    given code of this one, and keeps what you have written.
+    CHAPTER is a number from 1 to 10. With --exercise, a file that has the chapter before gets the
+    given code of this one, and keeps what you have written. Chapters 9 and 10 have files of their
+    own: a Raft voter, and the rules for in-sync replicas.
 
     \b
     Examples:
       minikafka tutorial start 1 --exercise
       minikafka tutorial start 8 --output finished.py
+      minikafka tutorial start 9 --exercise
     """
+    if click.get_current_context().get_parameter_source("output") is ParameterSource.DEFAULT:
+        output = file_of(chapter)
+    text, sentence = finished(output, chapter)
     try:
         if exercise:
             if force:
@@ -105,7 +114,7 @@ def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
             click.echo(f"Test it: minikafka tutorial check {chapter} {output}")
             return
         with output.open("w" if force else "x", encoding="utf-8") as file:
-            file.write(stage(chapter))
+            file.write(text)
     except FileExistsError as error:
         raise Failure(
             f"{output} exists; choose another --output, or add --force to overwrite it"
@@ -117,18 +126,22 @@ def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
         ) from error
     except OSError as error:
         raise Failure(f"cannot write {output}: {error.strerror}") from error
-    click.echo(f"{output} is the broker at the end of chapter {chapter}.")
-    if chapter >= RUNS_FROM:
+    click.echo(sentence)
+    if RUNS_FROM <= chapter <= CHAPTERS[-1]:
         click.echo(f"Start it: python {output} 9092")
 
 
 @tutorial.command()
 @click.argument("chapter", type=CHAPTER)
-@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
-def check(chapter: int, file: Path) -> None:
+@click.argument(
+    "file", type=click.Path(exists=True, dir_okay=False, path_type=Path), required=False
+)
+@language_option
+def check(chapter: int, file: Path | None, language: str) -> None:
     """Test your broker FILE against CHAPTER.
 
-    The names and formats must be those of the file that `minikafka tutorial start` writes.
+    The names and formats must be those of the file that `minikafka tutorial start` writes. That
+    file is also the default.
 
     The command kills your brokers under load, drops responses, replaces leaders and imitates power
     failures. It prints what works. At the first thing that is missing or wrong, such as a lost
@@ -136,18 +149,26 @@ def check(chapter: int, file: Path) -> None:
 
     The broker runs in a temporary directory, on a free port, and is killed at the end.
 
+    In chapters 9 and 10, it plays thousands of schedules of delays, lost messages and crashes
+    against your functions, and tells the shortest failure that it finds.
+
     \b
     Examples:
       minikafka tutorial check 5 my_broker.py
+      minikafka tutorial check 9 --language ko
     """
+    if not (file := file or file_of(chapter)).exists():
+        raise click.UsageError(
+            f"{file} does not exist; create it with `minikafka tutorial start {chapter} --exercise`"
+        )
     # SIGTERM has to raise an exception, so that the checks kill the broker.
     before = signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         for claim in run_checks(chapter, file):
-            click.echo(f"ok  {claim}")
+            click.echo(translated(f"ok  {claim}", language))
     except Missing as missing:
-        click.echo(missing.told(), nl=False)
-        raise Failure(f"{missing.problem} Hint: {missing.hint}") from missing
+        click.echo(translated(missing.told(), language), nl=False)
+        raise Failure(translated(missing.summary(), language)) from missing
     finally:
         signal.signal(signal.SIGTERM, before)
-    click.echo(f"Chapter {chapter} is complete.")
+    click.echo(translated(f"Chapter {chapter} is complete.", language))

@@ -14,8 +14,9 @@ are separate machines. In minikafka, the brokers elect the controller, and it is
 (Do not confuse the controller with the group coordinator of chapter 7, which only manages consumer
 groups. The [glossary](../docs/glossary.md#easily-confused) lists more pairs of this kind.)
 
-Your own broker ends with chapter 8. To choose a leader by itself, it would need this chapter, which
-is the most difficult part of a broker. So you use the code of minikafka instead.
+In this chapter, you write this election: eight functions, about 40 lines in all. A checker plays
+thousands of crashes and late messages against them, and tells you the shortest story that it finds
+in which they fail. Allow two to three hours. You do not need your broker of chapters 1 to 8.
 """
 
 # %%
@@ -25,7 +26,7 @@ try:
     from minikafka.tutorials.classroom import GREEN, GREY, ORANGE
     from minikafka.tutorials.pictures import show_sequence, show_system
     from minikafka.tutorials.quorum import Quorum
-    from minikafka.tutorials.workshop import check
+    from minikafka.tutorials.workshop import begin_chapter, check, check_chapter, use_solution
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
@@ -60,35 +61,308 @@ is three.
 
 ## The Raft algorithm
 
-**Raft** is an algorithm for a group of voters that store the same log. Its rules are:
+**Raft** is an algorithm with which voters elect a leader and copy its log. The leader of the voters
+is the controller, and the records in its log are its decisions. Raft makes three promises, and you
+keep one in each part of this chapter:
 
-- **Epochs.** Time is divided into numbered epochs. In each epoch, each voter has one vote, and
-  writes it to disk before it sends it. A voter with a majority of the votes is the leader of this
-  epoch. Two leaders in one epoch would need two majorities without a common voter, which do not
-  exist.
-- **Elections.** A voter that does not hear from a leader for some time asks the others for their
-  votes. At first, it only asks whether it *would* get them (it is *prospective*). Voters that still
-  hear from the leader refuse, so a voter with a bad connection does not replace a working leader.
-  If a majority agrees, it starts a new epoch and asks for the real votes (it is a *candidate*).
-- **Replication.** The leader writes decisions to its log, and the other voters fetch them, like the
-  followers of chapter 8. When a majority has a decision on disk, it is **committed** and stays
-  valid forever.
-- **Only up-to-date voters win.** A voter does not vote for a candidate whose log is behind its own.
-  A committed decision is on a majority of the disks, and a winner needs votes from a majority. So
-  at least one of these voters has the decision, and votes only for a candidate that has it, too.
-  Therefore each new leader has all committed decisions.
+1. Each epoch has at most one leader.
+2. The logs agree: two logs that have the same record are equal up to this record.
+3. A record that a leader has declared **committed** is never lost.
 
-The leader of the voters is the controller. (Kafka's words have several meanings. The leader of a
-*partition* is a different role with its own epochs, and *committed* here is not related to
-committed offsets.)
+Voters that do nothing keep all three. So they also have to make **progress**: when the failures
+end, any majority must be able to elect a leader and commit records.
+
+(Kafka's words have several meanings. The leader of a *partition* is a different role with its own
+epochs, and *committed* here is not related to committed offsets.)
+
+## Your voter and the checker
+
+The next cell writes the file my_voter.py. Open it beside this chapter. In a terminal, you get it
+with `minikafka tutorial start 9 --exercise`, and test it with `minikafka tutorial check 9`. On the
+documentation site, each part below has an editor, and you need to install nothing.
+"""
+
+# %%
+begin_chapter(9)
+
+# %% [markdown]
+"""
+Each function starts with a naive body, which works as long as nothing goes wrong. You need no
+threads, sockets or clocks: the checker sends the messages, and calls one function at a time. Its
+first argument, `me`, is the state of one voter:
+
+| field | meaning | after a crash |
+|---|---|---|
+| `me.id` | its name, such as `"A"` | kept |
+| `me.voter_count` | the number of voters, including this one: 3, 4 or 5 | kept |
+| `me.disk.epoch` | the highest epoch that it knows, at first 0 | kept |
+| `me.disk.voted_for` | the name of a voter, or `None` | kept |
+| `me.disk.log` | a list of records, each with `epoch` and `value` | kept |
+| `me.role` | `"follower"`, `"candidate"` or `"leader"` | `"follower"` |
+| `me.votes` | a set, in which a candidate collects names | empty |
+| `me.ends` | a dictionary, for a leader (part 2) | empty |
+
+A voter can crash between any two calls. A message can be lost, arrive much later, or arrive twice.
+The checker tries many orders of such events, and tests the promises after each one. When one is
+broken, it leaves out events until only those that matter remain. Next time, it tries these first.
+If you call `print` in a function, its output appears in the story.
+
+## Part 1: one leader for each epoch
+
+A voter cannot tell a dead leader from a slow one, so an old leader may still be running when a new
+one is elected. Raft does not prevent that. Instead, it numbers the elections. This number is the
+**epoch** (the Raft paper says *term*), and each message carries one.
+
+- A voter that hears from no leader becomes a **candidate** in the next epoch, and votes for itself.
+- Each voter has one vote in each epoch.
+- A candidate with the votes of a majority is the leader of this epoch. A second leader would need
+  a majority without a common voter, which does not exist.
+- A voter that sees a higher epoch is out of date, whatever its role. It enters this epoch as a
+  follower.
+
+| you write | the checker calls it | it returns |
+|---|---|---|
+| `see_epoch(me, epoch)` | for each message that arrives, before any other function | nothing |
+| `on_timeout(me)` | when a follower or a candidate has waited too long | nothing |
+| `on_vote_request(me, request)` | when a candidate asks for a vote | `True` or `False` |
+| `on_vote(me, vote)` | when the response arrives, whatever the role is by then | nothing |
+
+After `on_timeout`, the checker sends the requests to the *other* voters. A request has `sender` and
+`epoch`. A vote has `sender`, `epoch` and `is_granted`, which is false for a refusal. To win, set
+`me.role` to `"leader"`.
+
+First watch the naive voter fail. Then correct it and check again, until part 1 is "ok". The story
+after that belongs to the next part.
+"""
+
+# %%
+check_chapter(9)
+
+# %% [markdown]
+'''
+<!-- exercise: 9.1 -->
+
+<details><summary>Solution</summary>
+
+```py
+def see_epoch(me: Voter, epoch: int) -> None:
+    """React to the epoch of a message, before another function handles it."""
+    if epoch > me.disk.epoch:
+        me.disk.epoch = epoch
+        me.disk.voted_for = None
+        me.role = "follower"
+
+
+def on_timeout(me: Voter) -> None:
+    """Start an election. The vote requests are sent afterwards."""
+    me.disk.epoch += 1
+    me.disk.voted_for = me.id
+    me.role = "candidate"
+    me.votes = {me.id}
+
+
+def on_vote_request(me: Voter, request: Request) -> bool:
+    """Return whether the sender gets this voter's vote in request.epoch."""
+    if request.epoch < me.disk.epoch or me.disk.voted_for not in (None, request.sender):
+        return False
+    me.disk.voted_for = request.sender
+    return True
+
+
+def on_vote(me: Voter, vote: Vote) -> None:
+    """Count a vote, and become the leader if the election is won."""
+    if me.role == "candidate" and vote.epoch == me.disk.epoch and vote.is_granted:
+        me.votes.add(vote.sender)
+        if len(me.votes) > me.voter_count // 2:
+            me.role = "leader"
+```
+
+The vote is on the disk, so that a crash does not give the voter a second one. It refuses requests
+of older epochs, because it no longer knows its vote in them. A set counts a repeated vote once.
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("see_epoch", "on_timeout", "on_vote_request", "on_vote")
+```
+</details>
+
+## Part 2: logs that agree
+
+Now leaders append records. The checker does this for you, and each new leader appends one at once.
+In a story, `2b` is the record `b`, which the leader of epoch 2 wrote. The other voters fetch the
+records, like the followers of chapter 8.
+
+A leader can be replaced before its last records are copied. So a follower can have `[1a 1b]` when
+its leader has `[1a 2c 2d]`: their logs **diverge**. The leader's log counts, and `1b` has to go.
+
+They can find this out without comparing whole logs. An epoch has one leader, which writes each
+offset once, so two records with the same offset and the same epoch are the same. And if followers
+only append to a log that agrees with the leader's, all records before these two are equal as well.
+
+The given function `position(log)` returns the named tuple `(last_epoch, end)`: the epoch of the
+last record, and the number of records. That is `(1, 2)` for `[1a 1b]`, and `(0, 0)` for an empty
+log. Each request has the position of its sender's log in `request.position`.
+
+- **`on_fetch(me, request)`** runs only on a leader. If the follower's log is a prefix of the
+  leader's, it returns the list of the records after it, which may be empty. It also stores the end
+  of this log in `me.ends[request.sender]`, for part 3. Otherwise, it returns `None`.
+- **`on_records(me, response)`** runs on the follower, and changes its log. `response.records` is
+  what `on_fetch` has returned, or only the start of that list. `None` says that the follower's last
+  record is not in the leader's log. The follower fetches again and again, so one response need not
+  repair everything.
+
+A response also has the leader's `sender` and `epoch`, and the `position` of the request. Much can
+happen while it is on its way. One more rule applies: a voter does not change its log for the leader
+of an epoch that it has left.
+'''
+
+# %%
+check_chapter(9)
+
+# %% [markdown]
+'''
+<!-- exercise: 9.2 -->
+
+<details><summary>Solution</summary>
+
+```py
+def on_fetch(me: Voter, request: Request) -> list[Record] | None:
+    """Return the records that the sender lacks; None if its log diverges."""
+    end = request.position.end
+    if position(me.disk.log[:end]) != request.position:
+        return None
+    me.ends[request.sender] = end
+    return me.disk.log[end:]
+
+
+def on_records(me: Voter, response: Response) -> None:
+    """Bring this voter's log closer to that of the leader."""
+    if response.epoch < me.disk.epoch or response.position != position(me.disk.log):
+        return
+    if response.records is None:
+        me.disk.log.pop()
+    else:
+        me.disk.log += response.records
+```
+
+A response is only valid for the log that the request described. This follower deletes one record
+for each response. A real leader says where the epoch ends, as in chapter 8, which saves requests.
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("on_fetch", "on_records")
+```
+</details>
+
+## Part 3: nothing committed is lost
+
+Followers now delete records. So when may the controller act on a decision? Only when every future
+leader is certain to have it. Two rules ensure this together:
+
+- A leader commits a record only when a majority has it.
+- A voter refuses a candidate whose log is behind its own.
+
+Each winner needs a vote from the majority that has the record. It is up to you to find out what
+"behind" has to mean: is `[1a 1b 1c]` behind `[1a 2d]`, or ahead of it?
+
+- **`is_up_to_date(me, request)`** returns whether the candidate's log, at `request.position`, is
+  good enough. From now on, the checker calls it before `on_vote_request`, and refuses the vote for
+  you if it returns `False`.
+- **`commit_offset(me)`** runs on the leader after each fetch. It returns how many records, from the
+  start of the log, are safe. `me.ends` has an entry for each *other* voter, which is 0 right after
+  the election. The checker keeps the highest result, so 0 means "nothing new".
+
+The first rule says "only when", and not "as soon as". When your code follows both rules, the
+checker has one more story for you. Read it slowly: it is the best-known trap in Raft.
+'''
+
+# %%
+check_chapter(9)
+
+# %% [markdown]
+'''
+<!-- exercise: 9.3 -->
+
+<details><summary>Solution</summary>
+
+```py
+def is_up_to_date(me: Voter, request: Request) -> bool:
+    """Return whether a candidate's log is good enough for this voter's vote."""
+    return request.position >= position(me.disk.log)
+
+
+def commit_offset(me: Voter) -> int:
+    """Return how many records this leader can commit; 0 if none."""
+    ends = sorted([len(me.disk.log), *me.ends.values()], reverse=True)
+    end = ends[me.voter_count // 2]
+    return end if position(me.disk.log[:end]).last_epoch == me.disk.epoch else 0
+```
+
+Tuples compare the last epochs first, and then the lengths. A long log may only be the work of an
+old leader that reached no other voter.
+
+But then a record of an old epoch is not safe even on a majority: a candidate whose log ends with a
+newer epoch gets their votes without it. So a leader counts copies only for records of its own
+epoch, and such a record commits all before it. That is why each new leader appends one at once.
+The story is figure 8 in the Raft paper.
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("is_up_to_date", "commit_offset")
+```
+</details>
+
+When all three parts are "ok", you have written the core of Raft. A search is not a proof, though:
+it shows that your voter survives these schedules, and the common voter of two majorities is the
+reason why it survives all others.
+'''
+
+# %%
+check_chapter(9)
+
+# %% [markdown]
+"""
+## The same rules in the full broker
+
+| your function | in minikafka |
+|---|---|
+| `see_epoch` | `broker/raft/raft.py::Raft._handle_message` |
+| `on_timeout` | `broker/raft/raft.py::Raft._start_pre_vote` |
+| `on_vote_request`, `is_up_to_date` | `broker/raft/raft.py::Raft._handle_vote_request` |
+| `on_vote` | `broker/raft/raft.py::Raft._handle_vote_response` |
+| `on_fetch` | `broker/raft/leader.py::Leader.handle_fetch` |
+| `on_records` | `broker/raft/raft.py::Raft._handle_fetch_response` |
+| `commit_offset` | `broker/raft/leader.py::Leader._advance_high_watermark` |
+
+Put your file beside two of them, and find each of your conditions:
+"""
+
+# %%
+from inspect import getsource
+
+from minikafka.broker.raft.leader import Leader
+from minikafka.broker.raft.raft import Raft
+
+print(getsource(Raft._handle_vote_request))
+print(getsource(Leader._advance_high_watermark))
+
+# %% [markdown]
+"""
+Two things are new. A real disk takes time, so the response waits until the vote is saved. And an
+election begins with a **pre-vote**: a voter first asks whether it *would* get the votes (it is
+*prospective*). Voters that still hear from the leader refuse. Your voter lacks this, so one with a
+bad connection can depose a working leader again and again.
 
 ## Run an election
 
-The class `broker/raft/raft.py::Raft` has these rules. Like the full broker's `Group`, it uses no
-clock, no network and no disk. It receives events and the time, and returns what to do. So a
-notebook can simulate three voters. `tutorials/quorum.py::Quorum` delivers the messages between
-them, each in 5 ms. Its `step` advances the time to the next event, and `run_until` prints each
-change of a voter's state.
+Now add time. The class `broker/raft/raft.py::Raft` also decides when a voter has waited too long.
+Like your functions, it uses no clock, no network and no disk. It receives events and the time, and
+returns what to do. So a notebook can simulate three voters. `tutorials/quorum.py::Quorum` delivers
+the messages between them, each in 5 ms. Its `step` advances the time to the next event, and
+`run_until` prints each change of a voter's state.
 
 Now the voters elect a leader. It makes a decision, and then it fails:
 """
@@ -203,6 +477,8 @@ with exercise 3. The next chapter kills brokers while a producer writes.
   decision is lost.
 - If the controller fails, a majority of the voters elects another one, which has all committed
   decisions.
+- A vote is on the disk before it is sent, and epochs make late messages harmless.
+- A leader commits by counting copies only for records of its own epoch.
 - Random waiting times prevent voters from blocking each other.
 
 ## In Apache Kafka

@@ -3,8 +3,9 @@
 # 10. Failover: when a broker fails
 
 This chapter combines the previous two: the controller notices that a broker has failed, and
-appoints new leaders. You kill two brokers of a running cluster, and then check whether any
-acknowledged record was lost.
+appoints new leaders. You write the rules that make this safe, in about 20 lines, and the checker of
+chapter 9 searches for a record that they lose. Kafka itself had some of the mistakes that it finds.
+Then you kill two brokers of a running cluster. Allow two hours.
 """
 
 # %%
@@ -24,7 +25,7 @@ try:
     from minikafka.tutorials.labs.cluster_picture import cluster_figure
     from minikafka.tutorials.labs.cluster_view import look
     from minikafka.tutorials.pictures import show_system
-    from minikafka.tutorials.workshop import check
+    from minikafka.tutorials.workshop import begin_chapter, check, check_chapter, use_solution
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
@@ -40,14 +41,286 @@ Each broker sends two heartbeats per second to the controller. If the controller
 the **session timeout** (6 s, or 1.5 s in this chapter), or if the connection has been closed for a
 second, it **fences** the broker: this broker must not lead any partition.
 
-Each partition of this broker gets a new leader, which is the first of its in-sync replicas, and a
-new leader epoch. If no other replica is in sync, the partition has no leader until one returns. The
-controller knows the in-sync replicas from the metadata log. A partition leader can only request a
-change of this list, and continues to wait for all replicas in it until the controller has written
-the change.
+The controller removes a fenced broker from the in-sync replicas, unless it is the last one. Each
+partition that it has led gets a new leader, and a new leader epoch. These decisions are records in
+the metadata log, and each broker reads them a little later. A fenced broker may even be running,
+and still consider itself the leader: it is a **zombie**.
 
-In the source, `broker/controller/brokers.py` checks the heartbeats, and
-`broker/controller/partitions.py` chooses the new leaders.
+## Your rules
+
+Partitions hold no elections, and the controller does not see their logs. It relies on one
+invariant, which the checker tests after each event:
+
+> **Each replica that the controller considers in sync has all acknowledged records.**
+
+The checker runs one partition on the brokers A, B and C, with `acks=all` and
+`min.insync.replicas=2`. At first, A leads in epoch 0, and all are in sync. The controller never
+fails, thanks to chapter 9. As there, rules that make no progress fail, too.
+
+The next cell writes my_in_sync.py, with six naive functions. In a terminal, use
+`minikafka tutorial start 10 --exercise` and `minikafka tutorial check 10`.
+"""
+
+# %%
+begin_chapter(10)
+
+# %% [markdown]
+"""
+These functions change nothing, and only return a decision. `me` is what one broker knows, which
+may be out of date:
+
+| field | meaning |
+|---|---|
+| `me.id` | its name, such as `"A"` |
+| `me.log` | its list of records, each with `epoch` and `value` |
+| `me.high_watermark` | how many records it knows to be acknowledged; 0 after a crash |
+| `me.in_sync` | the set of in-sync replicas that it has last read, including the leader |
+| `me.min_in_sync` | `min.insync.replicas` |
+| `me.ends` | on a leader: a dictionary with the end of the log of each of the three brokers |
+| `me.proposed` | on a leader: the set that it has asked the controller for (part 3) |
+| `me.epoch_start` | on a leader: the end of its log at the moment when it became the leader |
+
+The *end* of a log is the number of its records. A leader learns a follower's end from the offset
+at which it fetches, and assumes 0 until then. So a record takes two fetches: one copies it, and the
+next one confirms it. Each response also tells the follower the leader's high watermark.
+
+## Part 1: what acks=all waits for, and who may lead
+
+- **`next_high_watermark(me, replicas)`** returns how many records, from the start of the log, the
+  leader can acknowledge. `replicas` is the set of those that may lead next, including the leader;
+  for now it equals `me.in_sync`. With fewer than `me.min_in_sync` replicas in sync, nothing new may
+  be acknowledged. The checker keeps the highest result, so 0 means "nothing new".
+- **`choose_leader(in_sync, alive)`** runs on the controller when the partition needs a leader.
+  Both arguments are sets of names, and `alive` has the brokers that are not fenced. It returns a
+  name, or `None` to wait until another broker is back.
+
+The naive leader waits for a majority, which was right in chapter 9. Why is it wrong here?
+"""
+
+# %%
+check_chapter(10)
+
+# %% [markdown]
+'''
+<!-- exercise: 10.1 -->
+
+<details><summary>Solution</summary>
+
+```py
+def next_high_watermark(me: Replica, replicas: set[str]) -> int:
+    """Return how many records this leader can acknowledge; 0 if none."""
+    if len(me.in_sync) < me.min_in_sync:
+        return 0
+    return min(me.ends[each] for each in replicas)
+
+
+def choose_leader(in_sync: set[str], alive: set[str]) -> str | None:
+    """Return the next leader, or None if the partition has to wait."""
+    return min(in_sync & alive, default=None)
+```
+
+Raft can commit with a majority because its election compares the logs. The controller compares
+nothing, so each replica that it may choose needs every record. If none of them is alive, it has to
+choose between waiting and losing records. The latter is an *unclean leader election*.
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("next_high_watermark", "choose_leader")
+```
+</details>
+
+## Part 2: where to truncate
+
+Before a follower fetches from a new leader, it has to delete the records that this leader lacks.
+**`truncation_point(me, leader_log)`** returns how many of its records it keeps. Either log can be
+the longer one. Here you see the leader's whole log; a real follower asks where its epochs end, as
+in chapter 8.
+
+The naive follower keeps what it knows to be acknowledged, and plans to fetch the rest again. That
+sounds safe, and Kafka did it until version 0.11.
+'''
+
+# %%
+check_chapter(10)
+
+# %% [markdown]
+'''
+<!-- exercise: 10.2 -->
+
+<details><summary>Solution</summary>
+
+```py
+def truncation_point(me: Replica, leader_log: list[Record]) -> int:
+    """Return how many of its records this follower keeps under a new leader."""
+    end = min(len(me.log), len(leader_log))
+    while end > 0 and me.log[end - 1].epoch != leader_log[end - 1].epoch:
+        end -= 1
+    return end
+```
+
+A follower learns the high watermark later than the leader, so records above its own may be
+acknowledged. If it deletes them and then has to lead, they are lost. Kafka put leader epochs into
+its logs to correct this (KIP-101).
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("truncation_point")
+```
+</details>
+
+## Part 3: while the in-sync replicas change
+
+A leader wants to drop a slow follower, and to take back one that has caught up. It cannot decide
+that alone, because the controller chooses the next leader from its own list. So a change takes
+three steps, and records keep arriving between them:
+
+1. The leader sends a **proposal**. `me.proposed` is now the whole set that it wants.
+2. The controller accepts the proposal, or refuses it, or never gets it.
+3. The leader reads a change in the metadata log. `me.in_sync` is current again, and `me.proposed`
+   is empty.
+
+**`waits_for(me)`** returns the set that `next_high_watermark` gets as `replicas` from now on. The
+naive leader assumes that its proposal is accepted.
+'''
+
+# %%
+check_chapter(10)
+
+# %% [markdown]
+'''
+<!-- exercise: 10.3 -->
+
+<details><summary>Solution</summary>
+
+```py
+def waits_for(me: Replica) -> set[str]:
+    """Return the replicas for which this leader's high watermark waits."""
+    return me.in_sync | me.proposed
+```
+
+Between steps 1 and 3, the controller may have either set, so the leader waits for both. A follower
+that joins counts at once, and one that leaves counts until the end. Kafka calls this the *maximal
+ISR* (KIP-497). It also disarms a zombie, which waits for a follower that never fetches again.
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("waits_for")
+```
+</details>
+
+## Part 4: outdated proposals
+
+Now a proposal can arrive after the controller has made other decisions.
+**`may_change(current, proposal)`** runs on the controller, and returns whether it accepts one.
+`current` is the partition in the metadata log. `proposal` is the partition as its sender had last
+read it, but with the set that it wants in `in_sync`. Both have these fields:
+
+| field | meaning |
+|---|---|
+| `leader` | the name of the leader, or `None` |
+| `leader_epoch` | rises when the controller chooses a leader |
+| `partition_epoch` | rises with each decision about the partition |
+| `in_sync` | a set of names |
+
+Is it enough to refuse zombies? Try it.
+'''
+
+# %%
+check_chapter(10)
+
+# %% [markdown]
+'''
+<!-- exercise: 10.4 -->
+
+<details><summary>Solution</summary>
+
+```py
+def may_change(current: Partition, proposal: Partition) -> bool:
+    """Return whether the controller accepts the proposed in-sync replicas."""
+    return proposal.partition_epoch == current.partition_epoch
+```
+
+Even the current leader's proposal can be outdated, if the controller has fenced a follower since.
+So a proposal applies only to the exact state for which it was made: it is a *compare-and-set*.
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("may_change")
+```
+</details>
+
+## Part 5: who may join
+
+So far, a leader has only proposed followers that had its whole log. While producers keep writing,
+this may never happen. **`may_join(me, end)`** runs on the leader, and returns whether a follower
+with `end` records has enough to be proposed. Demand all that the invariant needs, and no more.
+'''
+
+# %%
+check_chapter(10)
+
+# %% [markdown]
+'''
+<!-- exercise: 10.5 -->
+
+<details><summary>Solution</summary>
+
+```py
+def may_join(me: Replica, end: int) -> bool:
+    """Return whether this leader proposes a follower that has `end` records."""
+    return end >= max(me.high_watermark, me.epoch_start)
+```
+
+The high watermark alone is not enough. A new leader starts with the stale one that it had as a
+follower, and the old leader may have acknowledged any record that the new one had by then.
+
+This puts the solution into your file, and keeps a copy of the file:
+
+```python
+use_solution("may_join")
+```
+</details>
+
+With all five parts, your rules keep the invariant:
+'''
+
+# %%
+check_chapter(10)
+
+# %% [markdown]
+"""
+## The same rules in the full broker
+
+| your function | in minikafka |
+|---|---|
+| `next_high_watermark` | `broker/replica/in_sync.py::InSync.next_high_watermark` |
+| `choose_leader` | `broker/controller/partitions.py::_elect` |
+| `truncation_point` | `broker/replica/following.py::diverging_offset` |
+| `waits_for` | `broker/replica/in_sync.py::InSync.maximal_isr` |
+| `may_change` | `broker/controller/isr.py::_check` |
+| `may_join` | `broker/replica/in_sync.py::InSync.propose_expansion` |
+
+Put your file beside the leader's three rules. *ISR* is short for in-sync replicas:
+"""
+
+# %%
+from inspect import getsource
+
+from minikafka.broker.replica.in_sync import InSync
+
+for rule in (InSync.next_high_watermark, InSync.maximal_isr.fget, InSync.propose_expansion):
+    print(getsource(rule))
+
+# %% [markdown]
+"""
+The full broker also waits for a follower that is about to join, so that the high watermark does not
+run away from it.
+
+## A real cluster
 
 What if the old leader is still running, but cannot reach the other brokers?
 
@@ -270,7 +543,8 @@ read on.
 1. **Acknowledgement.** The leader acknowledges a record when all in-sync replicas have flushed it
    to disk. This topic requires at least two of them (chapter 8).
 2. **New leader.** Only an in-sync replica can become the leader, and each of them has the record. A
-   replica must have all records below the high watermark before it is added to the list again.
+   replica must have all records below the high watermark, and all from before the leader's epoch,
+   before it is added to the list again. The leader waits for it from its proposal on.
 3. **One decision.** The list of in-sync replicas is in the metadata log. Only the controller
    changes it, and only with a majority of the voters. A new controller has all earlier decisions
    (chapter 9).
@@ -290,6 +564,8 @@ Chapter 8 lists the cases in which a failure can lose records, such as `acks=1`,
 
 - The controller fences a broker that sends no heartbeats, and appoints an in-sync replica as the
   new leader.
+- Each replica that the controller may appoint has all acknowledged records. A leader that does not
+  know the controller's decision yet assumes both outcomes.
 - When the controller fails, a majority first elects a new one. Then it replaces the leaders.
 - The leader of a partition of `__consumer_offsets` is the group coordinator, so its failover works
   in the same way.

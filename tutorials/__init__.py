@@ -1,6 +1,11 @@
 """Tutorials: chapters as notebooks, and the programs that they use.
 
 small_broker  the broker that readers build; `stages` cuts it into chapters
+small_voter   the Raft voter of chapter 9
+small_in_sync the in-sync rules of chapter 10
+checks        tests a reader's broker
+checker       searches for mistakes in a reader's voter and in-sync rules
+language      translates their stories and hints
 workshop      what readers do in a chapter: continue their broker, check it, solve exercises
 course_copy   copies the notebooks into a reader's folder
 exercises     tests of their solutions

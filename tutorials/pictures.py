@@ -1,6 +1,7 @@
 """Pictures that return in several chapters.
 
 show_system("log")                the parts of a cluster, with one of them highlighted
+show_hierarchy()                  cluster, brokers, topics, partitions and segments
 show_sequence(["client", "broker"], [(0, 1, "Fetch"), (1, 0, "records")])
 show_offsets([("apples", BLUE), ("figs", GREY)], {"high watermark": 1})
 show_epochs({"one failure": ([0, 0], [0, 1])})
@@ -53,14 +54,37 @@ def show_system(part: str = "") -> Figure:
     """Return a picture of programs and brokers, with one of PARTS highlighted."""
     if part and part not in PARTS:
         raise ValueError(f"unknown part {part!r}; the parts are {', '.join(PARTS)}")
-    axes = _new_axes(9.5, 4.1, (0, 95), (0, 41))
-    _draw_programs(axes, part)
+    axes = _new_axes(10, 4.1, (0, 103), (0, 41))
+    _draw_producers(axes, part)
+    _draw_group(axes, part)
     _draw_leader(axes, part)
     _draw_others(axes, part)
     if part:
         axes.set_title(
             f"You are here: {PARTS[part]} explains the orange part", fontsize=10, color=ORANGE
         )
+    return _finished(axes)
+
+
+def show_hierarchy() -> Figure:
+    """Return a picture of a cluster as nested boxes, down to the segments of its partitions."""
+    axes = _new_axes(10, 4.2, (0, 100), (0, 42))
+
+    def frame(title: str, place: tuple[float, float, float, float], fill: str = "") -> None:
+        _draw_box(axes, place, "", is_on=False, fill=fill)
+        axes.text(place[0] + 1, place[1] + place[3] - 2.2, title, fontsize=9, weight="bold")
+
+    frame("cluster", (0.5, 0.5, 99, 41), PALE)
+    for index in range(3):
+        left = 2 + 32.5 * index
+        frame(f"broker {index + 1}", (left, 2, 31, 36))
+        for topic, bottom, fill in (("orders", 19.5, "#cfe3f3"), ("payments", 3.3, "#d5ecd0")):
+            frame(f"topic {topic}", (left + 1, bottom, 29, 15), fill)
+            frame(f"partition {topic}-{index}", (left + 2, bottom + 1, 27, 10.5))
+            for number in range((3, 2, 3)[index] if topic == "orders" else (1, 2, 1)[index]):
+                place = left + 3 + 8.5 * number, bottom + 2, 8, 6
+                text = f"segment\n{100 * number}-{100 * number + 99}"
+                _draw_box(axes, place, text, is_on=False, fill=fill)
     return _finished(axes)
 
 
@@ -193,20 +217,30 @@ def _draw_bars(axes: Axes, bars: Sequence[Bar], right_s: float, **style: Any) ->
     axes.spines[["right", "top"]].set_visible(False)
 
 
-def _draw_programs(axes: Axes, part: str) -> None:
+def _draw_producers(axes: Axes, part: str) -> None:
     for number in range(3):
         is_on = part == "producers" or (part, number) == ("transactions", 0)
         _draw_box(axes, (2, 31 - 6 * number, 11, 4), "producer", is_on=is_on)
         _draw_arrow(axes, (13.5, 33 - 6 * number), (21.5, 27), _color(is_on))
-    _draw_box(axes, (78, 14.5, 15.5, 25), "", is_on=part == "group")
+
+
+def _draw_group(axes: Axes, part: str) -> None:
+    """Draw members with a partition each; only those of a share group read the same one."""
+    _draw_box(axes, (86, 14.5, 15.5, 25), "", is_on=part == "group")
     kind = "share group" if part == "sharing" else "consumer group"
-    axes.text(85.7, 37, kind, ha="center", fontsize=8, color=_ink(part == "group"))
+    axes.text(93.7, 37, kind, ha="center", fontsize=8, color=_ink(part == "group"))
     for number in range(3):
-        is_on = part in {"consumers", "group", "sharing"}
-        _draw_arrow(axes, (70, 27), (79.5, 33 - 6.5 * number), _color(is_on))
+        height, start = 33 - 6.5 * number, (70.0, 33.0)
+        if number and part != "sharing":
+            _draw_box(axes, (72, height - 1.7, 9, 3.4), f"orders-{number}", is_on=False, fill=PALE)
+            start = 81, height
+        elif not number:
+            axes.text(76.5, 34, "orders-0", ha="center", fontsize=8)
+        color = "black" if part == "group" else _color(part in {"consumers", "sharing"})
+        _draw_arrow(axes, start, (88, height), color)
         name = "consumer" if number < 2 else "workers"
         is_on = part in {"sharing", "consumers" if number < 2 else "workers"}
-        _draw_box(axes, (80.2, 31 - 6.5 * number, 11, 4), name, is_on=is_on)
+        _draw_box(axes, (88.2, height - 2, 11, 4), name, is_on=is_on)
 
 
 def _draw_leader(axes: Axes, part: str) -> None:

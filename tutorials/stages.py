@@ -112,13 +112,20 @@ def add_chapter(text: str, chapter: int) -> str:
 
 def with_solution(text: str, task: str) -> str:
     """Return a reader's file with our version of one of the TASKS; raises CannotEdit."""
+    if not any(task in tasks for tasks in TASKS.values()):
+        raise CannotEdit(f"it has no function {task} that is yours to write")
+    finished = stage(max(each for each in CHAPTERS if each == 1 or has_chapter(text, each)))
+    return with_function_of(finished, text, task)
+
+
+def with_function_of(finished: str, text: str, task: str) -> str:
+    """Return a reader's file with one function of a finished file; raises CannotEdit."""
     try:
         theirs = _functions(text).get(task)
     except SyntaxError as error:
         raise CannotEdit(f"it has a syntax error in line {error.lineno}") from error
-    if theirs is None or not any(task in tasks for tasks in TASKS.values()):
+    if theirs is None:
         raise CannotEdit(f"it has no function {task} that is yours to write")
-    finished = stage(max(each for each in CHAPTERS if each == 1 or has_chapter(text, each)))
     ours = _functions(finished).get(task)
     if ours is None:
         raise CannotEdit(f"it lacks the chapter of {task}")

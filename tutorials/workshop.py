@@ -9,32 +9,51 @@
     disk_directory()       create a directory that is removed when the kernel exits
 
     check("5.1", answer)   test the solution of an exercise
+    use_language("ko")     tell results, stories and hints in Korean
 
-The file is in the working directory, which is that of the notebook.
+The file is in the working directory, which is that of the notebook. Chapters 9 and 10 have files of
+their own, my_voter.py and my_in_sync.py.
 """
 
 import atexit
+import builtins
 import importlib
 import os
 import shutil
 import tempfile
 import tokenize
-from functools import reduce
+from functools import partial, reduce
 from itertools import chain, count
 from pathlib import Path
 from typing import Any, Final, cast
 
+from .checker.files import FILES, NAIVE, naive, solved
+from .checker.process import BrokenRule
+from .checker.story import as_html
 from .checks.check import check as run_checks
 from .checks.check import claims_before
 from .checks.functions import import_file
 from .checks.missing import Missing
 from .checks.programs import ReaderBroker
-from .stages import TASKS, CannotEdit, add_chapter, has_chapter, stage, unsolved, with_solution
+from .course_copy import LANGUAGES
+from .language import translated, translated_html
+from .stages import (
+    TASKS,
+    CannotEdit,
+    add_chapter,
+    has_chapter,
+    stage,
+    unsolved,
+    with_function_of,
+    with_solution,
+)
 
 MY_BROKER: Final = Path("my_broker.py")
 DISK: Final = "/var/tmp"
 BATCHES_FROM: Final = 3
 """The first chapter in which a log accepts only batches."""
+
+_language = "en"
 
 
 def begin_chapter(chapter: int) -> None:
@@ -42,10 +61,10 @@ def begin_chapter(chapter: int) -> None:
     try:
         if chapter < BATCHES_FROM and has_chapter(_read() or "", BATCHES_FROM):
             raise CannotEdit("it contains later chapters, and rejects the entries of this one")
-        print(prepare(MY_BROKER, chapter))
+        _say(prepare(file_of(chapter), chapter))
     except CannotEdit as error:
-        print(
-            f"Chapter {chapter} does not fit into {MY_BROKER}: {error}.\n"
+        _say(
+            f"Chapter {chapter} does not fit into {file_of(chapter)}: {error}.\n"
             "Rename the file, and run this cell again: you get one with the earlier chapters."
         )
 
@@ -56,10 +75,13 @@ def prepare(file: Path, chapter: int) -> str:
     Raises CannotEdit and OSError.
     """
     text, copy = _read(file), ""
-    tasks = f"Yours to write: {', '.join(TASKS[chapter])}."
+    names = NAIVE.get(chapter) or TASKS[chapter]
+    tasks = f"Yours to write: {', '.join(names)}."
     if text is None:
-        file.write_text(unsolved(chapter), encoding="utf-8")
-    elif has_chapter(text, chapter):
+        file.write_text(naive(chapter) if chapter in FILES else unsolved(chapter), encoding="utf-8")
+    elif chapter in FILES and not any(f"def {each}(" in text for each in names):
+        raise CannotEdit("this chapter has a file of its own")
+    elif chapter in FILES or has_chapter(text, chapter):
         return f"{file} has chapter {chapter} already. Continue with it.\n{tasks}"
     else:
         copy = _replace(file, add_chapter(text, chapter))
@@ -70,29 +92,67 @@ def check_chapter(chapter: int) -> None:
     """Print what works of a chapter, up to the first thing in the file that is missing or wrong."""
     earlier = claims_before(chapter)
     try:
-        for claim in run_checks(chapter, MY_BROKER):
+        for claim in run_checks(chapter, file_of(chapter)):
             if claim not in earlier:
-                print(f"ok  {claim}")
+                _say(f"ok  {claim}")
     except Missing as missing:
-        print(f"{missing.told()}FAILED  {missing.problem}\nHint: {missing.hint}")
+        _show_failure(missing)
     else:
-        print(f"Chapter {chapter} is complete.")
+        _say(f"Chapter {chapter} is complete.")
+
+
+def _show_failure(missing: Missing) -> None:
+    text = translated(f"{missing.told()}FAILED  {missing.summary()}", _language)
+    display = getattr(builtins, "display", None)  # A notebook's kernel defines it.
+    if display and isinstance(missing, BrokenRule) and missing.story:
+        html = translated_html(as_html(missing.found), _language)
+        display({"text/html": html, "text/plain": text}, raw=True)
+    else:
+        print(text)
 
 
 def use_solution(*tasks: str) -> None:
     """Replace functions of the reader's file, such as "Log.append", and keep a copy of it."""
+    file, solve = MY_BROKER, with_solution
+    for chapter, functions in NAIVE.items():
+        if functions.keys() & {*tasks}:
+            file, solve = FILES[chapter], partial(with_function_of, solved(chapter))
     try:
-        copy = _replace(MY_BROKER, reduce(with_solution, tasks, _read() or ""))
+        copy = _replace(file, reduce(solve, tasks, _read(file) or ""))
     except CannotEdit as error:
-        print(f"Not yet: {MY_BROKER} stays as it is, because {error}.")
+        _say(f"Not yet: {file} stays as it is, because {error}.")
     else:
-        print(f"{MY_BROKER} has the solution of {', '.join(tasks)}.{copy}")
+        _say(f"{file} has the solution of {', '.join(tasks)}.{copy}")
 
 
 def finish_chapter(chapter: int) -> None:
     """Replace the reader's file by the finished one, and keep a copy of it."""
-    copy = _replace(MY_BROKER, stage(chapter))
-    print(f"{MY_BROKER} is the broker at the end of chapter {chapter}.{copy}")
+    text, sentence = finished(file := file_of(chapter), chapter)
+    _say(sentence + _replace(file, text))
+
+
+def finished(file: Path, chapter: int) -> tuple[str, str]:
+    """Return the text of a chapter's finished file, and what to tell the reader who gets it."""
+    if chapter in FILES:
+        return solved(chapter), f"{file} has the solutions of chapter {chapter}."
+    return stage(chapter), f"{file} is the broker at the end of chapter {chapter}."
+
+
+def file_of(chapter: int) -> Path:
+    """Return the file in which the reader writes a chapter's code."""
+    return FILES.get(chapter, MY_BROKER)
+
+
+def use_language(language: str) -> None:
+    """Tell results, stories and hints in "en" or "ko" from now on."""
+    global _language
+    if language not in LANGUAGES:
+        raise ValueError(f"unknown language {language!r}; choose one of {', '.join(LANGUAGES)}")
+    _language = language
+
+
+def _say(text: str) -> None:
+    print(translated(text, _language))
 
 
 def _read(file: Path = MY_BROKER) -> str | None:
@@ -149,15 +209,15 @@ def check(exercise: str, answer: Any) -> None:
     """Print whether the solution of an exercise is right, such as "5.1"; if not, what is wrong."""
     parts = cast(dict[str, Any], answer).values() if isinstance(answer, dict) else answer
     if answer is ... or (isinstance(answer, tuple | dict) and ... in parts):
-        print("Not yet: replace the dots with your answer.")
+        _say("Not yet: replace the dots with your answer.")
         return
     chapter, _, number = exercise.partition(".")
     tests = importlib.import_module(f"{__package__}.exercises.chapter_{chapter.zfill(2)}")
     try:
         getattr(tests, f"exercise_{number}")(answer)
     except Missing as missing:
-        print(f"Not yet: {missing.problem}\nHint: {missing.hint}")
+        _say(f"Not yet: {missing.summary()}")
     except Exception as error:  # noqa: BLE001 (raised by the reader's code)
-        print(f"Not yet: your code raises {type(error).__name__}: {error}")
+        _say(f"Not yet: your code raises {type(error).__name__}: {error}")
     else:
-        print("Right.")
+        _say("Right.")

@@ -102,10 +102,13 @@ def outputs_of(cell: Any, page: Path, words: Words) -> Iterator[str]:
     printed = "".join(
         output.get("text") or output.get("data", {}).get("text/plain", "")
         for output in cell.outputs
+        if "text/html" not in output.get("data", {})
     )
     if text := ANSI.sub("", printed).strip("\n"):
         yield f"{output_fence(words.output)}\n{text}\n```"
     for number, output in enumerate(cell.outputs):
+        if html := output.get("data", {}).get("text/html"):
+            yield html
         if png := output.get("data", {}).get("image/png"):
             picture = page.with_name(f"{page.stem}-{cell.id}-{number}.png")
             picture.write_bytes(base64.b64decode(png))

@@ -81,8 +81,8 @@ def test_an_exercise_that_does_not_fit_changes_nothing(
     assert file.read_text() == unsolved(5)
 
 
-def test_there_are_eight_chapters(minikafka: Command):
-    assert minikafka("tutorial", "start", "9").status == 2
+def test_there_are_ten_chapters_with_code(minikafka: Command):
+    assert minikafka("tutorial", "start", "11").status == 2
     assert not Path("my_broker.py").exists()
 
 
@@ -129,3 +129,14 @@ def test_copy_names_a_missing_package(minikafka: Command, monkeypatch: pytest.Mo
     out = minikafka("tutorial", "copy", ".").out
     assert "absent" in out
     assert "present" not in out
+
+
+def test_the_voter_has_a_file_of_its_own(minikafka: Command):
+    assert minikafka("tutorial", "check", "9").status == 2
+    minikafka("tutorial", "start", "8")
+    assert minikafka("tutorial", "start", "9", "--exercise", "--output", "my_broker.py").status == 1
+    assert minikafka("tutorial", "start", "9", "--exercise").status == 0
+    failed = minikafka("tutorial", "check", "9")
+    assert failed.status == 1
+    assert "  4. " in failed.out
+    assert Path("my_broker.py").read_text() == stage(8)

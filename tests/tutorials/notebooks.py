@@ -8,6 +8,7 @@ python -m tests.tutorials.notebooks 03 04       only these chapters
 python -m tests.tutorials.notebooks --write     write all, with their new output
 python -m tests.tutorials.notebooks --pause 8   wait 8 s before each cell, as a reader does
 python -m tests.tutorials.notebooks --twice     run each cell twice
+python -m tests.tutorials.notebooks --again     run the cells once more after the exercises
 
 Solutions (the Python blocks inside <details>) also run, after their exercise. Their output is not
 stored. `check` has to accept them, and to reject the unfinished code above them. Nor is the output
@@ -103,6 +104,12 @@ def with_repetitions(notebook: Notebook) -> Notebook:
     return result
 
 
+def second_round(notebook: Notebook) -> list[Cell]:
+    """Return copies of the code cells, except for the first, which would start new brokers."""
+    cells = [cell for cell in with_solutions(notebook).cells if cell.cell_type == "code"]
+    return [nbformat.v4.new_code_cell(cell.source, id=f"{cell.id}-later") for cell in cells[1:]]
+
+
 def check_output(cell: Cell, *, is_solution: bool) -> None:
     """Raise BadOutput for text on stderr, which is red, and for a wrong result of an exercise."""
     for output in cell.get("outputs", []):
@@ -112,11 +119,13 @@ def check_output(cell: Cell, *, is_solution: bool) -> None:
         printed = output.get("text", "").splitlines()
         if is_solution and any(line.startswith(UNFINISHED) for line in printed):
             raise BadOutput(f"rejected solution, {where}")
-        if not is_solution and "Right." in printed:
+        if not is_solution and "Right." in printed and not cell.id.endswith("-later"):
             raise BadOutput(f"accepted without a solution, {where}")
 
 
-def run(notebook: Notebook, *, pause_s: float = 0.0, twice: bool = False) -> None:
+def run(
+    notebook: Notebook, *, pause_s: float = 0.0, twice: bool = False, again: bool = False
+) -> None:
     """Run all cells and solutions, and store the output of the cells in `notebook`.
 
     Raises CellExecutionError, and BadOutput.
@@ -126,6 +135,8 @@ def run(notebook: Notebook, *, pause_s: float = 0.0, twice: bool = False) -> Non
     everything = with_solutions(notebook)
     if twice:
         everything = with_repetitions(everything)
+    if again:
+        everything.cells += second_round(notebook)
     with tempfile.TemporaryDirectory() as directory:
         NotebookClient(
             everything,
@@ -140,7 +151,8 @@ def run(notebook: Notebook, *, pause_s: float = 0.0, twice: bool = False) -> Non
     done = {cell.id: cell for cell in everything.cells}
     own = {cell.id for cell in notebook.cells}
     for name, cell in done.items():
-        check_output(cell, is_solution=name.removesuffix("-again") not in own)
+        is_solution = name.removesuffix("-again").removesuffix("-later") not in own
+        check_output(cell, is_solution=is_solution)
     for number, cell in enumerate((c for c in notebook.cells if c.cell_type == "code"), 1):
         cell["outputs"] = stored(done[cell.id].outputs)
         cell["execution_count"] = number
@@ -169,7 +181,7 @@ def is_current(notebook: Notebook, path: Path) -> bool:
     return path.exists() and cells_of(nbformat.read(path, 4)) == cells_of(notebook)
 
 
-def make(source: Path, *, write: bool, pause_s: float, twice: bool) -> bool:
+def make(source: Path, *, write: bool, pause_s: float, twice: bool, again: bool) -> bool:
     """Run a chapter, print the result, and return whether it passed.
 
     A run without pauses and repetitions writes the notebook if `write` or if the source changed.
@@ -178,7 +190,7 @@ def make(source: Path, *, write: bool, pause_s: float, twice: bool) -> bool:
 
     path, notebook, began = source.with_suffix(".ipynb"), read(source), time.monotonic()
     try:
-        run(notebook, pause_s=pause_s, twice=twice)
+        run(notebook, pause_s=pause_s, twice=twice, again=again)
     except (
         CellExecutionError,
         DeadKernelError,
@@ -190,7 +202,7 @@ def make(source: Path, *, write: bool, pause_s: float, twice: bool) -> bool:
     took_s = time.monotonic() - began
     remark = ""
     if not pause_s and not twice:
-        if took_s > GOAL_S:
+        if took_s > GOAL_S and not again:
             remark = f", which is more than {GOAL_S:.0f}"
         if write or not is_current(notebook, path):
             nbformat.write(notebook, path)
@@ -208,11 +220,18 @@ def main() -> int:
         "--pause", type=float, default=0.0, metavar="SECONDS", help="wait before each cell"
     )
     parser.add_argument("--twice", action="store_true", help="run each cell twice")
+    parser.add_argument("--again", action="store_true", help="repeat the cells after the exercises")
     options = parser.parse_args()
     wanted = {number.zfill(2) for number in options.chapters}
     chosen = [path for path in sources() if not wanted or path.stem[:2] in wanted]
     results = [
-        make(source, write=options.write, pause_s=options.pause, twice=options.twice)
+        make(
+            source,
+            write=options.write,
+            pause_s=options.pause,
+            twice=options.twice,
+            again=options.again,
+        )
         for source in chosen
     ]
     print(f"{sum(results)} passed, {len(results) - sum(results)} failed")

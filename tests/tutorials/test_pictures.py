@@ -29,8 +29,15 @@ def test_each_part_of_the_system_can_be_highlighted():
     plain = show_system()
     for part in effort.sample(list(PARTS)):
         highlighted = show_system(part)
-        assert texts(highlighted) ^ texts(plain) <= {"consumer group", "share group"}, part
+        assert texts(highlighted) ^ texts(plain) == set() or part == "sharing", part
         assert colors(highlighted) != colors(plain), part
+
+
+@pytest.mark.parametrize(("part", "partitions"), [("group", 3), ("sharing", 1)])
+def test_only_the_members_of_a_share_group_read_the_same_partition(part: str, partitions: int):
+    arrows = [each for each in show_system(part).axes[0].texts if hasattr(each, "xyann")]
+    to_members = sorted(arrows, key=lambda each: each.xy[0])[-3:]
+    assert len({each.xyann for each in to_members}) == partitions
 
 
 def test_an_unknown_part_lists_the_known_ones():

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from ..checker.files import FILES
+from ..checker.process import check_rules
 from ..stages import RUNS_FROM
 from . import functions, groups, one_broker, replication
 from .missing import claim
@@ -21,8 +23,12 @@ PROGRAM_CHECKS: Final = {**one_broker.CHECKS, 7: groups.CHECKS, 8: replication.C
 def check(chapter: int, file: Path) -> Iterator[str]:
     """Yield what works, one sentence for each check; raises Missing.
 
-    The file runs in child processes, which are killed at the end, and in a temporary directory.
+    The file runs in child processes, which are killed at the end. A broker runs in a temporary
+    directory.
     """
+    if chapter in FILES:
+        yield from check_rules(chapter, file.resolve())
+        return
     if chapter < RUNS_FROM:
         yield from functions.check_functions(chapter, file.resolve())
         return
@@ -39,4 +45,4 @@ def check(chapter: int, file: Path) -> Iterator[str]:
 def claims_before(chapter: int) -> set[str]:
     """Return the sentences that `check` yields for the earlier chapters."""
     checks = {**functions.CHECKS, **PROGRAM_CHECKS}
-    return {claim(each) for number in range(1, chapter) for each in checks[number]}
+    return {claim(each) for number in range(1, chapter) for each in checks.get(number, ())}

@@ -16,6 +16,10 @@ class Missing(Exception):
         self.hint = hint
         self.story = story
 
+    def summary(self) -> str:
+        """Return the problem, and the hint if there is one."""
+        return f"{self.problem}\nHint: {self.hint}" if self.hint else self.problem
+
     def told(self) -> str:
         """Return the story as numbered lines; empty if there is none."""
         return "".join(f"{number:3}. {event}\n" for number, event in enumerate(self.story, 1))

@@ -1,0 +1,1 @@
+"""Tests of the checker of chapters 9 and 10."""
