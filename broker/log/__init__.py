@@ -4,6 +4,7 @@ log                 appends, reads, flushes (see `--flush`), truncates and delet
 topic_partition     the name of a partition, and so of its log
 segment             one .log file with its indexes
 index               from an offset or a timestamp to a position, in Kafka's formats
+blocks              checksums with which a read verifies many small batches at once
 aborted             the aborted transactions, with Kafka's transaction index
 scan                reads a .log file batch by batch, with or without checks
 holes               finds the offsets that a damaged file has lost
@@ -11,6 +12,8 @@ time_lookup         finds a record by its timestamp
 verification        checks the segments of an open log, step by step
 
 recovery            opens a log at start, and repairs incomplete writes after a crash
+savepoints          the places in a segment from which recovery can continue
+steps               divides long work, so that a running node can serve requests meanwhile
 unloaded            opens a log whose holes must be filled before it can be replayed
 checkpoints         the formats of the files beside the segments
 offset_checkpoints  the recovery points, high watermarks and start offsets of all logs

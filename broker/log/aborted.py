@@ -12,7 +12,7 @@ of the markers. The format is Kafka's: big-endian, without a header, entries of 
 
 import struct
 from bisect import bisect_left
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 from ...protocol.crc32c import crc32c
@@ -53,6 +53,20 @@ class AbortedTransactions:
         self._entries += _ENTRY.pack(_VERSION, *transaction)
         self.has_files = True
 
+    def extend(self, content: bytes) -> None:
+        """Add the entries of a .txnindex file, which end after all others."""
+        self._entries += content
+        self.has_files |= bool(content)
+
+    def each_between(self, start_offset: int, end_offset: int) -> Iterator[AbortedTransaction]:
+        """Yield what `between` returns, but look up only a few transactions at a time."""
+        offset, min_first_offset = start_offset, 0
+        while offset < end_offset:
+            stop = min(self.end_after(offset, _BLOCK) or end_offset, end_offset)
+            found = self.between(offset, stop)
+            yield from (each for each in found if each.first_offset >= min_first_offset)
+            offset = min_first_offset = stop
+
     def between(self, start_offset: int, end_offset: int) -> list[AbortedTransaction]:
         """Return the transactions that overlap [start_offset, end_offset), by their first offset.
 
@@ -91,13 +105,11 @@ class AbortedTransactions:
         del self._entries[: self._index_of(start_offset) * _ENTRY.size]
         self._earliest.clear()
 
-    def replace(
-        self, start_offset: int, end_offset: int, transactions: Iterable[AbortedTransaction]
-    ) -> None:
-        """Replace the transactions that end in [start_offset, end_offset)."""
+    def replace(self, start_offset: int, end_offset: int, new: bytes) -> None:
+        """Replace the transactions that end in [start_offset, end_offset) by encoded ones."""
         first, after = self._index_of(start_offset), self._index_of(end_offset)
-        new = encode_aborted(transactions)
         self._entries[first * _ENTRY.size : after * _ENTRY.size] = new
+        self.has_files |= bool(new)
         self._earliest.clear()
 
     def encode(self, start_offset: int, end_offset: int) -> bytes:
@@ -137,16 +149,20 @@ def encode_aborted(transactions: Iterable[AbortedTransaction]) -> bytes:
     return b"".join(_ENTRY.pack(_VERSION, *each) for each in transactions)
 
 
-def decode_aborted(data: bytes) -> list[AbortedTransaction] | None:
-    """Return the entries of a .txnindex file; None if it is damaged, or empty after a failure."""
+def is_sound(data: bytes, start_offset: int = 0, end_offset: int = 2**63) -> bool:
+    """Return whether this can be the .txnindex file of a segment; it is empty after a failure."""
     if not data or len(data) % _ENTRY.size:
+        return False
+    before = start_offset - 1
+    for version, _, first_offset, last_offset, _ in _ENTRY.iter_unpack(data):
+        if version != _VERSION or not 0 <= first_offset < last_offset > before:
+            return False
+        before = last_offset
+    return before < end_offset
+
+
+def decode_aborted(data: bytes) -> list[AbortedTransaction] | None:
+    """Return the entries of a .txnindex file; None unless it `is_sound`."""
+    if not is_sound(data):
         return None
-    entries: list[AbortedTransaction] = []
-    before = -1
-    for version, *fields in _ENTRY.iter_unpack(data):
-        entry = AbortedTransaction(*fields)
-        if version != _VERSION or not 0 <= entry.first_offset < entry.last_offset > before:
-            return None
-        entries.append(entry)
-        before = entry.last_offset
-    return entries
+    return [AbortedTransaction(*fields) for _, *fields in _ENTRY.iter_unpack(data)]

@@ -30,8 +30,8 @@ A compacted segment replaces several old ones in four steps. A power failure may
     4  rename B.*.swap to B.*, flush the           the compacted log
        directory
 
-B is the base offset of the first old segment and of the new one; `*` stands for log, index,
-timeindex and txnindex. From step 3 on, reads use the new segment, whatever its file names are. File
+B is the base offset of the first old segment and of the new one; `*` stands for log and for
+each kind of index. From step 3 on, reads use the new segment, whatever its file names are. File
 slices that were returned before still refer to the open files of the old segments.
 
 The new .log file itself shows which segments it replaces: all that begin before its last offset. So
@@ -51,7 +51,6 @@ from typing import TypeAlias
 
 from ...protocol.batch import BatchHeader, read_header
 from ...protocol.primitives import Buffer
-from .aborted import AbortedTransaction, encode_aborted
 from .compaction import PAUSE, DirtyPart, Survival, TransactionFilter, group_segments
 from .files import File, StorageError, StorageFailed
 from .log import Log
@@ -134,7 +133,7 @@ class Round:
     def _transactions(self, start_offset: int) -> TransactionFilter:
         """Return a filter for the batches from `start_offset` on."""
         end_offset = self._part.end_offset
-        return TransactionFilter(self._log.aborted.between(start_offset, end_offset))
+        return TransactionFilter(self._log.aborted.each_between(start_offset, end_offset))
 
     def _clean(
         self, group: Sequence[Segment], transactions: TransactionFilter
@@ -147,9 +146,9 @@ class Round:
             purged_offset = yield from self._write(cleaned, group, transactions)
             cleaned.next_offset = group[-1].next_offset
             self.removed_bytes += size_bytes - cleaned.size_bytes
-            aborted, transactions.remaining = transactions.remaining, []
+            aborted, transactions.remaining = bytes(transactions.remaining), bytearray()
             on_replace = partial(self.on_purge, purged_offset)
-            paths = cleaned.save_aborted(encode_aborted(aborted)) if aborted else []
+            paths = cleaned.save_aborted(aborted) if aborted else []
             yield [cleaned.file, *cleaned.save_indexes(), *paths]
             return (yield from swap(log, group, [cleaned], aborted, on_replace))
         finally:
@@ -209,12 +208,12 @@ def swap(
     log: Log,
     old: Sequence[Segment],
     new: Sequence[Segment],
-    aborted: Sequence[AbortedTransaction],
+    aborted: bytes,
     on_replace: Callable[[], None],
 ) -> Generator[Sequence[File | str], None, bool]:
     """Replace the segments `old` by `new`, whose files are flushed and named .cleaned.
 
-    `aborted` are the aborted transactions of the new segments. `on_replace` is called just before
+    `aborted` has the transaction indexes of the new segments. `on_replace` is called just before
     reads begin to use them.
 
     The module describes the steps. Yields the files to flush after each of them. Returns False, and

@@ -53,7 +53,7 @@ from ...protocol.markers import read_marker
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record, iterate
 from ...protocol.rewrite import BatchRewriter, empty_batch, rewrite, unlink_blocks
-from .aborted import AbortedTransaction
+from .aborted import AbortedTransaction, encode_aborted
 from .retention import RetainedSegment
 
 Pause: TypeAlias = tuple[()]
@@ -244,20 +244,21 @@ class TransactionFilter:
 
     def __init__(self, aborted: Iterable[AbortedTransaction]) -> None:
         """`aborted` are the aborted transactions of the part to read, by their first offset."""
-        self._next = list(aborted)[::-1]
+        self._later = iter(aborted)
+        self._next = next(self._later, None)
         self._aborted: dict[int, AbortedTransaction] = {}
         """The aborted transactions at this place, by producer id."""
         self._with_batches: set[int] = set()
         """The producers with batches in their present transaction."""
-        self.remaining: list[AbortedTransaction] = []
-        """The aborted transactions that have ended and had batches."""
+        self.remaining = bytearray()
+        """The aborted transactions that have ended and had batches, as in a .txnindex file."""
 
     def is_obsolete(self, batch: Buffer, header: BatchHeader) -> bool:
         """Return whether the batch was aborted, or is the marker of an empty transaction."""
         if not header.attributes & (TRANSACTIONAL_BIT | CONTROL_BIT):
             return False
-        while self._next and self._next[-1].first_offset <= header.last_offset:
-            transaction = self._next.pop()
+        while self._next and self._next.first_offset <= header.last_offset:
+            transaction, self._next = self._next, next(self._later, None)
             self._aborted[transaction.producer_id] = transaction
         producer_id = header.producer_id
         if not header.is_control:
@@ -271,7 +272,7 @@ class TransactionFilter:
         if not marker.is_commit:
             transaction = self._aborted.pop(producer_id, None)
             if transaction is not None and had_batches:
-                self.remaining.append(transaction)
+                self.remaining += encode_aborted([transaction])
         return not had_batches
 
 

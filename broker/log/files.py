@@ -332,6 +332,10 @@ class Files:
     reserve: SpaceReserve | None = None
     """The reserve of the data directory, while a node has locked it."""
     reserve_bytes = 1 << 20
+    block_bytes = 64 << 10
+    """The part of a .log file that shares one checksum; see `blocks`."""
+    savepoint_batches = 5_000
+    """The distance between two `savepoints`. Like the sizes above, simulations make it small."""
 
     def __init__(self, calls: SystemCalls = SYSTEM_CALLS) -> None:
         self._calls = calls

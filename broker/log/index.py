@@ -87,6 +87,11 @@ class OffsetIndex:
         count = bisect_right(range(len(self)), position, key=self._position)
         return self._last_right(count, self.is_right)
 
+    def position_after(self, position: int, count: int) -> int | None:
+        """Return the position in the entry that is `count` entries after `position`, if any."""
+        index = bisect_right(range(len(self)), position, key=self._position) + count
+        return self._position(index) if index < len(self) else None
+
     def _last_right(self, count: int, is_right: Callable[[int, int], bool] | None) -> int:
         """Return the position in the last right one of the first `count` entries, or 0."""
         for index in reversed(range(count)):
@@ -173,6 +178,11 @@ class TimeIndex:
     def floor(self, timestamp: int) -> TimestampOffset:
         """Return the last entry with `timestamp` or an earlier one."""
         index = bisect_right(range(len(self)), timestamp, key=self._timestamp)
+        return self._entry(index - 1) if index else self._none()
+
+    def last_below(self, offset: int) -> TimestampOffset:
+        """Return the last entry whose batch ends before `offset`."""
+        index = bisect_left(range(len(self)), offset - self._base_offset, key=self._offset)
         return self._entry(index - 1) if index else self._none()
 
     def truncate(self, offset: int) -> None:

@@ -42,20 +42,18 @@ from ...protocol.batch import CONTROL_BIT, MAX_BATCH_OFFSETS, BatchHeader
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.markers import Marker
 from . import time_lookup
-from .aborted import AbortedTransaction, AbortedTransactions
+from .aborted import AbortedTransactions
 from .files import CorruptLog, File, Files, StorageError, StorageFailed
 from .holes import Hole, KnownHole
 from .recovery import BeforeKeeping, Confirmed, load_segments
 from .scan import (
     ANY_GAPS,
     MAX_OFFSET,
-    SCAN_WINDOW_BYTES,
     Expectations,
     Gaps,
-    OnProgress,
-    ignore_progress,
 )
 from .segment import Batch, FileSlice, Segment
+from .steps import Stepwise, run_through
 from .time_lookup import FoundOffset
 
 MAX_DESCRIBED_HOLES = 3
@@ -150,6 +148,8 @@ class Log:
         "suspects",
         "truncations",
         "unindexed_offset",
+        "unsaved_batches",
+        "unsaved_bytes",
         "written_offset",
     )
 
@@ -190,6 +190,8 @@ class Log:
         self.aborted = AbortedTransactions()
         self.unindexed_offset: int | None = None
         """`aborted` is incomplete from this offset on; see `index_aborted`."""
+        self.unsaved_batches = self.unsaved_bytes = 0
+        """At most this much of the active segment follows its last savepoint."""
 
     @classmethod
     def open(
@@ -204,7 +206,6 @@ class Log:
         log_start_offset: int = 0,
         gaps: Gaps = ANY_GAPS,
         before_keeping: BeforeKeeping = _ignore_damage,
-        on_progress: OnProgress = ignore_progress,
     ) -> "Log":
         """Open the log in `directory`, and create the directory if it is missing.
 
@@ -212,15 +213,32 @@ class Log:
         clean. `before_keeping` is called before log recovery moves valid batches out of the log.
         Raises CorruptLog if confirmed records are missing: see `recovery`.
         """
-        segments, aborted, unindexed_offset, scanned_offset = load_segments(
+        confirmed = Confirmed(recovery_point, high_watermark, log_start_offset, gaps=gaps)
+        return run_through(
+            cls.load(files, directory, options, confirmed, before_keeping, clean=clean)
+        )
+
+    @classmethod
+    def load(
+        cls,
+        files: Files,
+        directory: str,
+        options: LogOptions,
+        confirmed: Confirmed,
+        before_keeping: BeforeKeeping,
+        *,
+        clean: bool,
+    ) -> "Stepwise[Log]":
+        """Do the same as `open`, in steps."""
+        recovery_point, log_start_offset = confirmed.recovery_point, confirmed.log_start_offset
+        segments, aborted, unindexed_offset, scanned_offset = yield from load_segments(
             files,
             directory,
             options.index_interval_bytes,
-            Confirmed(recovery_point, high_watermark, log_start_offset, gaps=gaps),
-            Expectations(gaps),
+            confirmed,
+            Expectations(confirmed.gaps),
             clean=clean,
             before_keeping=before_keeping,
-            on_progress=on_progress,
         )
         self = cls(files, directory, options, segments)
         segments[-1].is_verified = not segments[-1].size_bytes
@@ -230,7 +248,33 @@ class Log:
         self._confirm_earlier_writes(recovery_point, clean)
         if self.log_start_offset > self.written_offset:
             self.restart_at(self.log_start_offset)
+        active = self._segments[-1]
+        if active.size_bytes and not (
+            scanned_offset >= active.next_offset and active.has_savepoints
+        ):
+            self._count_as_unsaved()
         return self
+
+    def _count_as_unsaved(self) -> None:
+        active = self._segments[-1]
+        self.unsaved_batches = active.next_offset - active.base_offset
+        self.unsaved_bytes = active.size_bytes
+
+    def add_savepoint(self) -> None:
+        """Let log recovery skip the written batches, once the recovery point has passed them."""
+        active = self._segments[-1]
+        self.unsaved_batches = self.unsaved_bytes = 0
+        if not active.size_bytes or self.damage or self.unindexed_offset is not None:
+            return
+        try:
+            active.add_savepoint(self.aborted.encode(active.base_offset, active.next_offset))
+            self.flush_next(active.path("savepoints"))
+        except CorruptLog as damage:
+            self.report(damage)
+        except StorageFailed:
+            raise
+        except StorageError:
+            return  # Log recovery begins at an earlier one.
 
     def _confirm_earlier_writes(self, recovery_point: int, clean: bool) -> None:
         """Flush the records at or above `recovery_point`, now or with the next flush.
@@ -361,7 +405,10 @@ class Log:
     def _append(self, segment: Segment, group: list[Batch]) -> None:
         """Write batches, which all fit there, to the active segment."""
         if group:
-            self._appended_bytes += segment.append(group)
+            size_bytes = segment.append(group)
+            self._appended_bytes += size_bytes
+            self.unsaved_bytes += size_bytes
+            self.unsaved_batches += len(group)
 
     def roll(self) -> None:
         """Close the active segment and start a new one at the log end, unless it is empty."""
@@ -378,7 +425,10 @@ class Log:
             self._files.fsync_directory(self._directory)
         base_offset = max(old.next_offset, last_offset - MAX_BATCH_OFFSETS + 1)
         index_paths = old.save_indexes() + self._save_aborted(old)
+        if len(self._segments) > 1:
+            self._segments[-2].remove_savepoints()
         new = self.create_segment(base_offset)
+        self.unsaved_batches = self.unsaved_bytes = 0
         self._segments.append(new)
         old_file = old.path("log") if self.options.flush_mode == "os" else old.file
         self._unflushed += (old_file, *index_paths, self._directory)
@@ -465,7 +515,7 @@ class Log:
     def headers_and_markers(self, from_offset: int) -> Iterator[tuple[BatchHeader, Marker | None]]:
         """Yield the same headers, each with the transaction marker in its batch, if it has one."""
         for segment in self._segments[self._index_of(from_offset) :]:
-            is_scanned = segment.base_offset >= self.scanned_offset
+            is_scanned = max(segment.base_offset, from_offset) >= self.scanned_offset
             headers = segment.unverified_headers if is_scanned else segment.headers
             for position, header in headers(from_offset):
                 is_control = header.attributes & CONTROL_BIT
@@ -477,16 +527,22 @@ class Log:
         """Distrust all transaction indexes: the caller completes `aborted` from the start."""
         self.aborted.truncate_to_end(0)
         self.unindexed_offset = self._segments[0].base_offset
+        for segment in self._segments[-2:]:
+            segment.remove_savepoints()
+        self._count_as_unsaved()
 
     def check_aborted(self) -> None:
         """Raise CorruptLog while a repair has left `aborted` incomplete."""
         if self.unindexed_offset is not None:
             raise KnownHole(self._directory, 0, "its aborted transactions are being repaired")
 
-    def index_aborted(self) -> None:
-        """Save the transaction indexes that the caller has completed in `aborted`."""
+    def index_aborted(self, found: AbortedTransactions) -> None:
+        """Save the transaction indexes; `found` has the written ones from `unindexed_offset` on."""
         if self.unindexed_offset is None:
             return
+        self.aborted.replace(
+            self.unindexed_offset, self.written_offset, found.encode(0, MAX_OFFSET)
+        )
         paths: list[str] = []
         for segment in self._segments[self._index_of(self.unindexed_offset) :]:
             paths += self._save_aborted(segment)
@@ -549,11 +605,8 @@ class Log:
         """Return the segment that contains `offset`, or else the nearest one."""
         return self._segments[self._index_of(offset)]
 
-    def check_truncation(self, offset: int, replay_offset: int) -> None:
-        """Raise CorruptLog if a truncation to `offset` must wait for a repair.
-
-        Afterwards, the caller will read the log from `replay_offset` on.
-        """
+    def check_truncation(self, offset: int) -> None:
+        """Raise CorruptLog if a truncation to `offset` must wait for a repair."""
         segment = self.segment_of(offset)
         keeps_hole = any(hole.start_offset < offset for hole in segment.holes)
         if self.damage is not None and (self.suspects or self.is_being_rewritten or keeps_hole):
@@ -561,11 +614,6 @@ class Log:
         with self._looking_up():
             if segment.base_offset < offset <= segment.next_offset:
                 segment.check(offset - 1, segment.position_of(offset))
-        replay_offset = max(replay_offset, self.log_start_offset)
-        while replay_offset < offset and (
-            part := self.read(replay_offset, SCAN_WINDOW_BYTES, offset)
-        ):
-            replay_offset = part.end_offset
 
     def lower_start(self, offset: int) -> None:
         """Start the log before its first segment, with a hole for the records in between."""
@@ -645,6 +693,7 @@ class Log:
                 active.rename("")
                 self._files.fsync_directory(self._directory)
             active.truncate_to(offset)
+            self._count_as_unsaved()
             # Otherwise a power failure could bring the removed batches back, among files that were
             # written for their successors: leader epochs, snapshots, and the next segment.
             self._files.flush_now([active.file])
@@ -689,11 +738,11 @@ class Log:
         self,
         old: Sequence[Segment],
         new: Sequence[Segment],
-        aborted: Sequence[AbortedTransaction] = (),
+        aborted: bytes = b"",
     ) -> None:
         """Replace the closed segments `old` by `new`, and delete their files.
 
-        `aborted` are the aborted transactions of the new segments.
+        `aborted` has the transaction indexes of the new segments.
         """
         self.aborted.replace(old[0].base_offset, old[-1].next_offset, aborted)
         first = self._index_of(old[0].base_offset)
@@ -716,6 +765,8 @@ class Log:
         Returns False, and writes nothing, if nothing has changed since the last call.
         """
         self.write()
+        if self.unsaved_batches and self._segments[-1].has_savepoints:
+            self.add_savepoint()
         files = self._segments[-1].save()
         if files:
             files += self._save_aborted(self._segments[-1])

@@ -2,8 +2,8 @@
 
 After a clean shutdown the file names are enough, and only the last segment is opened. Otherwise log
 recovery scans the last segment that begins below the *recovery point* and all later ones, and
-rebuilds their indexes. Below the recovery point, the disk has confirmed every byte. The scan ends
-at the first damage:
+rebuilds their indexes. Below the recovery point, the disk has confirmed every byte, so the scan
+begins at the last of the `savepoints` there. It ends at the first damage:
 
     in a segment        an invalid or incomplete batch (see `scan`)
     between segments    offsets that are missing, or that both segments contain
@@ -45,8 +45,9 @@ from itertools import chain, count
 from typing import NamedTuple, TypeAlias
 
 from ...protocol.batch import MAX_BATCH_OFFSETS
-from .aborted import AbortedTransaction, AbortedTransactions, decode_aborted
+from .aborted import AbortedTransactions, is_sound
 from .files import CorruptLog, File, Files
+from .savepoints import Savepoint
 from .scan import (
     ANY_GAPS,
     MAX_OFFSET,
@@ -54,15 +55,14 @@ from .scan import (
     SCAN_WINDOW_BYTES,
     Expectations,
     Gaps,
-    OnProgress,
     find_batch,
-    ignore_progress,
     is_incomplete_write,
     is_torn,
     scan,
     walk,
 )
-from .segment import CLEANED_ENDING, SWAP_ENDING, Segment
+from .segment import CLEANED_ENDING, INDEX_SUFFIXES, SWAP_ENDING, Segment
+from .steps import Stepwise
 
 log = logging.getLogger(__name__)
 
@@ -73,15 +73,15 @@ BeforeKeeping: TypeAlias = Callable[["Damage"], None]
 UNFINISHED_SWAP = "unfinished-swap"
 """While a log has this empty file, its .swap files do not count: a repair renames several."""
 _LOG_NAME = re.compile(r"(\d{20})\.log", re.ASCII)
-_INDEX_NAME = re.compile(r"(\d{20})\.(?:index|timeindex|txnindex)", re.ASCII)
-_SEGMENT_FILE = re.compile(r"(\d{20})\.(log|index|timeindex|txnindex)(\.swap)?", re.ASCII)
+_INDEXES = "|".join(INDEX_SUFFIXES)
+_INDEX_NAME = re.compile(rf"(\d{{20}})\.(?:{_INDEXES})", re.ASCII)
+_SEGMENT_FILE = re.compile(rf"(\d{{20}})\.(log|{_INDEXES})(\.swap)?", re.ASCII)
 _UNFINISHED_NAME = re.compile(
     r"(\d{20}\.\w+|leader-epoch-checkpoint|partition\.metadata)\.(tmp|deleted|cleaned|swap)",
     re.ASCII,
 )
 _KNOWN_NAME = re.compile(
-    r"\d{20}\.(log|index|timeindex|txnindex|snapshot)|leader-epoch-checkpoint|"
-    r"partition\.metadata|.*\.cut",
+    r"\d{20}\.(log|snapshot)|leader-epoch-checkpoint|partition\.metadata|.*\.cut",
     re.ASCII,
 )
 
@@ -145,9 +145,9 @@ class LoadedLog(NamedTuple):
     segments: list[Segment]
     aborted: AbortedTransactions
     unindexed_offset: int | None = None
-    """The start of the first segment whose transaction index is missing or damaged."""
+    """From here on, the transaction indexes are missing or damaged."""
     scanned_offset: int = MAX_OFFSET
-    """Log recovery has verified the segments that begin here or later."""
+    """Log recovery has verified the batches from here on."""
 
 
 class Damage(NamedTuple):
@@ -169,8 +169,7 @@ def load_segments(
     *,
     clean: bool,
     before_keeping: BeforeKeeping,
-    on_progress: OnProgress,
-) -> LoadedLog:
+) -> Stepwise[LoadedLog]:
     """Return the segments in `directory`. Creates it and the first segment if there are none.
 
     `clean` says whether the last shutdown was clean. Raises CorruptLog if confirmed records are
@@ -194,15 +193,17 @@ def load_segments(
         return LoadedLog([first], AbortedTransactions())
     if missing := missing_start(segments, confirmed):
         raise missing
-    if clean and _activate_if_closed(segments, confirmed):
-        recovered_offset = segments[-1].base_offset + 1
-    else:
-        recovered_offset = segments[first_unconfirmed(segments, confirmed)].base_offset
-        _recover(files, segments, confirmed, before_keeping, on_progress)
+    savepoint, scanned_offset = None, MAX_OFFSET
+    if not (clean and _activate_if_closed(segments, confirmed)):
+        first = segments[first_unconfirmed(segments, confirmed)]
+        savepoint = first.last_savepoint(confirmed.recovery_point)
+        scanned_offset = first.base_offset
+        yield from _recover(files, segments, confirmed, before_keeping, savepoint)
     _remove_leftovers(files, directory, names)
-    return LoadedLog(
-        segments, *_load_aborted(files, segments, names, recovered_offset), recovered_offset
-    )
+    aborted, unindexed_offset = _load_aborted(files, segments, names, scanned_offset, savepoint)
+    if savepoint is not None:
+        scanned_offset = savepoint.last.next_offset
+    return LoadedLog(segments, aborted, unindexed_offset, scanned_offset)
 
 
 def _activate_if_closed(segments: list[Segment], confirmed: Confirmed) -> bool:
@@ -220,13 +221,17 @@ def _activate_if_closed(segments: list[Segment], confirmed: Confirmed) -> bool:
 
 
 def _load_aborted(
-    files: Files, segments: list[Segment], names: Sequence[str], recovered_offset: int
+    files: Files,
+    segments: list[Segment],
+    names: Sequence[str],
+    recovered_offset: int,
+    savepoint: Savepoint | None,
 ) -> tuple[AbortedTransactions, int | None]:
     """Return the aborted transactions, and the offset from which they must be read from the log.
 
     Segments from `recovered_offset` on were recovered, so their transaction indexes do not count. A
     segment without the file has no aborted transactions, as in Kafka, unless its offset index is
-    missing too.
+    missing too. The `savepoint` is in the first recovered segment.
     """
     aborted, existing = AbortedTransactions(), set(names)
     aborted.has_files = any(name.endswith(".txnindex") for name in names)
@@ -234,29 +239,38 @@ def _load_aborted(
         stem = f"{segment.base_offset:020d}"
         has_file = f"{stem}.txnindex" in existing
         has_old_name = f"{stem}.txnindex{SWAP_ENDING}" in existing  # A crash has undone a rename.
+        known_offset, content = segment.base_offset, b""
         if segment.base_offset >= recovered_offset:
-            is_complete = not (has_file or segment.has_markers)
+            if savepoint is not None and segment.base_offset == recovered_offset:
+                known_offset, content = savepoint.last.next_offset, savepoint.tables.aborted
+            is_complete = not (has_file or segment.has_markers or content)
+            if (
+                not is_complete
+                and known_offset == segment.next_offset
+                and segment is not segments[-1]
+            ):
+                # `Log.index_aborted` will begin with the next segment.
+                files.flush_now(segment.save_aborted(content))
         elif has_file:
-            found = _read_aborted(files, segment)
-            is_complete = found is not None and all(
-                segment.base_offset <= each.last_offset < segment.next_offset for each in found
-            )
-            for transaction in found if found and is_complete else ():
-                aborted.append(transaction)
+            content = _read_aborted(files, segment)
+            is_complete = bool(content)
         else:
             has_indexes = f"{stem}.index" in existing and not has_old_name
             is_complete = has_indexes or not segment.size_bytes
+        aborted.extend(content)
         if not is_complete:
             aborted.has_files = True
-            return aborted, segment.base_offset
+            return aborted, known_offset
     return aborted, None
 
 
-def _read_aborted(files: Files, segment: Segment) -> list[AbortedTransaction] | None:
+def _read_aborted(files: Files, segment: Segment) -> bytes:
+    """Return the transaction index of a segment; empty if it is damaged."""
     try:
-        return decode_aborted(files.read_bytes(segment.path("txnindex")))
+        content = files.read_bytes(segment.path("txnindex"))
     except CorruptLog:
-        return None
+        return b""
+    return content if is_sound(content, segment.base_offset, segment.next_offset) else b""
 
 
 def list_segments(
@@ -291,14 +305,14 @@ def _recover(
     segments: list[Segment],
     confirmed: Confirmed,
     before_keeping: BeforeKeeping,
-    on_progress: OnProgress,
-) -> None:
+    savepoint: Savepoint | None,
+) -> Stepwise[None]:
     """Scan the segments from the recovery point, and truncate an incomplete write.
 
     No file is changed before the scan has shown that all confirmed records are valid.
     """
     first = first_unconfirmed(segments, confirmed)
-    damage = find_damage(segments, first, on_progress)
+    damage = yield from find_damage(segments, first, savepoint)
     if damage is None:
         _check_end(segments, confirmed)
     elif damage.offset < confirmed.end_offset:
@@ -351,15 +365,16 @@ def _check_end(segments: list[Segment], confirmed: Confirmed) -> None:
 
 
 def find_damage(
-    segments: list[Segment], first: int, on_progress: OnProgress = ignore_progress
-) -> Damage | None:
+    segments: list[Segment], first: int, savepoint: Savepoint | None = None
+) -> Stepwise[Damage | None]:
     """Scan the segments from index `first`; return the first damage, or None. Changes no file.
 
     The scanned segments have new indexes in memory, and their `next_offset` is set.
     """
     leader_epoch: int | None = -1
     for index, segment in enumerate(segments[first:], first):
-        leader_epoch, error = segment.recover(leader_epoch, on_progress)
+        leader_epoch, error = yield from segment.recover(leader_epoch, savepoint)
+        savepoint = None
         if index > first and (damage := _damage_between(segments, index)) is not None:
             return damage
         if error is not None:

@@ -47,6 +47,7 @@ from .recovery import (
 )
 from .scan import Expectations, Gaps
 from .segment import Segment, add_to_fingerprint
+from .steps import run_through
 from .topic_partition import TopicPartition
 
 
@@ -76,7 +77,7 @@ class LogRepair:
         self._confirmed = self._checkpoints.find(name)
         self._unreadable = self._find_unreadable()
         self._segments = self._list_segments()
-        self._damage = find_damage(self._segments, 0)
+        self._damage = run_through(find_damage(self._segments, 0))
         self._gap = None if skips else self._accept_gaps()
         self._holes: dict[Segment, list[salvage.Skip]] = {}
         if skips:
@@ -158,7 +159,7 @@ class LogRepair:
         gaps = strict.gaps.including(Gaps(self._segments[-1].base_offset, 0))
         self._confirmed = strict._replace(gaps=gaps)
         segments = self._list_segments()
-        if find_damage(segments, 0) is not None:
+        if run_through(find_damage(segments, 0)) is not None:
             self._confirmed = strict
             return None
         self._segments, self._damage = segments, None
@@ -172,7 +173,7 @@ class LogRepair:
         holes, self._holes = self._holes, {}
         kept = [path for each in holes.items() for path in salvage.fill_holes(self._files, *each)]
         self._segments = self._list_segments()
-        self._damage = find_damage(self._segments, 0)
+        self._damage = run_through(find_damage(self._segments, 0))
         return kept
 
     def _list_segments(self) -> list[Segment]:

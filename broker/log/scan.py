@@ -23,7 +23,7 @@ limited. Compaction does not use these limits, since it must be able to read eve
 
 from collections.abc import Callable, Iterator
 from struct import Struct
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from ...protocol.batch import (
     CRC_END,
@@ -37,6 +37,7 @@ from ...protocol.batch import (
 from ...protocol.crc32c import completion, crc32c, native_crc32c
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record, iterate
+from .blocks import LARGE_BATCH_BYTES, BlockChecksums
 from .files import CorruptLog, File
 
 MAX_OFFSET = 2**63 - 1
@@ -61,16 +62,6 @@ MIN_HOLE_BYTES = 8
 _CHECKED = Struct(">qiibI2xi")  # base offset, length, epoch, magic, CRC, last offset delta
 _MAGIC_POSITION = 16
 _MAGIC_BYTE = bytes((MAGIC,))
-
-
-OnProgress: TypeAlias = Callable[[int], None]
-"""Called now and then while a log is read at the start, with the offset that was reached."""
-PROGRESS_BATCHES = 256
-"""Number of batches between two calls of an OnProgress."""
-
-
-def ignore_progress(offset: int) -> None:
-    """Do nothing: the default of an OnProgress."""
 
 
 class Gaps(NamedTuple):
@@ -171,11 +162,13 @@ def scan(
     *,
     expected: Expectations | None = None,
     window_bytes: int = SCAN_WINDOW_BYTES,
+    blocks: BlockChecksums | None = None,
 ) -> Iterator[tuple[int, BatchHeader]]:
     """Yield (position, header) of the batches from `position`; CorruptLog at the first damage.
 
     `base_offset` is the smallest valid offset of the first batch. `leader_epoch` is that of the
-    batch before it; -1: there is none; None: epochs may have any order.
+    batch before it; -1: there is none; None: epochs may have any order. Each valid batch is added
+    to `blocks`.
     """
     window = Window(file, min(window_bytes, _scan_window_bytes(file)))
     end_position, first_offset = file.size_bytes, base_offset
@@ -193,6 +186,8 @@ def scan(
                 "the segment"
             )
         if reason is None:
+            if len(view) < size_bytes <= LARGE_BATCH_BYTES:
+                view = window.view(position, size_bytes)
             if size_bytes <= len(view):  # Most batches are small: save them a function call.
                 is_sound = crc32c(view[CRC_END:size_bytes]) == header.crc
             else:
@@ -206,6 +201,11 @@ def scan(
                 reason = f"offset {header.base_offset} was not written in leader epoch {epoch}"
         if reason is not None:
             raise CorruptLog(file.path, position, reason)
+        if blocks is not None:
+            if size_bytes <= len(view):
+                blocks.add(view[:size_bytes])
+            else:
+                blocks.skip(size_bytes)
         yield position, header
         if leader_epoch is not None:
             leader_epoch = header.partition_leader_epoch
@@ -218,8 +218,8 @@ def is_unbroken(
 ) -> bool:
     """Return whether the batches between two positions are intact, and have all `offsets`.
 
-    Every fetch runs this loop, which is several times faster than `scan`. If the result is False,
-    only a scan can tell damage from a gap of compaction. Raises CorruptLog.
+    Fetches without `blocks` run this loop, which is several times faster than `scan`. If the result
+    is False, only a scan can tell damage from a gap of compaction. Raises CorruptLog.
     """
     data = memoryview(bytearray(min(end_position - position, VERIFY_WINDOW_BYTES)))
     unpack, size = _CHECKED.unpack_from, 0

@@ -4,6 +4,8 @@
                            .index       see `index`
                            .timeindex   see `index`
                            .txnindex    see `aborted`; only with aborted transactions
+                           .checksums   see `blocks`; only with many small batches
+                           .savepoints  see `savepoints`; only for the last two segments
 
 The last segment of a log is *active*: it takes appends, and its indexes are in memory. The others
 are *closed*. A closed segment opens its file and reads its indexes when they are needed, and
@@ -35,29 +37,32 @@ from typing import TypeAlias
 from ...protocol.batch import CONTROL_BIT, HEADER_BYTES, BatchHeader, read_header
 from ...protocol.crc32c import crc32c
 from ...protocol.markers import Marker, read_marker
+from .blocks import BlockChecksums
 from .deletion import delete_file
 from .files import CorruptLog, DiskFull, File, Files
 from .holes import Hole, survey
 from .index import NO_TIMESTAMP, Indexes, TimestampOffset
+from .savepoints import Savepoint, Tables, encode_savepoint, find_savepoint
 from .scan import (
-    PROGRESS_BATCHES,
     REPLAY_WINDOW_BYTES,
     SCAN_WINDOW_BYTES,
     WALK_WINDOW_BYTES,
     Expectations,
-    OnProgress,
-    ignore_progress,
     is_unbroken,
     scan,
     walk,
 )
+from .steps import BATCH_COST_BYTES, Pace, Stepwise, run_through
 
 MAX_CURSORS = 32
-INDEX_SUFFIXES = ("index", "timeindex", "txnindex")
+INDEX_SUFFIXES = ("index", "timeindex", "txnindex", "checksums", "savepoints")
+MAX_WALKED_ENTRIES = 512
+"""A read that verifies each batch ends after this many index entries: 2 MiB of small batches."""
 CLEANED_ENDING = ".cleaned"
 SWAP_ENDING = ".swap"
 DELETED_ENDING = ".deleted"
 
+_NOTHING_SAVED = (0,) * len(Tables._fields)
 _FINGERPRINTED = Struct(">qI")
 
 Batch: TypeAlias = tuple[memoryview, BatchHeader]
@@ -105,6 +110,7 @@ class Segment:
 
     __slots__ = (
         "_are_indexes_saved",
+        "_blocks",
         "_cursors",
         "_directory",
         "_file",
@@ -113,6 +119,7 @@ class Segment:
         "_indexes",
         "_interval_bytes",
         "_largest",
+        "_saved_sizes",
         "_size_bytes",
         "base_offset",
         "ending",
@@ -139,6 +146,9 @@ class Segment:
         self._interval_bytes = index_interval_bytes
         self._file: File | None = None
         self._indexes: Indexes | None = None
+        self._blocks: BlockChecksums | None = None
+        self._saved_sizes: tuple[int, ...] = _NOTHING_SAVED
+        """How much of each of the `Tables` this object has written to its savepoints."""
         self._size_bytes: int | None = None
         self._largest: TimestampOffset | None = None
         self._first_timestamp: int | None = None
@@ -179,7 +189,7 @@ class Segment:
         )
         segment.is_verified = True
         segment._file = files.open(segment.path("log"), create=True)
-        segment._indexes = segment.new_indexes()
+        segment._indexes, segment._blocks = segment.new_indexes(), segment.new_blocks()
         if segment._file.size_bytes:
             raise CorruptLog(
                 segment.path("log"),
@@ -220,6 +230,27 @@ class Segment:
         if self._indexes is None:
             self._indexes = self._read_indexes() or self._rebuild_indexes()
         return self._indexes
+
+    @property
+    def blocks(self) -> BlockChecksums:
+        """The checksums of the blocks, read if they are not in memory."""
+        if self._blocks is None:
+            self._blocks = self.new_blocks(self._read_optional("checksums"), self.size_bytes)
+        return self._blocks
+
+    def new_blocks(self, content: bytes = b"", size_bytes: int = 0) -> BlockChecksums:
+        """Return checksums for the first `size_bytes` of this segment."""
+        return BlockChecksums(self._files.block_bytes, content, size_bytes)
+
+    def distrust(self) -> None:
+        """Let reads verify each batch, because the segment may have holes."""
+        self.is_verified, self._blocks = False, self.new_blocks(size_bytes=self.size_bytes)
+
+    def _read_optional(self, suffix: str) -> bytes:
+        """Return the content of a file that only saves time; empty if it cannot be read."""
+        with suppress(FileNotFoundError, CorruptLog):
+            return self._files.read_bytes(self.path(suffix))
+        return b""
 
     @property
     def size_bytes(self) -> int:
@@ -271,7 +302,7 @@ class Segment:
 
         On StorageError none of them is written.
         """
-        file, indexes = self.file, self.indexes
+        file, indexes, blocks = self.file, self.indexes, self.blocks
         self._are_indexes_saved = False
         start = position = file.size_bytes
         file.append([view for view, _ in batches])
@@ -280,6 +311,7 @@ class Segment:
         for view, header in batches:
             size_bytes = len(view)
             indexes.note(position, size_bytes, header)
+            blocks.add(view)
             position += size_bytes
         self.next_offset = batches[-1][1].next_offset
         return position - start
@@ -317,12 +349,44 @@ class Segment:
             end_offset, end = self._shorten(start, end_offset, end, max_bytes, at_least_one)
         if end <= start:
             return None
-        file = self.file
-        if verify and not is_unbroken(file, start, end, range(offset, end_offset), self.expected):
-            self.check(offset, end)
+        if verify and not self._has_intact_blocks(offset, start, end_offset, end):
+            end_offset, end = self._verify_batches(offset, start, end_offset, end)
         if hole is None:
             self._remember(end_offset, end)
-        return FileSlice(file, start, end - start, end_offset)
+        return FileSlice(self.file, start, end - start, end_offset)
+
+    def _has_intact_blocks(self, offset: int, start: int, end_offset: int, end: int) -> bool:
+        """Return whether the checksums of the blocks vouch for a read; raises CorruptLog."""
+        most_batches = min(end_offset - offset, (end - start) // HEADER_BYTES)
+        if most_batches * BATCH_COST_BYTES < self._files.block_bytes:
+            return False  # So few batches are verified faster than a whole block.
+        if not self.blocks.match(self.file, start, end):
+            return False
+        # The bytes are intact, but a damaged index or header may have led to the wrong ones.
+        if not self._begins_at(start, offset):
+            self.check(offset, start)
+        if not self._begins_at(end, end_offset):
+            self.check(end_offset - 1, end)
+        return True
+
+    def _begins_at(self, position: int, offset: int) -> bool:
+        """Return whether the batch with this base offset, or the end, is known to be there."""
+        header = self._header_at(position)
+        if header is None:
+            return self.is_verified and (position, offset) == (self.size_bytes, self.next_offset)
+        return header.base_offset == offset and self.expected.has_right_epoch(header)
+
+    def _verify_batches(
+        self, offset: int, start: int, end_offset: int, end: int
+    ) -> tuple[int, int]:
+        """Verify a read batch by batch; return its end, which is earlier if that takes long."""
+        if end - start > SCAN_WINDOW_BYTES:
+            limit = self.indexes.offsets.position_after(start, MAX_WALKED_ENTRIES) or end
+            if (max_bytes := max(limit - start, SCAN_WINDOW_BYTES)) < end - start:
+                end_offset, end = self._shorten(start, end_offset, end, max_bytes, True)
+        if not is_unbroken(self.file, start, end, range(offset, end_offset), self.expected):
+            self.check(offset, end)
+        return end_offset, end
 
     def _hole_after(self, offset: int) -> Hole | None:
         """Return the next hole, if there is one; raises KnownHole if it contains `offset`."""
@@ -386,7 +450,9 @@ class Segment:
         elif not holes and is_unlinked:  # The batches need a file again.
             holes = [Hole(end_offset, end_offset, file.size_bytes, file.size_bytes)]
         self._file, self._indexes, self.holes, self.next_offset = file, indexes, holes, end_offset
+        self.distrust()
         self._are_indexes_saved, self.is_verified = False, not holes
+        self._saved_sizes = _NOTHING_SAVED
         self._cursors.clear()
 
     def _reopen(self) -> tuple[File, bool]:
@@ -397,7 +463,12 @@ class Segment:
         return self._files.open(path, create=True), False
 
     def verified(
-        self, file: File, position: int, base_offset: int, window_bytes: int = SCAN_WINDOW_BYTES
+        self,
+        file: File,
+        position: int,
+        base_offset: int,
+        window_bytes: int = SCAN_WINDOW_BYTES,
+        blocks: BlockChecksums | None = None,
     ) -> Iterator[tuple[int, BatchHeader]]:
         """Yield (position, header) of the batches from the one with this position and base offset.
 
@@ -405,7 +476,13 @@ class Segment:
         """
         expected, size_bytes, next_offset = self.expected, file.size_bytes, self.next_offset
         for found, header in scan(
-            file, base_offset, None, position, expected=expected, window_bytes=window_bytes
+            file,
+            base_offset,
+            None,
+            position,
+            expected=expected,
+            window_bytes=window_bytes,
+            blocks=blocks,
         ):
             base_offset = header.next_offset
             if base_offset > next_offset:
@@ -445,6 +522,17 @@ class Segment:
         if self.holes:
             return min(entry.offset, self.holes[0].start_offset)
         return entry.offset if self._is_time_entry(entry, self.indexes) else self.base_offset
+
+    def largest_below(self, offset: int) -> tuple[int, int] | None:
+        """Return where the largest timestamp below `offset` is, if the indexes show that.
+
+        It is in the batch with the first offset, or in one of the few from the second offset on.
+        """
+        entry = self.indexes.times.last_below(offset)
+        indexed = self._header_at(self.indexes.offsets.floor(offset - 1))
+        if indexed is None or not self.is_verified:  # A damaged entry could hide a later record.
+            return None
+        return entry.offset, indexed.base_offset
 
     def reaches(self, offset: int) -> bool:
         """Return whether the segment has a batch that ends at or after `offset`."""
@@ -526,7 +614,7 @@ class Segment:
     def activate(self) -> None:
         """Prepare the last segment of a cleanly closed log for appends: find its next offset."""
         if self.file.size_bytes:
-            self._walk_tail(self.indexes, self.file)
+            self._walk_tail(self.indexes, self.size_bytes)
         else:
             self._indexes = self.new_indexes()
             self.next_offset = self.base_offset
@@ -543,36 +631,86 @@ class Segment:
         self._are_indexes_saved = False
         self._largest = self.fingerprint = None
         self._cursors.clear()
+        blocks = self.blocks.truncated(position)
+        self.remove_savepoints()
         file.truncate(position)
-        self.holes = ()
+        self._blocks, self.holes = blocks, ()
         indexes.truncate(offset)
-        self._walk_tail(indexes, file)
+        self._walk_tail(indexes, position)
 
-    def _walk_tail(self, indexes: Indexes, file: File) -> None:
+    def _walk_tail(self, indexes: Indexes, end_position: int) -> None:
         """Set `next_offset` and largest timestamp from the batches after the last index entry."""
-        indexes.resume(file.size_bytes)
+        indexes.resume(end_position)
         self.next_offset = self.base_offset
-        for _, header in walk(file, indexes.offsets.last_position, file.size_bytes):
+        for _, header in walk(self.file, indexes.offsets.last_position, end_position):
             indexes.note_tail(header)
             self.next_offset = header.next_offset
 
+    def add_savepoint(self, aborted: bytes) -> None:
+        """Save the indexes up to the end of the file; raises StorageError and CorruptLog."""
+        indexes, blocks = self.indexes, self.blocks
+        *_, (position, last) = walk(self.file, indexes.offsets.last_position, self.size_bytes)
+        tables = Tables(bytes(indexes.offsets), bytes(indexes.times), aborted, bytes(blocks))
+        file = self._files.open(self.path("savepoints"), create=True)
+        if self._saved_sizes == _NOTHING_SAVED or not file.size_bytes:
+            self._saved_sizes = _NOTHING_SAVED
+            file.truncate(0)
+        savepoint = Savepoint(position, last, indexes.largest, tables)
+        file.append([encode_savepoint(savepoint, self._saved_sizes)])
+        self._saved_sizes = (*map(len, tables[:-1]), len(blocks.full))
+
+    def last_savepoint(self, recovery_point: int) -> Savepoint | None:
+        """Return the savepoint from which `recover` can continue, if there is one."""
+        content = self._read_optional("savepoints")
+        return find_savepoint(content, self.file, recovery_point) if content else None
+
+    @property
+    def has_savepoints(self) -> bool:
+        """Whether their file exists."""
+        return self._files.exists(self.path("savepoints"))
+
+    def remove_savepoints(self) -> None:
+        """Delete the savepoints, which are outdated or no longer needed."""
+        if self.has_savepoints:
+            self._files.unlink(self.path("savepoints"))
+
+    def _return_to(self, savepoint: Savepoint) -> None:
+        tables = savepoint.tables
+        self._indexes = Indexes(
+            self.base_offset, self._interval_bytes, tables.offsets, tables.times
+        )
+        self._indexes.offsets.is_right = self._is_offset_entry
+        self._blocks = self.new_blocks(tables.blocks, savepoint.end_position)
+        self._indexes.resume(savepoint.end_position)
+        self._indexes.largest = savepoint.largest
+        self.next_offset = savepoint.last.next_offset
+
     def recover(
-        self, leader_epoch: int | None, on_progress: OnProgress = ignore_progress
-    ) -> tuple[int | None, CorruptLog | None]:
-        """Check every byte and rebuild the indexes in memory.
+        self, leader_epoch: int | None, savepoint: Savepoint | None = None
+    ) -> Stepwise[tuple[int | None, CorruptLog | None]]:
+        """Check every byte, or those after the `savepoint`, and rebuild the indexes in memory.
 
         `leader_epoch` is that of the batch before the segment, as in `scan`. Returns the leader
         epoch of the last valid batch, and the first damage or None. The indexes and `next_offset`
         cover the valid batches before the damage.
         """
-        self._indexes = indexes = self.new_indexes()
-        self._are_indexes_saved = False
-        self.next_offset = self.base_offset
+        self._indexes, self._blocks = self.new_indexes(), self.new_blocks()
+        self._are_indexes_saved, self.next_offset, start = False, self.base_offset, 0
+        if savepoint is not None:
+            self._return_to(savepoint)
+            start, leader_epoch = savepoint.end_position, savepoint.last.partition_leader_epoch
+        indexes, blocks, pace = self.indexes, self.blocks, Pace()
         try:
-            batches = scan(self.file, self.base_offset, leader_epoch, expected=self.expected)
-            for count, (position, header) in enumerate(batches):
-                if not count % PROGRESS_BATCHES:
-                    on_progress(header.base_offset)
+            for position, header in scan(
+                self.file,
+                self.next_offset,
+                leader_epoch,
+                start,
+                expected=self.expected,
+                blocks=blocks,
+            ):
+                if pace.ends_step(header.size_bytes):
+                    yield header.base_offset
                 indexes.note(position, header.size_bytes, header)
                 self.next_offset = header.next_offset
                 leader_epoch = header.partition_leader_epoch
@@ -588,7 +726,7 @@ class Segment:
         self._file = None
 
     def save_indexes(self) -> list[str]:
-        """Write both index files; return their paths, which the caller must flush.
+        """Write the index files; return their paths, which the caller must flush.
 
         If the disk is full, they are removed. A missing index is rebuilt, a partial one might be
         used.
@@ -606,7 +744,17 @@ class Segment:
                 self._files.unlink(path)
             return []
         self._are_indexes_saved = True
-        return paths
+        return paths + self._save_blocks()
+
+    def _save_blocks(self) -> list[str]:
+        """Write the checksums of the blocks, if there is room; return the paths to flush."""
+        if self.blocks.are_useful:
+            with suppress(DiskFull):
+                file = self._files.open(self.path("checksums"), create=True)
+                file.truncate(0)
+                file.append([bytes(self.blocks)])
+                return [file.path]
+        return []
 
     def save_aborted(self, content: bytes) -> list[str]:
         """Write the transaction index; return the paths to flush.
@@ -624,7 +772,7 @@ class Segment:
         """Return empty indexes for this segment."""
         return Indexes(self.base_offset, self._interval_bytes)
 
-    def replace_indexes(self, indexes: Indexes, *, is_closed: bool) -> bool:
+    def replace_indexes(self, indexes: Indexes, blocks: BlockChecksums, *, is_closed: bool) -> bool:
         """Use indexes of all verified batches; return whether the old ones were right.
 
         The files of a closed segment are written if they differ, those of the active one later.
@@ -634,9 +782,13 @@ class Segment:
         if is_closed:
             indexes.finish()
         is_same = old is not None and old.has_same_entries(indexes)
-        self._indexes = indexes
+        has_new_blocks = bytes(blocks) != bytes(self.blocks)
+        self._indexes, self._blocks = indexes, blocks
+        if has_new_blocks:
+            self._saved_sizes = (*self._saved_sizes[:-1], 0)
+            self._save_blocks()
         if not is_same:
-            self._are_indexes_saved = False
+            self._are_indexes_saved, self._saved_sizes = False, _NOTHING_SAVED
             if is_closed:
                 self.save_indexes()
         if not was_open:
@@ -687,10 +839,10 @@ class Segment:
     def _rebuild_indexes(self) -> Indexes:
         """Build the indexes by a scan of the segment; CorruptLog if the scan finds damage."""
         next_offset = self.next_offset
-        _, damage = self.recover(None)
+        _, damage = run_through(self.recover(None))
         end_offset, self.next_offset = self.next_offset, next_offset
         if damage := damage or self._missing_end(end_offset):
-            self._indexes = None
+            self._indexes = self._blocks = None
             raise damage
         self.save_indexes()
         return self.indexes
@@ -707,7 +859,7 @@ class Segment:
             self._size_bytes = self._file.size_bytes
         if self._indexes is not None:
             self._largest = self._indexes.largest
-        self._file = self._indexes = None
+        self._file = self._indexes = self._blocks = None
         self._cursors.clear()
 
     def save(self) -> list[File | str]:
@@ -737,5 +889,5 @@ class Segment:
         if self._files.exists(self.path("txnindex")):
             # If a power failure brought the records back without it, none would count as aborted.
             self._files.fsync_directory(self._directory)
-        for suffix in INDEX_SUFFIXES:
-            self._files.unlink(self.path(suffix))
+        for path in filter(self._files.exists, map(self.path, INDEX_SUFFIXES)):
+            self._files.unlink(path)

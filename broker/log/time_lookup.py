@@ -17,6 +17,7 @@ Topics with LogAppendTime need no special case: all records of a batch have its 
 """
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 from ...protocol.batch import BatchHeader
@@ -111,8 +112,8 @@ def _latest_candidates(
     """Yield the batches that can have the segment's latest record between the two offsets.
 
     If the batch with the largest timestamp of the whole segment is between them, that is the only
-    one. Otherwise all batches between them are candidates. This happens only if the log start or
-    the high watermark is within the segment.
+    one. If it is later, the indexes narrow the search. If it is deleted, all batches between the
+    offsets are candidates.
     """
     for hole in segment.holes:
         if hole.start_offset < end_offset and hole.end_offset > start_offset:
@@ -124,6 +125,12 @@ def _latest_candidates(
                 break
             yield StoredBatch(segment, position, header)
             return
+    known = segment.largest_below(end_offset)
+    if known is not None and start_offset <= known[0]:
+        for position, header in islice(segment.headers(known[0]), 1):
+            if header.base_offset >= start_offset:
+                yield StoredBatch(segment, position, header)
+                start_offset = known[1]
     for position, header in segment.headers(start_offset):
         if header.base_offset >= end_offset:
             return

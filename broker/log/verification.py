@@ -2,7 +2,7 @@
 
     batches    the checks of `scan`, and that each segment ends where the next one begins.
                A compacted segment must also have its `Segment.fingerprint`
-    indexes    built again from the batches, and replaced if they differ
+    indexes    built again from the batches, and replaced if they differ; so are the `blocks`
     gaps       a log of unknown origin may have any. Afterwards it may have those that it has
 
 Each segment is opened again by its name, so a file that was deleted, replaced or shortened under
@@ -70,10 +70,12 @@ class Verification:
 
     def _verify(self, segment: Segment) -> Generator[int, None, bool]:
         indexes, end_position, offset = segment.new_indexes(), 0, segment.base_offset
-        work_bytes, fingerprint = MIN_SEGMENT_BYTES, 0
+        work_bytes, fingerprint, blocks = MIN_SEGMENT_BYTES, 0, segment.new_blocks()
         while True:  # The active segment may grow between two steps.
             file = segment.open_file()
-            for position, header in segment.verified(file, end_position, offset, STEP_BYTES):
+            for position, header in segment.verified(
+                file, end_position, offset, STEP_BYTES, blocks
+            ):
                 if header.base_offset > offset:
                     self._found = self._found.including(Gaps(header.base_offset, 0))
                 fingerprint = add_to_fingerprint(fingerprint, header)
@@ -95,7 +97,7 @@ class Verification:
             segment.fingerprint = fingerprint
         if segment.holes:  # A disk can fail to read a sector, and succeed later.
             raise CorruptLog(segment.path("log"), 0, "the file has changed")
-        if not segment.replace_indexes(indexes, is_closed=is_closed):
+        if not segment.replace_indexes(indexes, blocks, is_closed=is_closed):
             log.warning("rebuilt the indexes of %s, which did not match it", segment.path("log"))
             self._on_repair()
         yield work_bytes

@@ -22,6 +22,8 @@ from ..replica.store import PartitionStore
 from ..runtime.process import ExpirationClock
 from .replica_host import ReplicaHost
 
+PRODUCERS_PER_STEP = 100
+
 log = logging.getLogger("minikafka.node")
 
 
@@ -73,6 +75,7 @@ class Checkpointer:
         """Write one regular checkpoint."""
         try:
             self._replica_host.retry_unavailable()
+            await self._maintain_producers()
             await self._store.save_epochs(self._replicas.partitions.values())
             await self.save()
             if (reserve := self._replicas.files.reserve) is not None:
@@ -86,9 +89,19 @@ class Checkpointer:
                 "log",
                 error,
             )
+
+    async def _maintain_producers(self) -> None:
+        """Forget the idle producers, and write the savepoints and snapshots that are due."""
         before_ms = self._expiration_clock.before_ms(self._live.config.producer_id_expiration_ms)
-        for partition in self._replicas.partitions.values():
-            partition.producers.expire(before_ms)
+        count = 0
+        for partition in list(self._replicas.partitions.values()):
+            if not partition.is_removed:
+                count += len(partition.producers) + 1
+                partition.producers.expire(before_ms)
+                self._store.save_progress(partition)
+            if count >= PRODUCERS_PER_STEP:
+                count = 0
+                await asyncio.sleep(0)
 
     async def save(self) -> None:
         """Save the offsets of all open logs; raises StorageError."""

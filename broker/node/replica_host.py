@@ -14,6 +14,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence, Set
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
@@ -22,6 +23,7 @@ from ..config.topic import TopicConfig
 from ..log.checkpoints import CorruptCheckpoint
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.offset_checkpoints import directory_name
+from ..log.steps import Stepwise, run_through
 from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..metadata.live_config import LiveConfig
@@ -273,19 +275,23 @@ class ReplicaHost:
                 self.fetcher.forget(removed)
             removed.log.release_files()
 
-    def _open_and_add(
+    def _open_and_add(self, topic: TopicImage, image: PartitionImage, config: TopicConfig) -> None:
+        """Open a partition, or log why it is unavailable."""
+        on_step = partial(self._store.log_progress, (topic.name, image.index))
+        run_through(self._load_and_add(topic, image, config), on_step)
+
+    def _load_and_add(
         self,
         topic: TopicImage,
         image: PartitionImage,
         config: TopicConfig,
         repaired_end: int | None = None,
-    ) -> None:
-        """Open a partition, or log why it is unavailable."""
+    ) -> Stepwise[None]:
         identity = PartitionIdentity(topic.name, topic.topic_id, image.index)
         name, is_replicated = identity.log_name, len(image.replicas) > 1
         try:
             try:
-                opened = self._store.open(
+                opened = yield from self._store.load(
                     identity, config, is_replicated=is_replicated, repaired_end=repaired_end
                 )
             except CorruptLog as damage:
@@ -293,7 +299,10 @@ class ReplicaHost:
                     raise
                 self._wait_for_repair(name, config, damage, repaired_end)
                 return
-            self._set_role(opened, image)
+            if repaired_end is not None:  # The metadata may have changed between the steps.
+                topic = self._image.topics[topic.name]
+                opened.configure(self._live.of_topic(topic))
+            self._set_role(opened, topic.partitions[image.index])
         except StorageFailed:
             raise
         except (CorruptLog, CorruptCheckpoint) as error:
@@ -322,11 +331,16 @@ class ReplicaHost:
         self._mark_unavailable(name, ErrorCode.KAFKA_STORAGE_ERROR, reason, is_damaged=True)
         self._repairs.repair(name)
 
-    def _reopen(self, name: TopicPartition, end_offset: int) -> None:
-        if self._is_placed_here(name):
-            topic = self._image.topics[name[0]]
-            config = self._live.of_topic(topic)
-            self._open_and_add(topic, topic.partitions[name[1]], config, end_offset)
+    async def _reopen(self, name: TopicPartition, end_offset: int) -> None:
+        """Load a repaired log, while the node serves its other partitions."""
+        if not self._is_placed_here(name):
+            return
+        topic, unloaded = self._image.topics[name[0]], self._replicas.unloaded.get(name)
+        config = self._live.of_topic(topic)
+        for _ in self._load_and_add(topic, topic.partitions[name[1]], config, end_offset):
+            await asyncio.sleep(0)
+            if self._replicas.unloaded.get(name) is not unloaded or not self._is_placed_here(name):
+                return
 
     def has_room(self) -> bool:
         """Return whether the disk takes writes; raises StorageFailed."""

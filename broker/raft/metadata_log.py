@@ -213,7 +213,7 @@ class MetadataLog:
     async def truncate(self, offset: int) -> None:
         """Delete the records from `offset` on, durably; StorageError if damage prevents it."""
         try:
-            self.log.check_truncation(offset, offset)
+            self.log.check_truncation(offset)
         except CorruptLog as damage:
             raise StorageError(str(damage)) from damage
         self.log.truncate_to(offset)

@@ -134,8 +134,7 @@ async def _fill(damaged: DamagedLog, segment: Segment, fillings: list[Filling]) 
         for filling in fillings:
             if not filling.is_complete:
                 await _keep_remains(damaged, segment, filling)
-                for each in rewriting.new:
-                    each.is_verified = False
+                rewriting.has_holes = True
         await rewriting.finish()
     for filling in fillings:
         extent = (

@@ -8,7 +8,7 @@ the leader.
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 
@@ -67,7 +67,7 @@ class ReplicaRepairs:
         replicas: ReplicaManager,
         store: PartitionStore,
         connector: Connector,
-        reopen: Callable[[TopicPartition, int], None],
+        reopen: Callable[[TopicPartition, int], Awaitable[None]],
     ) -> None:
         self._image = image
         self._live = live
@@ -167,11 +167,12 @@ class ReplicaRepairs:
         if obstacle := await mend(damaged):
             return obstacle
         try:
-            if partition.log.unindexed_offset is not None:
-                self._store.index_aborted(partition)
+            await self._store.index_aborted(partition)
         except CorruptLog as damage:
             partition.log.report(damage)
             return str(damage)
+        if partition.is_removed or partition.log.suspects:
+            return "the log has changed during the repair"
         partition.log.damage = partition.hand_over_epoch = None
         self._replicas.faults.count_repair()
         self._replicas.changed_role(partition)
@@ -207,7 +208,7 @@ class ReplicaRepairs:
             )
         elif obstacle:
             return obstacle
-        self._reopen(name, end_offset)
+        await self._reopen(name, end_offset)
         if name not in self._replicas.partitions:
             return "the log still cannot be loaded"
         self._replicas.faults.count_repair()

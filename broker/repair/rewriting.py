@@ -9,7 +9,6 @@ from contextlib import asynccontextmanager, closing
 
 from ...protocol.batch import MAX_BATCH_OFFSETS
 from ...protocol.markers import read_marker
-from ..log.aborted import decode_aborted
 from ..log.cleaner import WRITE_BYTES, swap
 from ..log.files import DiskFull, StorageError, StorageFailed
 from ..log.recovery import UNFINISHED_SWAP, abandon_swap
@@ -43,6 +42,8 @@ class Rewriting:
         self.next_offset = old[0].base_offset
         self.fingerprint = 0
         """The fingerprint of the last new segment."""
+        self.has_holes = False
+        """Whether some lost batches are still missing in the new segments."""
         self._damaged, self._log, self._old = damaged, damaged.log, old
         self._max_bytes = max(self._log.options.segment_bytes, *(each.size_bytes for each in old))
         self._pending: list[Batch] = []
@@ -107,6 +108,8 @@ class Rewriting:
         is_unindexed = self._has_unknown_abort or log.unindexed_offset is not None
         is_unindexed |= bool(copied_offset and has_transactions)
         for segment in new:
+            if self.has_holes:
+                segment.distrust()
             if segment.base_offset >= max(damaged.compacted_offset, copied_offset):
                 segment.fingerprint = None
             # An empty transaction index makes a start rebuild it.
@@ -121,7 +124,7 @@ class Rewriting:
         if len(new) > 1:
             damaged.files.open(self._unfinished_path, create=True)
             await damaged.flush([log.directory])
-        aborted = decode_aborted(log.aborted.encode(old[0].base_offset, old[-1].next_offset)) or ()
+        aborted = log.aborted.encode(old[0].base_offset, old[-1].next_offset)
         with closing(swap(log, old, new, aborted, lambda: self._commit(copied_offset))) as steps:
             for files in steps:
                 if self._is_swapped and is_unindexed:

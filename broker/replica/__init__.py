@@ -7,6 +7,7 @@ leading          the leader's side of a follower's fetch
 following        the follower's side: appends fetched batches, and truncates its log
 deleting         deletes the oldest records, for retention and DeleteRecords
 store            opens replicas from disk, and saves their checkpoints
+snapshots        saves the producers, and restores them from a snapshot and the log
 manager          all replicas of a node: writes, flushes, and the requests that wait for them
 purgatory        the waiting requests, such as Produce with acks=all
 movements        records how the offsets of a watched partition move

@@ -492,6 +492,8 @@ def apply_response(
         return False
     if diverging.epoch != NO_DIVERGENCE:
         offset = following.diverging_offset(partition, diverging.epoch, diverging.end_offset)
+        if not partition.storage.prepare_truncation(partition, offset):
+            return True  # The next fetch gets the same response at once, and does the next step.
         is_compacted = offset < partition.cleaned_offset
         _truncate(partition, offset, files)
         if is_compacted and partition.log.log_end_offset > partition.log.log_start_offset:
@@ -529,7 +531,8 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
         # The cluster has lost metadata, and may have used the present epoch before as well.
         epoch, end_offset = partition.leader_epoch - 1, own.log_end_offset
         offset = following.diverging_offset(partition, epoch, end_offset) if epoch >= 0 else 0
-        _truncate(partition, offset, files)
+        if partition.storage.prepare_truncation(partition, offset):
+            _truncate(partition, offset, files)
     elif is_empty and 0 <= leader_start_offset < own.log_end_offset:
         # The leader's log ends before ours begins.
         following.restart_at(partition, leader_start_offset)
@@ -541,7 +544,6 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
 def _truncate(partition: Partition, offset: int, files: Files) -> None:
     """Remove the records from `offset` on, which the leader does not have."""
     start_offset, end_offset = partition.log.log_start_offset, partition.log.log_end_offset
-    partition.storage.check_truncation(partition, offset)
     if following.may_be_acknowledged(partition, offset):
         paths = aside.truncate_to(files, partition, offset)
         _warn_of_loss(partition, max(start_offset, partition.log.log_end_offset), end_offset, paths)

@@ -245,12 +245,14 @@ def truncate_to(partition: Partition, offset: int) -> None:
     log, epochs, has_forgotten = partition.log, partition.epochs, partition.producers.has_forgotten
     # Also without records to remove: an epoch in which none were written ends (KAFKA-10706).
     partition.storage.before_truncation(partition, offset)
-    if offset < log.written_offset:
+    removes_records = offset < log.written_offset
+    if removes_records:
         log.truncate_to(offset)
     partition.high_watermark = min(partition.high_watermark, log.written_offset)
     epochs.truncate_to_end(log.written_offset)
-    partition.storage.after_truncation(partition)
-    partition.producers.has_forgotten |= has_forgotten  # A snapshot does not show that.
+    if removes_records:
+        partition.storage.after_truncation(partition)
+        partition.producers.has_forgotten |= has_forgotten  # A snapshot does not show that.
 
 
 def restart_at(partition: Partition, offset: int) -> None:

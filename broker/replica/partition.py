@@ -39,11 +39,12 @@ from ..log.topic_partition import TopicPartition
 from .counters import PartitionCounters
 from .epochs import LeaderEpochs
 from .in_sync import MAX_LAG_MS, InSync, IsrProposal
-from .producers import Producers
+from .producers import Producer, Producers
 from .purgatory import Watcher
 
 if TYPE_CHECKING:
     from ..metadata.image import BrokerImage, PartitionImage
+    from .snapshots import Replay
 
 
 NO_LEADER = -1
@@ -90,12 +91,19 @@ class ReplicaStorage(Protocol):
     The implementation is `store.py::PartitionStore`.
     """
 
+    savepoint_batches: int
+    """The number of batches after which `save_progress` is due."""
+
     async def save_epochs(self, partitions: Collection["Partition"]) -> None:
         """Write the tables of leader epochs to disk, for all written records."""
         ...
 
-    def check_truncation(self, partition: "Partition", offset: int) -> None:
-        """Raise CorruptLog if a truncation to `offset` must wait for a repair."""
+    def save_progress(self, partition: "Partition") -> None:
+        """Write a savepoint and a producer snapshot if they are due."""
+        ...
+
+    def prepare_truncation(self, partition: "Partition", offset: int) -> bool:
+        """Do one step towards a truncation; return whether it can follow. Raises CorruptLog."""
         ...
 
     def before_truncation(self, partition: "Partition", offset: int) -> None:
@@ -131,6 +139,10 @@ class Partition:
         self.log = log
         self.configure(config)
         self.producers = producers
+        self.pending_snapshot: tuple[int, dict[int, Producer]] | None = None
+        """An offset and the producers there, which are saved when the high watermark reaches it."""
+        self.replay: Replay | None = None
+        """The search for the producers at the offset to which a follower is about to truncate."""
         self.epochs = epochs
         self.storage = storage
         self.topic_id = ZERO_UUID
@@ -274,6 +286,8 @@ class Partition:
         self._resign()
 
     def _take_image(self, image: "PartitionImage") -> None:
+        if image.leader_epoch != self.leader_epoch:
+            self.replay = None
         self.unclean_epoch = image.unclean_epoch
         self.leader_id = image.leader
         self.leader_epoch = image.leader_epoch
@@ -358,6 +372,8 @@ class Partition:
         else:
             self.producers.commit(self.high_watermark)
             self.write_error = None
+            if self.log.unsaved_batches >= self.storage.savepoint_batches:
+                self.storage.save_progress(self)
 
     def note_purged(self, offset: int) -> None:
         """Record that compaction has removed tombstones or markers below `offset`."""

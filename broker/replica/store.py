@@ -6,10 +6,9 @@
                           partition.metadata                the topic id, which tells apart topics
                                                             of the same name
 
-The producers are restored from the newest valid snapshot that is not beyond the log's end, and from
-the headers of the batches after it. A snapshot is written at each roll and at a clean shutdown, so
-that a start reads no more than the active segment. It has a checksum, and is written in place and
-flushed with the rolled segment. Torn snapshots, and those of a newer version, are ignored.
+A start and a truncation read only recent batches: the log gets a savepoint at intervals, and the
+producers at that offset get one of their `snapshots`. The snapshot waits for the high watermark, so
+that a truncation does not remove it, and the transactions that end before it are stable.
 
 Snapshots and transaction indexes are derived from the log, and another release may have derived
 less: 0.1.0 copies transactions without knowing them. So both are rebuilt after it has run. The
@@ -20,22 +19,17 @@ they do not match those in the manifest of the checkpoints.
 import asyncio
 import logging
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
-from ...protocol.batch import MAX_SEQUENCE
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import NO_EPOCH
 from ..config.topic import TopicConfig
 from ..log import checkpoints, last_run
 from ..log.checkpoints import (
     CorruptCheckpoint,
-    ProducerEntry,
-    decode_snapshot,
-    encode_snapshot,
-    snapshot_name,
 )
 from ..log.deletion import DELETED_ENDING, delete_logs, free_name, remove_in_background
 from ..log.files import (
@@ -50,24 +44,28 @@ from ..log.files import (
 from ..log.log import FlushMode, Log
 from ..log.offset_checkpoints import OffsetCheckpoints, directory_name
 from ..log.recovery import Confirmed, Damage, complete_swaps, list_segments
-from ..log.scan import MAX_OFFSET, NO_GAPS, PROGRESS_BATCHES, Expectations, Gaps
+from ..log.scan import MAX_OFFSET, NO_GAPS, Expectations, Gaps
 from ..log.segment import Segment
+from ..log.steps import Pace, Stepwise, run_through
 from ..log.topic_partition import TopicPartition
 from ..runtime.process import WallClock
 from .epochs import LeaderEpochs
 from .in_sync import MAX_LAG_MS
 from .partition import Partition, checksums_of, log_options
-from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
+from .producers import Producer, Producers
+from .snapshots import Replay, Snapshots
 
 if TYPE_CHECKING:
     from ..log.unloaded import UnloadedLog
 
-SNAPSHOT_ENDING = ".snapshot"
 STRAY_ENDING = "-stray"
 DAMAGED_ENDING = "-damaged"
 TRIAL_NAME = "trial-write"
 TRIAL_BYTES = 4 << 20
-KEPT_SNAPSHOTS = 2
+SAVEPOINT_BYTES = 4 << 20
+"""A checkpoint adds a savepoint after this many bytes, however few batches they are."""
+OS_SAVEPOINT_FACTOR = 4
+"""With `--flush os`, savepoints are this much rarer, because each one causes a flush."""
 FILES_AT_ONCE = 50
 """Maximum number of files written between two flushes, so that the event loop is not blocked."""
 PROGRESS_INTERVAL_S = 5.0
@@ -124,6 +122,10 @@ class PartitionStore:
         """How often a damaged file was rebuilt from the log, or ignored."""
         self._max_lag_ms = max_lag_ms
         self._topic_names = topic_names
+        self._snapshots = Snapshots(files, clock)
+        self.savepoint_batches = files.savepoint_batches * (
+            OS_SAVEPOINT_FACTOR if flush == "os" else 1
+        )
         self._saving_epochs = asyncio.Lock()
         self._progress_logged_s: float | None = None
         self._remove_deleted()
@@ -156,13 +158,20 @@ class PartitionStore:
         await files.flush([*new, self._data_dir])
 
     def open(
+        self, identity: PartitionIdentity, config: TopicConfig, *, is_replicated: bool = False
+    ) -> Partition:
+        """Run all steps of `load`."""
+        on_step = partial(self.log_progress, identity.log_name)
+        return run_through(self.load(identity, config, is_replicated=is_replicated), on_step)
+
+    def load(
         self,
         identity: PartitionIdentity,
         config: TopicConfig,
         *,
         is_replicated: bool = False,
         repaired_end: int | None = None,
-    ) -> Partition:
+    ) -> Stepwise[Partition]:
         """Open a partition, or create it.
 
         If it `is_replicated`, log recovery cuts off no hole, and files without a manifest are
@@ -187,29 +196,21 @@ class PartitionStore:
         confirmed, claimed_start = self._expect(
             identity.log_name, config, is_replicated=is_replicated
         )
-        opened = Log.open(
+        opened = yield from Log.load(
             self._files,
             directory,
             log_options(config, self._flush),
-            recovery_point=confirmed.recovery_point,
-            high_watermark=max(confirmed.high_watermark, repaired_end or 0),
+            confirmed._replace(high_watermark=max(confirmed.high_watermark, repaired_end or 0)),
+            self._refuse_hole if is_replicated else self._before_keeping,
             clean=self.is_clean and repaired_end is None,
-            log_start_offset=confirmed.log_start_offset,
-            gaps=confirmed.gaps,
-            before_keeping=self._refuse_hole if is_replicated else self._before_keeping,
-            on_progress=partial(self._log_progress, "checking the records", directory),
         )
         opened.expected.gaps = confirmed.gaps.up_to(opened.log_end_offset)
         if fingerprints := dict(confirmed.fingerprints):
             for segment in opened.segments[:-1]:
                 segment.fingerprint = fingerprints.get(segment.base_offset)
         self._write_identity(directory, identity)
-        epochs = self._open_epochs(opened, confirmed)
-        is_foreign = self.is_foreign and opened.log_end_offset > 0
-        load = self._rebuild_producers if is_foreign else self._load_producers
-        producers = load(opened, confirmed.high_watermark)
-        if not is_foreign and self._has_wrong_aborted(opened, epochs, confirmed):
-            producers = self._rebuild_producers(opened, confirmed.high_watermark)
+        epochs = yield from self._open_epochs(opened, confirmed)
+        producers = yield from self._open_producers(opened, epochs, confirmed)
         partition = Partition(
             identity.topic, identity.index, opened, config, producers, epochs, self
         )
@@ -217,11 +218,49 @@ class PartitionStore:
         partition.cleaned_offset = confirmed.cleaned_offset
         partition.topic_id = identity.topic_id
         partition.max_lag_ms = self._max_lag_ms
-        opened.on_roll = lambda offset: self._save_producers(opened, partition.producers, offset)
+        opened.on_roll = partial(self._save_producers, partition)
         opened.expected.has_right_epoch = partition.has_right_epoch
         opened.scanned_offset, partition.claimed_start = MAX_OFFSET, claimed_start
         partition.may_lead = claimed_start is None
+        self.save_progress(partition)
         return partition
+
+    def _open_producers(
+        self, opened: Log, epochs: LeaderEpochs, confirmed: Confirmed
+    ) -> Stepwise[Producers]:
+        is_foreign = self.is_foreign and opened.log_end_offset > 0
+        if not is_foreign:
+            producers = yield from self._snapshots.replay(opened, confirmed.high_watermark).finish()
+            if not self._has_wrong_aborted(opened, epochs, confirmed):
+                return producers
+        return (yield from self._snapshots.rebuild(opened, confirmed.high_watermark))
+
+    def save_progress(self, partition: Partition) -> None:
+        """Write a savepoint and a producer snapshot if they are due; raises StorageFailed."""
+        opened = partition.log
+        self._save_pending(partition)
+        is_large = self._flush == "fsync" and opened.unsaved_bytes >= SAVEPOINT_BYTES
+        if is_large or opened.unsaved_batches >= self.savepoint_batches:
+            opened.add_savepoint()
+            if partition.pending_snapshot is None:
+                offset = opened.written_offset
+                partition.pending_snapshot = offset, partition.producers.snapshot(offset)
+                self._save_pending(partition)
+
+    def _save_pending(self, partition: Partition) -> None:
+        pending = partition.pending_snapshot
+        if pending is not None and pending[0] <= partition.high_watermark:
+            self._save_snapshot(partition, *pending)
+
+    def _save_producers(self, partition: Partition, end_offset: int) -> None:
+        self._save_snapshot(partition, end_offset, partition.producers.snapshot(end_offset))
+
+    def _save_snapshot(
+        self, partition: Partition, end_offset: int, producers: Mapping[int, Producer]
+    ) -> None:
+        partition.pending_snapshot = None
+        recovery_point = self.checkpoints.find(partition.log_name).recovery_point
+        self._snapshots.save(partition.log, end_offset, producers, recovery_point)
 
     def open_unloaded(
         self, name: TopicPartition, config: TopicConfig, damage: CorruptLog, known_end: int | None
@@ -276,12 +315,15 @@ class PartitionStore:
             self._report(f"{path} does not contain the id of its topic")
             self._files.unlink(path)
 
-    def index_aborted(self, partition: Partition) -> None:
+    async def index_aborted(self, partition: Partition) -> None:
         """Find the aborted transactions again after a repair has changed them; CorruptLog."""
-        opened = partition.log
-        partition.write()
-        opened.forget_aborted()
-        self._replay(opened, opened.log_start_offset, {}, partition.high_watermark)
+        opened, now_ms = partition.log, self._clock.now_ms()
+        while opened.unindexed_offset is not None and not partition.is_removed:
+            replay = Replay(opened, opened.log_start_offset, {}, partition.high_watermark, now_ms)
+            for _ in replay.finish():
+                await asyncio.sleep(0)
+                if replay.is_outdated or partition.is_removed:
+                    break
 
     @property
     def data_dir(self) -> str:
@@ -299,11 +341,20 @@ class PartitionStore:
                 for first in range(0, len(unsaved), FILES_AT_ONCE):
                     await self._save_epochs(unsaved[first : first + FILES_AT_ONCE])
 
-    def check_truncation(self, partition: Partition, offset: int) -> None:
-        """Raise CorruptLog if a truncation to `offset` must wait for a repair."""
-        opened = partition.log
-        usable_offset = offset if opened.unindexed_offset is None else 0
-        opened.check_truncation(offset, self._load_snapshot(opened, usable_offset)[0])
+    def prepare_truncation(self, partition: Partition, offset: int) -> bool:
+        """Do one step to find the producers at `offset`; return whether the log can be cut now.
+
+        Raises CorruptLog if the truncation must wait for a repair.
+        """
+        opened, replay = partition.log, partition.replay
+        opened.check_truncation(offset)
+        if offset >= opened.written_offset or offset <= opened.log_start_offset:
+            partition.replay = None
+            return True
+        if replay is None or replay.is_outdated or replay.offset > offset:
+            replay = self._snapshots.replay(opened, partition.high_watermark, offset)
+            partition.replay = replay
+        return replay.advance(offset)
 
     def before_truncation(self, partition: Partition, offset: int) -> None:
         """Prepare the files beside the log for its truncation to `offset`.
@@ -318,9 +369,13 @@ class PartitionStore:
         """Restore the table of idempotent producers from the truncated log."""
         end_offset = partition.log.log_end_offset
         partition.cleaned_offset = min(partition.cleaned_offset, end_offset)
+        replay, partition.replay, partition.pending_snapshot = partition.replay, None, None
+        self._snapshots.remove_after_end(partition.log)
+        if replay is None or not partition.log.log_start_offset < replay.offset <= end_offset:
+            replay = self._snapshots.replay(partition.log, partition.high_watermark)
         try:
-            partition.producers = self._load_producers(partition.log, partition.high_watermark)
-        except CorruptLog as error:  # `check_truncation` has just read the same batches.
+            partition.producers = run_through(replay.finish())
+        except CorruptLog as error:  # `prepare_truncation` has read these batches.
             raise StorageFailed(f"{error}; the next start repairs the log") from error
 
     def seal(self, partition: Partition) -> None:
@@ -331,7 +386,7 @@ class PartitionStore:
         """
         opened = partition.log
         if opened.seal() and opened.log_end_offset > 0:
-            self._save_producers(opened, partition.producers, opened.log_end_offset)
+            self._save_producers(partition, opened.log_end_offset)
 
     def delete(self, names: Sequence[TopicPartition]) -> None:
         """Delete the data of partitions, open or not; call `forget` afterwards."""
@@ -407,7 +462,7 @@ class PartitionStore:
     @property
     def repaired_files(self) -> int:
         """The number of damaged files that this node has rebuilt or done without."""
-        return self.rebuilt_files + self.checkpoints.damaged_files
+        return self.rebuilt_files + self._snapshots.damaged_files + self.checkpoints.damaged_files
 
     def damaged_directories(self) -> list[str]:
         """Return the names under which damaged logs were set aside."""
@@ -473,14 +528,14 @@ class PartitionStore:
         del damage
         last_run.remove(self._files, self._data_dir)
 
-    def _log_progress(self, step: str, directory: str, offset: int) -> None:
+    def log_progress(self, name: TopicPartition, offset: int) -> None:
         """Show that a long recovery advances: the node answers no request meanwhile."""
         now_s = self._clock.steady_s()
         if self._progress_logged_s is None:
             self._progress_logged_s = now_s
         elif now_s >= self._progress_logged_s + PROGRESS_INTERVAL_S:
             self._progress_logged_s = now_s
-            log.info("log recovery is %s of %s, at offset %d", step, directory, offset)
+            log.info("log recovery is reading %s, at offset %d", self.directory(name), offset)
 
     def _remove_deleted(self) -> None:
         """Remove the directories of deleted partitions that the last run left behind."""
@@ -527,7 +582,7 @@ class PartitionStore:
             return saved if found == row.checksums.leader_epochs else []
         return saved
 
-    def _open_epochs(self, opened: Log, confirmed: Confirmed) -> LeaderEpochs:
+    def _open_epochs(self, opened: Log, confirmed: Confirmed) -> Stepwise[LeaderEpochs]:
         """Return the leader epochs: from their file if it is right, and otherwise from the log."""
         directory, recovery_point = opened.directory, confirmed.recovery_point
         saved = self._sound_epochs(directory, confirmed)
@@ -535,7 +590,7 @@ class PartitionStore:
             path = f"{directory}/{checkpoints.LEADER_EPOCHS}"
             self._report(f"{path} does not match the log")
             self._files.unlink(path)
-        return self._take_epochs(directory, opened, saved, recovery_point)
+        return (yield from self._take_epochs(directory, opened, saved, recovery_point))
 
     def _has_wrong_aborted(self, opened: Log, epochs: LeaderEpochs, confirmed: Confirmed) -> bool:
         """Return whether the transaction indexes that the log has loaded differ from the saved."""
@@ -557,19 +612,19 @@ class PartitionStore:
         opened: Log,
         saved: list[tuple[int, int]] | None,
         recovery_point: int,
-    ) -> LeaderEpochs:
+    ) -> Stepwise[LeaderEpochs]:
         """Return the saved epochs, completed by those of the log before them and after them.
 
         The log begins before the table if a power failure has brought a deleted segment back.
         """
         epochs, start_offset = LeaderEpochs(), opened.log_start_offset
         if saved:
-            _read_epochs(epochs, opened, start_offset, saved[0][1])
+            yield from _read_epochs(epochs, opened, start_offset, saved[0][1])
             for entry in saved:
                 epochs.assign(*entry)
             epochs.saved_epoch = saved[-1][0]
         unsaved_offset = max(start_offset, recovery_point) if saved else start_offset
-        _read_epochs(epochs, opened, unsaved_offset, opened.log_end_offset)
+        yield from _read_epochs(epochs, opened, unsaved_offset, opened.log_end_offset)
         epochs.truncate_to_start(start_offset)
         # Keep an epoch that starts at the end of the log: its leader has not written anything yet.
         end_offset = opened.log_end_offset + 1
@@ -591,198 +646,22 @@ class PartitionStore:
         data = checkpoints.encode_leader_epochs(partition.epochs.entries)
         return self._files.write_temporary(path, data)
 
-    def _load_producers(self, opened: Log, high_watermark: int) -> Producers:
-        """Restore the producers, and complete the aborted transactions of the log.
 
-        The log is read from the newest valid snapshot on. If transaction indexes are missing, the
-        snapshot must be older, because a transaction may begin before the segment with its marker.
-        """
-        offset, saved = self._load_snapshot(opened, opened.unindexed_offset)
-        return self._replay(opened, offset, saved, high_watermark)
-
-    def _rebuild_producers(self, opened: Log, high_watermark: int) -> Producers:
-        """Restore the producers from the whole log; replace its snapshots and transaction indexes.
-
-        The old snapshot counts for producers of which the log has no batch any more, and shows
-        which have expired. These must not return: compaction may have removed their last batches.
-        """
-        start_offset, end_offset = opened.log_start_offset, opened.log_end_offset
-        saved_offset, saved = self._load_snapshot(opened, None)
-        deleted = {
-            producer_id: producer
-            for producer_id, producer in saved.items()
-            if all(batch.last_offset < start_offset for batch in producer.batches)
-        }
-        opened.forget_aborted()
-        producers = self._replay(opened, start_offset, deleted, high_watermark)
-        producers.keep_only(saved.keys() | {h.producer_id for h in opened.headers(saved_offset)})
-        self._save_producers(opened, producers, end_offset)
-        self._files.flush_now([_snapshot_path(opened, end_offset), opened.directory])
-        for offset in self._snapshot_offsets(opened.directory):
-            if offset != end_offset:
-                self._files.unlink(_snapshot_path(opened, offset))
-        self._files.fsync_directory(opened.directory)
-        return producers
-
-    def _load_snapshot(
-        self, opened: Log, max_offset: int | None
-    ) -> tuple[int, dict[int, Producer]]:
-        """Return the offset and the producers of the newest valid snapshot up to `max_offset`.
-
-        Without one, return the log start and no producers.
-        """
-        for end_offset in self._snapshot_offsets(opened.directory):
-            path = _snapshot_path(opened, end_offset)
-            if end_offset > opened.log_end_offset:
-                # The records of this snapshot were lost, and other batches will get their offsets.
-                self._files.unlink(path)
-                self._files.fsync_directory(opened.directory)
-                continue
-            if max_offset is not None and end_offset > max_offset:
-                continue
-            entries = self._read_snapshot(path)
-            if entries is None:
-                self.rebuilt_files += 1
-                log.warning(
-                    "ignoring %s, which is not a valid producer snapshot of version 1; "
-                    "reading the log instead",
-                    path,
-                )
-            elif end_offset >= opened.log_start_offset:
-                return end_offset, _from_entries(entries)
-        return opened.log_start_offset, {}
-
-    def _read_snapshot(self, path: str) -> list[ProducerEntry] | None:
-        try:
-            return decode_snapshot(self._files.read_bytes(path))
-        except CorruptLog:
-            return None
-
-    def _replay(
-        self, opened: Log, offset: int, saved: Mapping[int, Producer], high_watermark: int
-    ) -> Producers:
-        """Return the producers at the log end, given those at `offset`; index the aborted ones."""
-        producers, unindexed_offset = Producers(), opened.unindexed_offset
-        producers.load(saved)
-        if offset < opened.log_end_offset:
-            now_ms = self._clock.now_ms()
-            # DeleteRecords may have moved the log start into a batch, whose rest is still served.
-            first_offset = offset if offset > opened.log_start_offset else 0
-            for count, (header, marker) in enumerate(opened.headers_and_markers(offset), 1):
-                if not count % PROGRESS_BATCHES:
-                    self._log_progress(
-                        "reading the producers", opened.directory, header.base_offset
-                    )
-                if header.producer_id < 0 or header.base_offset < first_offset:
-                    continue
-                if marker is not None:
-                    aborted = producers.replay_marker(header, marker, now_ms, high_watermark)
-                    is_new = unindexed_offset is not None and header.last_offset >= unindexed_offset
-                    if aborted is not None and is_new:
-                        opened.aborted.append(aborted)
-                elif not header.is_control:
-                    producers.replay(header, now_ms)
-        opened.index_aborted()
-        return producers
-
-    def _save_producers(self, opened: Log, producers: Producers, end_offset: int) -> None:
-        """Write a producer snapshot, which the next flush confirms; skip it if the disk is full."""
-        path = _snapshot_path(opened, end_offset)
-        found = producers.snapshot(end_offset)
-        entries = [entry for each in found.items() for entry in to_entries(*each)]
-        try:
-            file = self._files.open(path, create=True)
-            file.truncate(0)
-            file.append([encode_snapshot(entries)])
-            self._remove_old_snapshots(opened.directory, opened.recovery_point)
-        except StorageFailed:
-            raise
-        except StorageError as error:
-            log.warning(
-                "cannot write a producer snapshot: %s; the next start will read more of the log",
-                error,
-            )
-            self._files.unlink(path)
-            return
-        opened.flush_next(path)
-
-    def _remove_old_snapshots(self, directory: str, recovery_point: int) -> None:
-        """Delete producer snapshots, except the newest ones and the newest that is confirmed."""
-        old = self._snapshot_offsets(directory)[KEPT_SNAPSHOTS - 1 :]
-        confirmed = next((offset for offset in old if offset < recovery_point), None)
-        for offset in old[1:]:
-            if offset != confirmed:
-                self._files.unlink(f"{directory}/{snapshot_name(offset)}")
-
-    def _snapshot_offsets(self, directory: str) -> list[int]:
-        """Return the offsets in the names of the producer snapshots, newest first."""
-        names = self._files.list_directory(directory)
-        stems = [
-            name.removesuffix(SNAPSHOT_ENDING) for name in names if name.endswith(SNAPSHOT_ENDING)
-        ]
-        return sorted((int(stem) for stem in stems if stem.isdigit()), reverse=True)
-
-
-def _read_epochs(epochs: LeaderEpochs, opened: Log, start_offset: int, end_offset: int) -> None:
+def _read_epochs(
+    epochs: LeaderEpochs, opened: Log, start_offset: int, end_offset: int
+) -> Stepwise[None]:
     """Add the leader epochs of the batches between two offsets."""
+    pace = Pace()
     if start_offset < end_offset:
         for header in opened.headers(start_offset):
             if header.base_offset >= end_offset:
                 return
             epochs.assign(header.partition_leader_epoch, header.base_offset)
-
-
-def _snapshot_path(opened: Log, end_offset: int) -> str:
-    return f"{opened.directory}/{snapshot_name(end_offset)}"
+            if pace.ends_step(header.size_bytes):
+                yield header.base_offset
 
 
 def _has_unsaved_epochs(partition: Partition) -> bool:
     offset = partition.epochs.unsaved_offset
     is_written = offset is not None and offset < partition.log.written_offset
     return is_written and not partition.is_removed
-
-
-def to_entries(producer_id: int, producer: Producer) -> Iterator[ProducerEntry]:
-    """Yield an entry for each batch, or one for a producer without batches."""
-    state = producer.transaction or TransactionState()
-    transaction = state.coordinator_epoch, state.first_offset
-    for batch in producer.batches:
-        yield ProducerEntry(
-            producer_id,
-            producer.epoch,
-            batch.last_sequence,
-            batch.last_offset,
-            batch.last_offset - batch.base_offset,
-            batch.seen_ms,
-            *transaction,
-        )
-    if not producer.batches:
-        yield ProducerEntry(producer_id, producer.epoch, -1, -1, 0, state.marked_ms, *transaction)
-
-
-def _from_entries(entries: Iterable[ProducerEntry]) -> dict[int, Producer]:
-    """Return the producers by their ids."""
-    producers: dict[int, Producer] = {}
-    for entry in entries:
-        known = producers.get(entry.producer_id)
-        batches = known.batches if known and known.epoch == entry.producer_epoch else ()
-        if entry.last_offset >= 0:
-            batches = (*batches[1 - WINDOW :], _from_entry(entry))
-        state = TransactionState(
-            entry.current_transaction_first_offset, entry.coordinator_epoch, entry.timestamp
-        )
-        is_transactional = state[:2] != TransactionState()[:2]
-        producers[entry.producer_id] = Producer(
-            entry.producer_epoch, batches, state if is_transactional else None
-        )
-    return producers
-
-
-def _from_entry(entry: ProducerEntry) -> SentBatch:
-    return SentBatch(
-        (entry.last_sequence - entry.offset_delta) & MAX_SEQUENCE,
-        entry.last_sequence,
-        entry.last_offset - entry.offset_delta,
-        entry.last_offset,
-        entry.timestamp,
-    )

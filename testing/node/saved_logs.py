@@ -22,7 +22,7 @@ from ...broker.log.topic_partition import TopicPartition
 from ...broker.metadata.records import PartitionCreated
 from ...broker.raft.records import MetadataRecord
 from ...broker.replica.producers import NO_TRANSACTION
-from ...broker.replica.store import to_entries
+from ...broker.replica.snapshots import to_entries
 from ...broker.requests.context import Context
 
 if TYPE_CHECKING:

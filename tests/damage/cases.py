@@ -32,11 +32,13 @@ FILES = (
     *(f"orders-0/{place}.log" for place in ("first", "middle", "last", "active")),
     *(f"orders-0/{place}.index" for place in ("middle", "active")),
     *(f"orders-0/{place}.timeindex" for place in ("middle", "active")),
+    *(f"orders-0/{place}.checksums" for place in ("middle", "active")),
     "orders-0/active.snapshot",
     "orders-0/leader-epoch-checkpoint",
     "orders-0/partition.metadata",
     *(f"payments-0/{place}.log" for place in ("middle", "active")),
     *(f"payments-0/{place}.txnindex" for place in ("middle", "active")),
+    "payments-0/active.savepoints",
     "payments-0/active.snapshot",
     *(f"prices-0/{place}.log" for place in ("first", "middle", "active")),
     *(f"__consumer_offsets-0/{place}.log" for place in ("first", "active")),
@@ -45,6 +47,7 @@ FILES = (
     f"{METADATA}/active.log",
     f"{METADATA}/active.index",
     f"{METADATA}/active.timeindex",
+    f"{METADATA}/active.checksums",
 )
 _NOT_IN_USE = re.compile(r"\.(tmp|cleaned|swap|cut|deleted)$|-(damaged|delete)(/|$)")
 """Files that are about to be renamed or removed, or have been set aside."""

@@ -227,9 +227,9 @@ MUTATIONS = (
     ),
     _mutation(
         "a snapshot beyond the end of the log is believed",
-        "broker/replica/store.py",
-        "            if end_offset > opened.log_end_offset:\n",
-        "            if end_offset < 0:\n",
+        "broker/replica/snapshots.py",
+        "offsets[0] > opened.log_end_offset:",
+        "offsets[0] < 0:",
         LOG_STATES,
     ),
     _mutation(
@@ -555,15 +555,15 @@ MUTATIONS = (
     _mutation(
         "truncation that cuts nothing leaves the epochs",
         "broker/replica/following.py",
-        "    epochs.truncate_to_end(log.written_offset)\n    partition.storage.after_truncation",
-        "    partition.storage.after_truncation",
+        "    epochs.truncate_to_end(log.written_offset)\n    if removes_records",
+        "    if removes_records",
         REPLICATION,
     ),
     _mutation(
         "truncation below a checkpoint on disk",
         "broker/replica/following.py",
-        "    partition.storage.before_truncation(partition, offset)\n    if",
-        "    if",
+        "    partition.storage.before_truncation(partition, offset)\n    removes",
+        "    removes",
         REPLICATION,
     ),
     _mutation(
@@ -1184,8 +1184,8 @@ MUTATIONS = (
     _mutation(
         "damage: a read does not verify its batches",
         "broker/log/segment.py",
-        "if verify and not is_unbroken(",
-        "if False and not is_unbroken(",
+        "if verify and not self._has_intact_blocks(",
+        "if False and not self._has_intact_blocks(",
         "tests/damage/test_seeds.py",
     ),
     _mutation(

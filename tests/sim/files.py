@@ -23,6 +23,10 @@ HANG_S = 0.1
 class SimulatedFiles(Files):
     """`Files` with a simulated disk."""
 
+    # Simulated logs are short, and would otherwise have neither checksums nor savepoints.
+    block_bytes = 128
+    savepoint_batches = 3
+
     def __init__(
         self,
         disk: SimulatedDisk,

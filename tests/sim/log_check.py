@@ -62,6 +62,8 @@ def check(
         changed = [path for path, content in after.items() if before.get(path) != content]
         changed += set(before) - set(after)
         changed = [path for path in changed if not _has_fewer_times(path, before, after)]
+        # These may be incomplete, and a start adds what it has learned.
+        changed = [path for path in changed if not path.endswith((".checksums", ".savepoints"))]
         if features.flush == "os":  # After a clean shutdown, the first start flushes nothing.
             checkpoints = "-offset-checkpoint", MANIFEST
             changed = [path for path in changed if not path.endswith(checkpoints)]

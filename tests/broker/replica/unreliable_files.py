@@ -78,6 +78,8 @@ BROKEN = StorageFailed("input/output error")
 class NoStorage:
     """Replaces the storage of a partition that is never restarted."""
 
+    savepoint_batches = 2**63
+
     async def save_epochs(self, partitions: Collection[Partition]) -> None:
         """Keep the epochs in memory."""
 

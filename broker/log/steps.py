@@ -1,0 +1,43 @@
+"""Long work on a log, as a generator that pauses often and yields the offset that it has reached.
+
+A running node serves requests between the steps. A start and a command use `run_through`.
+"""
+
+from collections.abc import Callable, Generator
+from typing import TypeAlias, TypeVar
+
+Result = TypeVar("Result")
+Stepwise: TypeAlias = Generator[int, None, Result]
+
+STEP_BYTES = 1 << 20
+"""The work of one step."""
+BATCH_COST_BYTES = 1 << 10
+"""A batch takes as long as this many bytes, in addition to its own."""
+
+
+def run_through(steps: Stepwise[Result], on_step: Callable[[int], None] | None = None) -> Result:
+    """Run all steps without a pause, and return their result."""
+    while True:
+        try:
+            offset = next(steps)
+        except StopIteration as end:
+            return end.value
+        if on_step is not None:
+            on_step(offset)
+
+
+class Pace:
+    """Divides a pass over batches into steps."""
+
+    __slots__ = ("_work_bytes",)
+
+    def __init__(self) -> None:
+        self._work_bytes = 0
+
+    def ends_step(self, size_bytes: int) -> bool:
+        """Count a batch of this size, and return whether it is time to pause."""
+        self._work_bytes += size_bytes + BATCH_COST_BYTES
+        if self._work_bytes < STEP_BYTES:
+            return False
+        self._work_bytes = 0
+        return True

@@ -1,0 +1,296 @@
+"""The producers of a partition on disk: their snapshots, and the replay of the later batches.
+
+A snapshot is written at each roll, at a clean shutdown, and for each savepoint of the log. It has a
+checksum, and is written in place and flushed with the next records. Torn snapshots, and those of a
+newer version, are ignored. `log/checkpoints.py` has the format.
+"""
+
+import logging
+from collections.abc import Iterable, Iterator, Mapping
+
+from ...protocol.batch import MAX_SEQUENCE, BatchHeader
+from ...protocol.markers import Marker
+from ..log.aborted import AbortedTransactions
+from ..log.checkpoints import ProducerEntry, decode_snapshot, encode_snapshot, snapshot_name
+from ..log.files import CorruptLog, Files, StorageError, StorageFailed
+from ..log.log import Log
+from ..log.scan import MAX_OFFSET
+from ..log.steps import Pace, Stepwise
+from ..runtime.process import WallClock
+from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
+
+SNAPSHOT_ENDING = ".snapshot"
+KEPT_SNAPSHOTS = 2
+
+log = logging.getLogger("minikafka.store")
+
+
+class Replay:
+    """Finds the producers at a later offset of a log, given those at `offset`, step by step.
+
+    Between two steps, the log may grow. After other changes, the replay `is_outdated`.
+    """
+
+    def __init__(
+        self,
+        opened: Log,
+        offset: int,
+        saved: Mapping[int, Producer],
+        high_watermark: int,
+        now_ms: int,
+    ) -> None:
+        self.offset = offset
+        self.producers = Producers()
+        self.producers.load(saved)
+        self.aborted = AbortedTransactions()
+        """The aborted transactions that the log lacks: those from its `unindexed_offset` on."""
+        self._log = opened
+        self._high_watermark = high_watermark
+        self._now_ms = now_ms
+        # DeleteRecords may have moved the log start into a batch, whose rest is still served.
+        self._first_offset = offset if offset > opened.log_start_offset else 0
+        self._first_state = self._state_of_log()
+
+    def _state_of_log(self) -> object:
+        """Retention and each round of compaction replace the first segment."""
+        return self._log.truncations, self._log.segments[0], self._log.unindexed_offset
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether batches may have left the log since the replay began."""
+        return self._state_of_log() != self._first_state
+
+    def advance(self, end_offset: int = MAX_OFFSET) -> bool:
+        """Do one step; return whether that has reached `end_offset`. Raises CorruptLog."""
+        if self.offset >= min(end_offset, self._log.written_offset):
+            return True
+        pace = Pace()
+        for header, marker in self._log.headers_and_markers(self.offset):
+            if header.next_offset > end_offset:
+                break
+            self.offset = header.next_offset
+            if header.producer_id >= 0 and header.base_offset >= self._first_offset:
+                self._add(header, marker)
+            if self.offset == end_offset:
+                break  # The next batch may be damaged.
+            if pace.ends_step(header.size_bytes):
+                return False
+        return True
+
+    def _add(self, header: BatchHeader, marker: Marker | None) -> None:
+        if marker is not None:
+            aborted = self.producers.replay_marker(
+                header, marker, self._now_ms, self._high_watermark
+            )
+            unindexed_offset = self._log.unindexed_offset
+            is_new = unindexed_offset is not None and header.last_offset >= unindexed_offset
+            if aborted is not None and is_new:
+                self.aborted.append(aborted)
+        elif not header.is_control:
+            self.producers.replay(header, self._now_ms)
+
+    def finish(self) -> Stepwise[Producers]:
+        """Return the producers at the log end, and complete the aborted transactions of the log."""
+        while not self.advance():
+            yield self.offset
+        self._log.index_aborted(self.aborted)
+        return self.producers
+
+
+class Snapshots:
+    """Reads and writes the producer snapshots of a node's logs."""
+
+    def __init__(self, files: Files, clock: WallClock) -> None:
+        self._files = files
+        self._clock = clock
+        self.damaged_files = 0
+        """How often a snapshot was ignored."""
+
+    def replay(self, opened: Log, high_watermark: int, max_offset: int = MAX_OFFSET) -> Replay:
+        """Begin a replay at the newest valid snapshot up to `max_offset`.
+
+        If transaction indexes are missing, the snapshot must be older, because a transaction may
+        begin before the segment with its marker.
+        """
+        if opened.unindexed_offset is not None:
+            max_offset = min(max_offset, opened.unindexed_offset)
+        offset, saved = self._load(opened, max_offset)
+        return Replay(opened, offset, saved, high_watermark, self._clock.now_ms())
+
+    def rebuild(self, opened: Log, high_watermark: int) -> Stepwise[Producers]:
+        """Restore the producers from the whole log; replace its snapshots and transaction indexes.
+
+        The old snapshot counts for producers of which the log has no batch any more, and shows
+        which have expired. These must not return: compaction may have removed their last batches.
+        """
+        start_offset, end_offset = opened.log_start_offset, opened.log_end_offset
+        saved_offset, saved = self._load(opened, MAX_OFFSET)
+        deleted = {
+            producer_id: producer
+            for producer_id, producer in saved.items()
+            if all(batch.last_offset < start_offset for batch in producer.batches)
+        }
+        opened.forget_aborted()
+        replay = Replay(opened, start_offset, deleted, high_watermark, self._clock.now_ms())
+        producers = yield from replay.finish()
+        active, pace = set(saved), Pace()
+        for header in opened.headers(saved_offset):
+            active.add(header.producer_id)
+            if pace.ends_step(header.size_bytes):
+                yield header.base_offset
+        producers.keep_only(active)
+        self.save(opened, end_offset, producers.snapshot(end_offset), 0)
+        self._files.flush_now([_snapshot_path(opened, end_offset), opened.directory])
+        for offset in self._offsets(opened):
+            if offset != end_offset:
+                self._files.unlink(_snapshot_path(opened, offset))
+        self._files.fsync_directory(opened.directory)
+        return producers
+
+    def remove_after_end(self, opened: Log) -> list[int]:
+        """Delete the snapshots of lost records, whose offsets other batches will get.
+
+        Returns the offsets of the others, newest first.
+        """
+        offsets = self._offsets(opened)
+        while offsets and offsets[0] > opened.log_end_offset:
+            self._files.unlink(_snapshot_path(opened, offsets.pop(0)))
+            self._files.fsync_directory(opened.directory)
+        return offsets
+
+    def _load(self, opened: Log, max_offset: int) -> tuple[int, dict[int, Producer]]:
+        """Return the offset and the producers of the newest valid snapshot up to `max_offset`.
+
+        Without one, return the log start and no producers.
+        """
+        for end_offset in self.remove_after_end(opened):
+            if end_offset > max_offset:
+                continue
+            path = _snapshot_path(opened, end_offset)
+            entries = self._read(path)
+            if entries is None:
+                self.damaged_files += 1
+                log.warning(
+                    "ignoring %s, which is not a valid producer snapshot of version 1; "
+                    "reading the log instead",
+                    path,
+                )
+            elif end_offset >= opened.log_start_offset:
+                return end_offset, _from_entries(entries)
+        return opened.log_start_offset, {}
+
+    def _read(self, path: str) -> list[ProducerEntry] | None:
+        try:
+            return decode_snapshot(self._files.read_bytes(path))
+        except CorruptLog:
+            return None
+
+    def save(
+        self,
+        opened: Log,
+        end_offset: int,
+        producers: Mapping[int, Producer],
+        saved_recovery_point: int,
+    ) -> None:
+        """Write a producer snapshot, which the next flush confirms; skip it if the disk is full."""
+        path = _snapshot_path(opened, end_offset)
+        content = encode_snapshot(
+            [entry for each in producers.items() for entry in to_entries(*each)]
+        )
+        try:
+            if not self._has_content(path, content):  # A crash must not tear a confirmed one.
+                file = self._files.open(path, create=True)
+                file.truncate(0)
+                file.append([content])
+            self._remove_old(opened, saved_recovery_point)
+        except StorageFailed:
+            raise
+        except StorageError as error:
+            log.warning(
+                "cannot write a producer snapshot: %s; the next start will read more of the log",
+                error,
+            )
+            self._files.unlink(path)
+            return
+        opened.flush_next(path)
+
+    def _has_content(self, path: str, content: bytes) -> bool:
+        try:
+            return self._files.exists(path) and self._files.read_bytes(path) == content
+        except CorruptLog:
+            return False
+
+    def _remove_old(self, opened: Log, saved_recovery_point: int) -> None:
+        """Delete the snapshots, except the newest ones and those that log recovery may need."""
+        offsets = self._offsets(opened)
+        kept = {
+            *offsets[:KEPT_SNAPSHOTS],
+            _newest(offsets[1:], opened.recovery_point - 1),  # It is flushed.
+            _newest(offsets, saved_recovery_point),  # Recovery begins at its savepoint,
+            _newest(offsets, opened.segments[-1].base_offset),  # or here if that is damaged.
+        }
+        for offset in offsets:
+            if offset not in kept:
+                self._files.unlink(_snapshot_path(opened, offset))
+
+    def _offsets(self, opened: Log) -> list[int]:
+        """Return the offsets in the names of the snapshots, newest first."""
+        names = self._files.list_directory(opened.directory)
+        stems = [
+            name.removesuffix(SNAPSHOT_ENDING) for name in names if name.endswith(SNAPSHOT_ENDING)
+        ]
+        return sorted((int(stem) for stem in stems if stem.isdigit()), reverse=True)
+
+
+def _newest(offsets: Iterable[int], max_offset: int) -> int | None:
+    return max((each for each in offsets if each <= max_offset), default=None)
+
+
+def _snapshot_path(opened: Log, end_offset: int) -> str:
+    return f"{opened.directory}/{snapshot_name(end_offset)}"
+
+
+def to_entries(producer_id: int, producer: Producer) -> Iterator[ProducerEntry]:
+    """Yield an entry for each batch, or one for a producer without batches."""
+    state = producer.transaction or TransactionState()
+    transaction = state.coordinator_epoch, state.first_offset
+    for batch in producer.batches:
+        yield ProducerEntry(
+            producer_id,
+            producer.epoch,
+            batch.last_sequence,
+            batch.last_offset,
+            batch.last_offset - batch.base_offset,
+            batch.seen_ms,
+            *transaction,
+        )
+    if not producer.batches:
+        yield ProducerEntry(producer_id, producer.epoch, -1, -1, 0, state.marked_ms, *transaction)
+
+
+def _from_entries(entries: Iterable[ProducerEntry]) -> dict[int, Producer]:
+    """Return the producers by their ids."""
+    producers: dict[int, Producer] = {}
+    for entry in entries:
+        known = producers.get(entry.producer_id)
+        batches = known.batches if known and known.epoch == entry.producer_epoch else ()
+        if entry.last_offset >= 0:
+            batches = (*batches[1 - WINDOW :], _from_entry(entry))
+        state = TransactionState(
+            entry.current_transaction_first_offset, entry.coordinator_epoch, entry.timestamp
+        )
+        is_transactional = state[:2] != TransactionState()[:2]
+        producers[entry.producer_id] = Producer(
+            entry.producer_epoch, batches, state if is_transactional else None
+        )
+    return producers
+
+
+def _from_entry(entry: ProducerEntry) -> SentBatch:
+    return SentBatch(
+        (entry.last_sequence - entry.offset_delta) & MAX_SEQUENCE,
+        entry.last_sequence,
+        entry.last_offset - entry.offset_delta,
+        entry.last_offset,
+        entry.timestamp,
+    )
