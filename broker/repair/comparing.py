@@ -56,6 +56,8 @@ async def _compare_batch(
             path = damaged.log.segment_of(offset).path("log")
             damaged.log.report(CorruptLog(path, 0, f"offset {offset} has a wrong epoch"))
             return
+    # A flipped bit can turn the epoch of an uncommitted batch into that of the next controller.
+    is_other |= not damaged.is_partition and theirs.base_offset <= offset and theirs.crc != own.crc
     if answer.standing == LEADER and (is_other or answer.log_end_offset <= offset):
         damaged.diverges_at(offset)
 

@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from minikafka.broker.log.files import StorageError
+from minikafka.broker.metadata.records import GroupConfigsChanged
 from minikafka.client.admin import NewTopic
 from minikafka.protocol.batch import iterate_batches
 
@@ -91,6 +92,29 @@ async def check_content(world: Scenario) -> None:
     count = len(world.machines)
     for name in ("orders", "single"):
         assert await world.read(name, count) == [b"kept"] * count
+
+
+def test_an_uncommitted_batch_that_damage_gives_the_next_epoch_is_cut_off():
+    async def story(world):
+        await fill(world)
+        machine, others = world.controller, world.others(world.controller)
+        controller, old_id = parts_of(machine.node).controller, disk_id(machine)
+        for each in others:
+            each.kill()
+        record = GroupConfigsChanged(group_id="uncommitted", changes={"a": "b"})
+        machine.process.create_task(controller.quorum.propose([record]))
+        await world.until(lambda: controller.end_offset > controller.committed_offset)
+        machine.kill()
+        for each in others:
+            each.start()
+        await world.until(lambda: all(each.is_ready for each in others))
+        data = bytearray(content(machine, SEGMENT))
+        data[last_batch(data) + EPOCH_POSITION + 1] = parts_of(others[0].node).controller.epoch
+        put(machine, SEGMENT, bytes(data))
+        await check_repaired(world, machine, old_id)
+        assert not parts_of(machine.node).controller.image.group_configs
+
+    Scenario(3).play(story)
 
 
 @pytest.mark.parametrize("role", ["controller", "follower"])
