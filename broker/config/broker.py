@@ -342,6 +342,19 @@ class BrokerConfig:
         maximum=MAX_INT32,
         floor=1,
     )
+    metadata_log_segment_bytes: int = option(
+        MEBIBYTE,
+        "size of a segment of the metadata log; each start scans the last one (Kafka: 1 GiB)",
+        minimum=1,
+        maximum=MAX_INT32,
+    )
+    metadata_log_max_record_bytes_between_snapshots: int = option(
+        MEBIBYTE // 4,
+        "size of the metadata records after which the next snapshot is written, unless the last "
+        "snapshot is larger (Kafka: 20 MiB)",
+        minimum=1,
+        maximum=MAX_INT64,
+    )
     auto_leader_rebalance_enable: bool = option(
         True, "move leadership back to the preferred leader once it is in sync"
     )

@@ -12,7 +12,8 @@ A node that was started alone is a quorum of one. In a larger quorum, a node app
 that are known to be committed: at its start those below the high watermark of its checkpoint, and
 the others when a leader has confirmed them.
 
-Not implemented: snapshots. The metadata log is kept from its first record.
+A start takes the image from the node's snapshot, and replays only the later records. The metadata
+log is kept from its first record nevertheless, and a new node copies all of it.
 """
 
 import asyncio
@@ -31,8 +32,10 @@ from ...transport.addresses import Address
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, StorageError
 from ..log.recovery import Confirmed
-from ..metadata.image import Image
-from ..metadata.records import TopicCreated, TopicDeleted, decode
+from ..metadata.image import MAX_DELETED_TOPICS, Image
+from ..metadata.records import TopicCreated, TopicDeleted
+from ..metadata.snapshot import Snapshot
+from ..metadata.snapshot_file import SnapshotFile
 from ..raft.driver import RaftDriver
 from ..raft.link import ControllerUnavailable
 from ..raft.messages import (
@@ -93,6 +96,7 @@ class Controller:
         config: QuorumConfig,
         quorum: RaftDriver,
         log: MetadataLog,
+        snapshots: SnapshotFile,
         random: Random,
         before_request: Callable[[], None],
     ) -> None:
@@ -128,10 +132,10 @@ class Controller:
         self._config = config
         self.quorum = quorum
         self._log = log
+        self._snapshots = snapshots
         self._high_watermark = 0
         self._applied_offset = 0
         self._applied_epoch = -1
-        self._created_ms: int | None = None
         self._peers: Peers | None = None
         self._queue: deque[tuple[Command, asyncio.Future[CommandResult]]] = deque()
         self._executing: asyncio.Task[None] | None = None
@@ -165,19 +169,25 @@ class Controller:
         me = ReplicaKey(config.node_id, config.directory_id)
         state = QuorumState(files, data_dir, me, is_only_voter=config.is_only_voter)
         acknowledged = state.confirmed(confirmed)
+        snapshots = SnapshotFile(files, data_dir, config.snapshot_interval_bytes)
+        snapshot = snapshots.load()
         if is_damaged:
             end_offset = acknowledged.end_offset
             log = MetadataLog.open_unloaded(files, data_dir, clock, confirmed, end_offset)
         else:
-            log = MetadataLog.open(files, data_dir, clock, acknowledged)
+            prefix = snapshot.prefix if snapshot else None
+            log = MetadataLog.open(
+                files, data_dir, clock, acknowledged, prefix, config.segment_bytes
+            )
         quorum = RaftDriver(me, state, log, random, config.timeouts)
-        controller = Controller(config, quorum, log, random, before_request)
+        controller = Controller(config, quorum, log, snapshots, random, before_request)
         if is_damaged:
             state.load_vote(log)
             return controller
-        controller._replay(log.end_offset if config.is_only_voter else confirmed.high_watermark)
+        committed_offset = log.end_offset if config.is_only_voter else confirmed.high_watermark
+        controller._replay(snapshot if log.has_prefix else None, committed_offset)
         try:
-            config.check_initial_voters(log.initial_voters())
+            config.check_initial_voters(controller.image.voter_ids or log.initial_voters())
         except ForeignDirectory:
             log.close()
             raise
@@ -270,14 +280,21 @@ class Controller:
                     yield epoch, record
 
     def verify(self) -> Generator[int]:
-        """Check the metadata log, as steps of the background pass; raises CorruptLog."""
-        return self._log.verify()
+        """Check the snapshot and the log, as steps of the background pass; raises CorruptLog."""
+        if size_bytes := self._snapshots.verify():
+            self._start_applying()
+            yield size_bytes
+        yield from self._log.verify()
 
     async def find_deleted_topics(self, topic_ids: Set[bytes]) -> Set[tuple[str, bytes]]:
         """Return the (name, id) of each topic in `topic_ids` that was deleted.
 
-        This reads the whole metadata log, but does not block the event loop.
+        If the image may have forgotten one of them, this reads the whole metadata log in steps.
         """
+        recent = self.image.deleted_topics
+        found = {(recent[each], each) for each in topic_ids if each in recent}
+        if len(found) == len(topic_ids) or len(recent) < MAX_DELETED_TOPICS:
+            return found
         while True:
             try:
                 return await self._find_deleted_topics(topic_ids)
@@ -346,7 +363,11 @@ class Controller:
                 addresses = (VoterAddress(each, *voters[each]) for each in sorted(voters))
                 node_id, directory_id = self.quorum.me
                 return Voters(
-                    node_id, tuple(addresses), self._cluster_exists, directory_id, self._created_ms
+                    node_id,
+                    tuple(addresses),
+                    self._cluster_exists,
+                    directory_id,
+                    self.image.created_ms,
                 )
             case _ if self._config.is_standalone and connection is not None:
                 message = (
@@ -485,7 +506,7 @@ class Controller:
 
     def _create_peers(self) -> Peers:
         self._peers = Peers(self._config, lambda: self.cluster_id, self.random)
-        self._peers.created_ms = lambda: self._created_ms
+        self._peers.created_ms = lambda: self.image.created_ms
         return self._peers
 
     def _start_quorum(self, founders: Sequence[ReplicaKey] = ()) -> None:
@@ -500,7 +521,6 @@ class Controller:
         try:
             self.quorum.start(
                 voters,
-                self._high_watermark,
                 (*created.records, *(voter_pinned(each) for each in founders if each.directory_id)),
                 ask_node,
                 cluster_exists=self._cluster_exists and not self._config.is_only_voter,
@@ -573,23 +593,35 @@ class Controller:
 
     def _on_commit(self, high_watermark: int) -> None:
         self._high_watermark = high_watermark
+        self._start_applying()
+
+    def _start_applying(self) -> None:
         if self._applying is None:
             self._applying = asyncio.get_running_loop().create_task(self._apply())
 
     async def _apply(self) -> None:
-        """Apply all records committed since the last call, and call the listeners."""
+        """Apply all records committed since the last call, and call the listeners.
+
+        Only this task changes the image, so it also writes the snapshots.
+        """
         try:
-            while self.committed_offset < self._high_watermark:
+            while self.committed_offset < self._high_watermark or self._needs_snapshot:
                 batches = self._log.records(self.committed_offset, self._high_watermark)
                 try:
                     for epoch, records in batches:
                         await self._apply_batch(epoch, records)
                 except CorruptLog as damage:
                     await self._wait_for_repair(damage)
+                if self._needs_snapshot:
+                    await self._snapshots.save(self.image, self._log, self.committed_offset)
         except (CorruptLog, StorageError, ProtocolError, UnknownRecord) as error:
             self._fail(error)
         finally:
             self._applying = None
+
+    @property
+    def _needs_snapshot(self) -> bool:
+        return self._snapshots.is_due and self.committed_offset > 0
 
     async def _apply_batch(self, epoch: int, records: list[LogRecord]) -> None:
         changes = [(record.offset, self._apply_record(record)) for record in records]
@@ -612,24 +644,22 @@ class Controller:
 
     def _apply_record(self, record: LogRecord) -> MetadataRecord:
         """Apply a metadata record to the image; return it decoded. Raises UnknownRecord."""
-        try:
-            change = decode(record.value)
-            self.image.apply(change)
-        except (KeyError, TypeError, ValueError) as error:
-            message = f"cannot apply the metadata record at offset {record.offset}: {error!r}"
-            raise UnknownRecord(message) from error
-        if record.offset == 0:
-            self._created_ms = record.timestamp
-        return change
+        self._snapshots.unsaved_bytes += len(record.value or b"")
+        return self.image.replay(record)
 
-    def _replay(self, committed_offset: int) -> None:
+    def _replay(self, snapshot: Snapshot | None, committed_offset: int) -> None:
+        start_offset = 0
+        if snapshot is not None:
+            self.image, start_offset = snapshot.image, snapshot.prefix.end_offset
+        committed_offset = max(committed_offset, start_offset)  # The checkpoint may be older.
         self.committed_offset = self._applied_offset = self._high_watermark = committed_offset
+        self._applied_epoch = self._log.epoch_at(committed_offset - 1)
         try:
-            for epoch, record in self.committed(0):
+            for _, record in self.committed(start_offset):
                 self._apply_record(record)
-                self._applied_epoch = epoch
         except ProtocolError as error:
             raise UnknownRecord(f"cannot read the metadata log: {error}") from error
+        self.quorum.load(committed_offset, self.image.voters)
 
     def _activate(self) -> None:
         self.is_active = True
@@ -682,7 +712,7 @@ class Controller:
         """Begin a repair. The node keeps its log and its vote, which the cluster may need."""
         if self._repairing is None:
             if self._config.is_only_voter:
-                message = "%s; this node cannot start again without a backup: copy its topics now"
+                message = "%s; this node may not start again without a backup: copy its topics now"
                 log.critical(message, damage)
             else:
                 log.error("the metadata log is damaged: %s", damage)

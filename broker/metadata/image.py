@@ -6,10 +6,12 @@ nodes that have applied the same records have the same image.
 A topic's options are deleted with it; a new topic with the same name starts without options.
 """
 
+from collections import Counter, OrderedDict
 from collections.abc import Mapping
 from dataclasses import field, fields, replace
 
 from ...protocol.lazy_dataclass import dataclass
+from ...protocol.records import Record as LogRecord
 from ...transport.addresses import Address
 from ..raft.messages import NO_NODE, UnknownRecord
 from ..raft.records import (
@@ -38,6 +40,7 @@ from .records import (
     TopicDeleted,
     UserCredentialChanged,
     UserCredentialDeleted,
+    decode,
 )
 
 ALL_BROKERS = ""
@@ -48,6 +51,8 @@ Credentials = dict[str, UserCredentialChanged]
 
 LATEST_FORMAT = 4
 """The highest storage format that this release reads."""
+MAX_DELETED_TOPICS = 10_000
+"""The number of deleted topics that the image remembers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,11 +131,14 @@ class Image:
     """The cluster's metadata after the records applied so far."""
 
     cluster_id: str = ""
+    created_ms: int | None = None
+    """The time of the first record."""
     format: int = 1
     """The storage format, which says what the metadata log may contain."""
     controller_id: int = NO_NODE
     former_controller_id: int = NO_NODE
     """The controller before the last election; equal to `controller_id` if it was elected again."""
+    voter_ids: tuple[int, ...] = ()
     voters: dict[int, str] = field(default_factory=dict[int, str])
     """The directory id of each voter whose disk is known."""
     brokers: dict[int, BrokerImage] = field(default_factory=dict[int, BrokerImage])
@@ -140,8 +148,10 @@ class Image:
     """The options of each group that has any, by group id."""
     topics: dict[str, TopicImage] = field(default_factory=dict[str, TopicImage])
     topic_names: dict[bytes, str] = field(default_factory=dict[bytes, str])
-    deleted_names: set[str] = field(default_factory=set[str])
-    """The names of all topics that were deleted; a new topic may have one of them."""
+    deleted_topics: OrderedDict[bytes, str] = field(default_factory=OrderedDict[bytes, str])
+    """The names of the topics that were deleted last, by id."""
+    deleted_names: Counter[str] = field(default_factory=Counter[str])
+    """The names in `deleted_topics`; a new topic may have one of them."""
     next_producer_id: int = 0
     users: dict[str, Credentials] = field(default_factory=dict[str, Credentials])
     """The credentials of each user, by name; every user has at least one."""
@@ -169,6 +179,18 @@ class Image:
         broker = self.brokers.get(broker_id)
         return broker is not None and broker.state is BrokerState.UNFENCED
 
+    def replay(self, record: LogRecord) -> MetadataRecord:
+        """Apply a record of the metadata log, and return it decoded; raises UnknownRecord."""
+        try:
+            change = decode(record.value)
+            self.apply(change)
+        except (KeyError, TypeError, ValueError) as error:
+            message = f"cannot apply the metadata record at offset {record.offset}: {error!r}"
+            raise UnknownRecord(message) from error
+        if record.offset == 0:
+            self.created_ms = record.timestamp
+        return change
+
     def apply(self, record: MetadataRecord) -> None:
         """Apply one committed record; raises KeyError, TypeError or ValueError if it does not fit.
 
@@ -178,7 +200,7 @@ class Image:
             case PartitionCreated() | PartitionChanged():
                 self._set_partition(record)
             case ClusterCreated():
-                self.cluster_id = record.cluster_id
+                self.cluster_id, self.voter_ids = record.cluster_id, record.voter_ids
             case FormatUpgraded():
                 self._upgrade(record.format)
             case VoterPinned():
@@ -198,7 +220,7 @@ class Image:
                 self._create_topic(record)
             case TopicDeleted():
                 deleted = self.topics.pop(self.topic_names.pop(record.topic_id))
-                self.deleted_names.add(deleted.name)
+                self.remember_deleted(deleted.topic_id, deleted.name)
             case TopicConfigsChanged():
                 topic = self.topics[self.topic_names[record.topic_id]]
                 _change_options(topic.configs, record.changes)
@@ -221,6 +243,19 @@ class Image:
                 self.acls.remove(record.acl)
             case _:
                 raise TypeError(f"the image has no rule for {type(record).__name__}")
+
+    def remember_deleted(self, topic_id: bytes, name: str) -> None:
+        """Add a topic to `deleted_topics`, and forget the oldest one if they are too many."""
+        if topic_id in self.deleted_topics:  # The test kit restores topics with their ids.
+            self.deleted_topics.move_to_end(topic_id)
+            return
+        self.deleted_topics[topic_id] = name
+        self.deleted_names[name] += 1
+        if len(self.deleted_topics) > MAX_DELETED_TOPICS:
+            _, oldest = self.deleted_topics.popitem(last=False)
+            self.deleted_names[oldest] -= 1
+            if not self.deleted_names[oldest]:
+                del self.deleted_names[oldest]
 
     def _upgrade(self, new_format: int) -> None:
         if new_format > LATEST_FORMAT:

@@ -28,6 +28,7 @@ from ..log.deletion import free_name
 from ..log.files import DiskFull, File, Files, StorageError
 from ..log.offset_checkpoints import OffsetCheckpoints
 from ..log.reserve import Reserve
+from ..metadata.snapshot_file import METADATA_SNAPSHOT
 from ..raft.metadata_log import METADATA_DIRECTORY, METADATA_LOG
 from ..raft.peers import ForeignDirectory
 from ..raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
@@ -176,6 +177,7 @@ def forget_metadata(
     renewed = owner._replace(directory_id=random.randbytes(DIRECTORY_ID_BYTES))
     path = f"{data_dir}/{checkpoints.META_PROPERTIES}"
     files.write_atomically(path, checkpoints.encode_meta_properties(renewed))
+    files.unlink(f"{data_dir}/{METADATA_SNAPSHOT}")
     aside = free_name(files, f"{data_dir}/{METADATA_DIRECTORY}", ending)
     # After a crash, the remaining files show that the log is missing, and the start repeats this.
     for name in (METADATA_DIRECTORY, QUORUM_STATE, QUORUM_MANIFEST):

@@ -353,17 +353,21 @@ class Parts:
     def quorum_config(self) -> QuorumConfig:
         """Return the voters, and the place of this node among them."""
         config, identity = self.config, self._dir.identity
-        cluster_id = identity.cluster_id or config.cluster_id
-        if not config.is_clustered:
-            return QuorumConfig(config.node_id, cluster_id=cluster_id, secret=self._node.secret)
-        # A voter is a node together with its disk, so the disk needs an id before the first vote.
-        return QuorumConfig(
+        alone = QuorumConfig(
             config.node_id,
-            identity.ensure_directory_id(self._node.random),
-            cluster_id,
-            config.voter_addresses,
-            tuple(config.join_addresses),
-            self._node.secret,
+            cluster_id=identity.cluster_id or config.cluster_id,
+            secret=self._node.secret,
+            segment_bytes=config.metadata_log_segment_bytes,
+            snapshot_interval_bytes=config.metadata_log_max_record_bytes_between_snapshots,
+        )
+        if not config.is_clustered:
+            return alone
+        # A voter is a node together with its disk, so the disk needs an id before the first vote.
+        return replace(
+            alone,
+            directory_id=identity.ensure_directory_id(self._node.random),
+            voters=config.voter_addresses,
+            join=tuple(config.join_addresses),
             is_member=bool(identity.cluster_id),
             connector=self.control_connector,
             timeouts=self._raft_timeouts(),

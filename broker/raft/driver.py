@@ -16,7 +16,7 @@ batch is never sent: the log reports it, and the follower asks again after the r
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 from random import Random
@@ -98,6 +98,7 @@ class RaftDriver:
         self._timeouts = timeouts
         longest_ms = max(timeouts.vote_request_ms, timeouts.fetch_request_ms)
         self._response_timeout_s = max(RESPONSE_TIMEOUT_S, longest_ms / 1000)
+        self._raft_log = RaftLog(_voter_records)
         self._raft: Raft | None = None
         self._send_to_node: SendToNode
         self._loop: asyncio.AbstractEventLoop
@@ -172,30 +173,34 @@ class RaftDriver:
         """Return the time since `since_ms`, a time that the state machine recorded."""
         return self._now_ms() - since_ms
 
+    def load(self, high_watermark: int, voters: Mapping[int, str]) -> None:
+        """Read the records that may not be committed; `voters` are those of the others.
+
+        Raises CorruptLog and UnknownRecord.
+        """
+        log = self._raft_log
+        log.skip_committed(high_watermark, self._log.epochs_below(high_watermark), voters)
+        while log.end.offset < self._log.end_offset:
+            log.append(self._log.read(log.end.offset, self._log.end_offset))
+
     def start(
         self,
         voter_ids: Iterable[int],
-        high_watermark: int,
         initial_records: tuple[MetadataRecord, ...],
         send_to_node: SendToNode,
         *,
         cluster_exists: bool,
     ) -> None:
-        """Take part in the quorum.
+        """Take part in the quorum, after `load`.
 
-        `high_watermark` is the end of the records that are known to be committed, and
         `initial_records` are the first records of a new cluster, unless `cluster_exists`.
         """
         self._loop = asyncio.get_running_loop()
         self._send_to_node = send_to_node
-        log = RaftLog(_voter_records)
-        while log.end.offset < self._log.end_offset:
-            log.append(self._log.read(log.end.offset, self._log.end_offset))
-        log.commit(high_watermark)
         voters = dict.fromkeys(voter_ids, NO_DISK)
         self.state.restore(self._log)
         raft = self._raft = Raft(
-            self.me, voters, self.state.vote, log, self._random, self._timeouts
+            self.me, voters, self.state.vote, self._raft_log, self._random, self._timeouts
         )
         self._handle(
             lambda now_ms: raft.start(now_ms, initial_records, cluster_exists=cluster_exists)

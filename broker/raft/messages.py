@@ -47,6 +47,16 @@ class EpochAndOffset:
     offset: int
 
 
+class LogPrefix(NamedTuple):
+    """What a start needs to know of the batches below `end_offset`, in place of reading them."""
+
+    end_offset: int
+    last_batch_crc: int
+    """With the epoch and the offset of that batch, it shows whether a log has this prefix."""
+    epochs: tuple[tuple[int, int], ...]
+    """(start offset, epoch) of each epoch, in order."""
+
+
 class ReplicaKey(NamedTuple):
     """The id of a node together with the id of its disk (KIP-853).
 

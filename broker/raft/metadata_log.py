@@ -38,10 +38,10 @@ from ...protocol.topic_names import METADATA_TOPIC
 from ..log.files import CorruptLog, Files, StorageError
 from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
-from ..log.recovery import Confirmed, Damage
+from ..log.recovery import INDEX_INTERVAL_BYTES, Confirmed, Damage
 from ..log.scan import NO_GAPS, is_incomplete_write
 from ..runtime.process import WallClock
-from .messages import Batch, UnknownRecord
+from .messages import Batch, LogPrefix, UnknownRecord
 from .records import ClusterCreated, MetadataRecord, decode_only, encode
 
 if TYPE_CHECKING:
@@ -49,6 +49,8 @@ if TYPE_CHECKING:
 
 METADATA_LOG = (METADATA_TOPIC, 0)
 METADATA_DIRECTORY = directory_name(METADATA_LOG)
+SEGMENT_BYTES = 1 << 20
+"""Segments are small, because each start scans the last one."""
 READ_BYTES = 1 << 20
 """Maximum size of one read from the log; a larger batch is read alone."""
 MAX_BATCHES_READ = 500
@@ -76,26 +78,38 @@ class MetadataLog:
         self._clock = clock
         self.unloaded: UnloadedLog | None = None
         """Set if the log has holes that the start must wait for."""
+        self.has_prefix = False
+        """Whether the log begins with the prefix that `open` was given."""
         self._epochs: list[tuple[int, int]] = []
         """(start offset, epoch) of each epoch, in order."""
 
     @staticmethod
-    def open(files: Files, data_dir: str, clock: WallClock, confirmed: Confirmed) -> "MetadataLog":
+    def open(
+        files: Files,
+        data_dir: str,
+        clock: WallClock,
+        confirmed: Confirmed,
+        prefix: LogPrefix | None = None,
+        segment_bytes: int = SEGMENT_BYTES,
+    ) -> "MetadataLog":
         """Open the log; raises CorruptLog if it is damaged.
 
-        Nothing is changed in that case. A torn write at the end is no damage, and is cut off.
+        Nothing is changed in that case. A torn write at the end is no damage, and is cut off. If
+        the log has the `prefix`, damage in its old segments shows only when they are read.
         """
+        interval_bytes = min(INDEX_INTERVAL_BYTES, segment_bytes // 4)
         log = Log.open(
             files,
             f"{data_dir}/{METADATA_DIRECTORY}",
-            LogOptions(flush_mode="fsync"),
+            LogOptions(segment_bytes, index_interval_bytes=interval_bytes, flush_mode="fsync"),
             recovery_point=confirmed.recovery_point,
             high_watermark=confirmed.high_watermark,
             gaps=NO_GAPS,
             before_keeping=partial(_refuse_unless_torn, files),
         )
         self = MetadataLog(files, log, clock)
-        self.read_epochs(log.log_end_offset)
+        self.has_prefix = prefix is not None and self._begins_with(prefix)
+        self.read_epochs(log.log_end_offset, prefix if self.has_prefix else None)
         log.expected.has_right_epoch = lambda header: (
             header.partition_leader_epoch == self.epoch_at(header.base_offset)
         )
@@ -117,9 +131,29 @@ class MetadataLog:
         self.unloaded = unloaded
         return self
 
-    def read_epochs(self, end_offset: int) -> None:
+    def prefix(self, end_offset: int) -> LogPrefix:
+        """Describe the batches up to the one that ends at `end_offset`; raises CorruptLog."""
+        crc = self._header_before(end_offset).crc
+        return LogPrefix(end_offset, crc, tuple(self.epochs_below(end_offset)))
+
+    def _begins_with(self, prefix: LogPrefix) -> bool:
+        if prefix.end_offset > self.end_offset:
+            return False
+        last = self._header_before(prefix.end_offset)
+        found = last.next_offset, last.crc, last.partition_leader_epoch
+        return found == (prefix.end_offset, prefix.last_batch_crc, prefix.epochs[-1][1])
+
+    def _header_before(self, offset: int) -> BatchHeader:
+        return self._read(offset - 1, self.end_offset, 1)[0][0]
+
+    def epochs_below(self, end_offset: int) -> list[tuple[int, int]]:
+        """Return (start offset, epoch) of each epoch that begins below `end_offset`."""
+        return self._epochs[: bisect_right(self._epochs, (end_offset - 1, inf))]
+
+    def read_epochs(self, end_offset: int, known: LogPrefix | None = None) -> None:
         """Build the table of epochs from the batches below `end_offset`; raises CorruptLog."""
-        self._epochs, offset, headers = [], 0, self.log.headers(0)
+        self._epochs, offset = (list(known.epochs), known.end_offset) if known else ([], 0)
+        headers = self.log.headers(offset)
         while offset < end_offset:
             header = next(headers, None)
             if (
@@ -158,7 +192,7 @@ class MetadataLog:
 
     def epochs_checksum(self, end_offset: int) -> int:
         """Return a checksum of the epochs of the records below `end_offset`."""
-        return crc32c(b"".join(b"%d %d\n" % each for each in self._epochs if each[0] < end_offset))
+        return crc32c(b"".join(b"%d %d\n" % each for each in self.epochs_below(end_offset)))
 
     def read(self, start_offset: int, end_offset: int) -> tuple[Batch, ...]:
         """Return the batches of this range that fit into a response, at least one."""
@@ -217,7 +251,7 @@ class MetadataLog:
         except CorruptLog as damage:
             raise StorageError(str(damage)) from damage
         self.log.truncate_to(offset)
-        self._epochs = [each for each in self._epochs if each[0] < self.end_offset]
+        self._epochs = self.epochs_below(self.end_offset)
 
     def close(self) -> None:
         """Flush and close the files of the log; those of a damaged log are only closed."""
@@ -269,7 +303,7 @@ def initial_voters(data: Buffer) -> list[int]:
         records = iterate(first, read_header(first)) if first else ()
         for record in records:
             if created := decode_only(record.value, ClusterCreated):
-                return list(created.voters) or [created.broker_id]
+                return list(created.voter_ids)
     except ValueError as error:
         message = f"the metadata log has no valid ClusterCreated record: {error!r}"
         raise UnknownRecord(message) from error

@@ -39,7 +39,7 @@ from .messages import (
     Response,
     VoteRequest,
 )
-from .metadata_log import check_fetched
+from .metadata_log import SEGMENT_BYTES, check_fetched
 from .timeouts import DEFAULT_TIMEOUTS, Timeouts
 from .voters import majority_of
 
@@ -72,6 +72,8 @@ class QuorumConfig:
     is_member     whether the data directory has stored `cluster_id`, so that the cluster exists
     connector     opens the connections to the other nodes
     timeouts      the time limits of Raft
+
+    The last two fields are the options `metadata.log.*`.
     """
 
     node_id: int
@@ -83,6 +85,8 @@ class QuorumConfig:
     is_member: bool = False
     connector: Connector = PLAINTEXT
     timeouts: Timeouts = DEFAULT_TIMEOUTS
+    segment_bytes: int = SEGMENT_BYTES
+    snapshot_interval_bytes: int = SEGMENT_BYTES
 
     @property
     def is_only_voter(self) -> bool:

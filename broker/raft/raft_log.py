@@ -12,7 +12,9 @@ Invariants: offsets and epochs only rise; high watermark <= end; records below t
 are never truncated (RaftError).
 """
 
-from collections.abc import Callable, Iterable
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Mapping
+from operator import itemgetter
 from typing import Any
 
 from .messages import Batch, Commit, EpochAndOffset, ReplicaKey
@@ -48,6 +50,14 @@ class RaftLog:
     def voters(self) -> dict[int, str]:
         """Return the disk of each voter that the log names, committed or not."""
         return dict(voter for _, voter in self._voter_changes)
+
+    def skip_committed(
+        self, end_offset: int, epochs: Iterable[tuple[int, int]], voters: Mapping[int, str]
+    ) -> None:
+        """Begin after committed records, with their (start offset, epoch) pairs and voters."""
+        self._epochs = [(epoch, start_offset) for start_offset, epoch in epochs]
+        self._voter_changes = [(0, ReplicaKey(*each)) for each in voters.items()]
+        self.end, self.high_watermark = self.position_at(end_offset), end_offset
 
     def append(self, batches: Iterable[Batch]) -> None:
         """Add batches that were written at the end of the log."""
@@ -89,8 +99,8 @@ class RaftLog:
 
     def position_at(self, offset: int) -> EpochAndOffset:
         """Return the epoch and offset of the position at `offset`."""
-        begun = [epoch for epoch, begin in self._epochs if begin < offset]
-        return EpochAndOffset(begun[-1], offset) if begun else EMPTY
+        begun = bisect_left(self._epochs, offset, key=itemgetter(1))
+        return EpochAndOffset(self._epochs[begun - 1][0], offset) if begun else EMPTY
 
     def contains(self, place: EpochAndOffset) -> bool:
         """Return whether this log has the position, and so equals the other log up to there."""

@@ -62,6 +62,11 @@ class ClusterCreated(MetadataRecord):
     broker_id: int
     voters: tuple[int, ...] = ()
 
+    @property
+    def voter_ids(self) -> tuple[int, ...]:
+        """The ids of the first voters."""
+        return self.voters or (self.broker_id,)
+
 
 class VoterPinned(MetadataRecord):
     """Gives the vote of an id to a disk."""

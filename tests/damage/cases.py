@@ -24,6 +24,7 @@ FILES = (
     "reserved-space",
     "quorum-state",
     "quorum-manifest",
+    "metadata-snapshot",
     "checkpoint-manifest",
     "recovery-point-offset-checkpoint",
     "replication-offset-checkpoint",
@@ -44,10 +45,10 @@ FILES = (
     *(f"__consumer_offsets-0/{place}.log" for place in ("first", "active")),
     *(f"__transaction_state-0/{place}.log" for place in ("first", "active")),
     *(f"__share_group_state-0/{place}.log" for place in ("first", "active")),
-    f"{METADATA}/active.log",
-    f"{METADATA}/active.index",
-    f"{METADATA}/active.timeindex",
-    f"{METADATA}/active.checksums",
+    *(f"{METADATA}/{place}.log" for place in ("first", "last", "active")),
+    f"{METADATA}/last.index",
+    f"{METADATA}/last.timeindex",
+    f"{METADATA}/last.checksums",
 )
 _NOT_IN_USE = re.compile(r"\.(tmp|cleaned|swap|cut|deleted)$|-(damaged|delete)(/|$)")
 """Files that are about to be renamed or removed, or have been set aside."""

@@ -51,6 +51,8 @@ OPTIONS = {
     "group_share_heartbeat_interval_ms": 200,
     "group_share_min_heartbeat_interval_ms": 200,
     "auto_create_topics_enable": False,
+    "metadata_log_segment_bytes": 1500,
+    "metadata_log_max_record_bytes_between_snapshots": 1,
 }
 """The options of the nodes, with which a few records fill several segments and their indexes."""
 

@@ -98,6 +98,27 @@ MUTATIONS = (
         NODE_STATES,
     ),
     _mutation(
+        "metadata snapshot: a start replays the whole log",
+        "broker/controller/controller.py",
+        "snapshot if log.has_prefix else None",
+        "None",
+        "tests/broker/metadata/test_snapshot.py",
+    ),
+    _mutation(
+        "metadata snapshot: that of another log is believed",
+        "broker/raft/metadata_log.py",
+        "last.next_offset, last.crc,",
+        "last.next_offset, prefix.last_batch_crc,",
+        "tests/broker/metadata/test_snapshot.py",
+    ),
+    _mutation(
+        "metadata snapshot: it is written in one step",
+        "broker/metadata/snapshot_file.py",
+        "                await asyncio.sleep(0)\n",
+        "",
+        "tests/broker/metadata/test_snapshot.py",
+    ),
+    _mutation(
         "acknowledge at the append",
         "broker/log/log.py",
         'if self.options.flush_mode == "os" else self.recovery_point',

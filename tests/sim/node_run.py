@@ -76,6 +76,8 @@ async def start_node(files: SimulatedFiles, seed: int, flush: str) -> ServedNode
         data_dir=DATA_DIR,
         flush=flush,
         log_segment_bytes=400,
+        metadata_log_segment_bytes=1000,
+        metadata_log_max_record_bytes_between_snapshots=1,
         offsets_topic_num_partitions=1,
         transaction_state_log_num_partitions=1,
         share_coordinator_state_topic_num_partitions=1,

@@ -194,6 +194,8 @@ class World(SimulatedCluster):
         options: dict[str, Any] = {
             "flush": setup.flush,
             "log_segment_bytes": setup.segment_bytes,
+            "metadata_log_segment_bytes": 4 * setup.segment_bytes,
+            "metadata_log_max_record_bytes_between_snapshots": setup.segment_bytes,
             "log_cleaner_enable": "away" in setup.faults,
             "log_cleaner_backoff_ms": 200,
             "log_cleaner_replica_wait_ms": setup.replica_wait_ms,
