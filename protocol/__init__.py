@@ -13,6 +13,7 @@ prompt_members        members whose session ends soon after their connection doe
 offset_reset          the duration in the reset strategy by_duration
 topic_names           which names a topic may have
 topic_partition       the name of a partition
+restored_epochs       how far leader epochs jump after a restore
 dead_letters          the headers and the topic config of a share group's dead letters
 patterns              regular expressions in requests, matched in linear time
 control               messages of the control plane

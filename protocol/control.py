@@ -404,6 +404,8 @@ class RegisterBroker:
     directory_id: str = later_field("")
     has_crashed: bool = later_field(False)
     """Whether its last run has crashed: it would not notice that the end of a log is cut off."""
+    restored_epoch: int = later_field(0)
+    """If its directory is marked as restored, the leader epoch that new partitions need."""
 
 
 @dataclass(frozen=True, slots=True)

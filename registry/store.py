@@ -20,6 +20,7 @@ from ..protocol.batch import MAX_SEQUENCE, BatchHeader, crc_matches, iterate_bat
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.primitives import ProtocolError
 from ..protocol.records import Record, iterate
+from ..protocol.restored_epochs import is_restored_between
 from .errors import Code, RegistryError
 from .records import Change, WriteEnded, encode
 from .rules import Decision
@@ -30,6 +31,8 @@ from .topic import PRODUCER_ID, TOPIC, Location, Topic
 TIMEOUT_S: Final = 25.0
 """Enough for the election of a leader, and less than the clients' usual timeout of 30 s."""
 RETRY_S: Final = 0.05
+SKIPPED_IDS: Final = range(100_000, 10_000_000)
+"""How many ids a restore may have lost. A random number keeps two restores of one backup apart."""
 _OUTDATED: Final = (
     ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
     ErrorCode.DUPLICATE_SEQUENCE_NUMBER,
@@ -51,6 +54,8 @@ class _Reading:
     end_of_records: int = 0
     """The offset after the last record that exists or was reported as missing."""
     next_sequence: int = 0
+    ids_epoch: int = 0
+    """The state counts all ids that were given out up to this leader epoch."""
     is_compacted: bool = False
     has_foreign_end: bool = False
 
@@ -103,6 +108,7 @@ class Store:
                     for token in offers.keys() - self._unconfirmed:
                         return offers[token]
                     reading = self._reading
+                    _skip_lost_ids(reading)
                     changes, result = decide(reading.state)
                     if not changes:
                         return result
@@ -205,12 +211,21 @@ class Store:
             reading.end_of_records = header.next_offset
         if header.producer_id == PRODUCER_ID:
             reading.next_sequence = (header.last_sequence + 1) & MAX_SEQUENCE
+            reading.ids_epoch = header.partition_leader_epoch
 
 
 def _records(batch: memoryview, header: BatchHeader) -> list[Record]:
     if not crc_matches(batch, header):
         raise ProtocolError("the checksum is wrong")
     return [] if header.is_control else list(iterate(batch, header))
+
+
+def _skip_lost_ids(reading: _Reading) -> None:
+    """Skip ids if the cluster was restored since the last write; the next write stores that."""
+    at = reading.location
+    if at is not None and is_restored_between(reading.ids_epoch, at.leader_epoch):
+        reading.state.skip(secrets.choice(SKIPPED_IDS))
+        reading.ids_epoch = at.leader_epoch
 
 
 def _skip_missing_end(reading: _Reading, end_offset: int) -> None:

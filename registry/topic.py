@@ -50,7 +50,7 @@ from ..transport.connector import Connector
 TOPIC: Final = "_schemas"
 CLIENT_ID: Final = "minikafka-registry"
 PRODUCER_ID: Final = int.from_bytes(b"schemas")
-"""Clusters count their producer ids from 0, and never get this far."""
+"""Above 2^54, which is far beyond the producer ids that clusters give out."""
 REQUEST_TIMEOUT_MS: Final = 5000
 FETCH_BYTES: Final = 1 << 20
 MAX_REPLICAS: Final = 3

@@ -11,6 +11,7 @@ command            what a command returns; the commands are in
   reassignments    move replicas to other brokers
   alterations      change the options of topics and brokers
   producer_ids     reserve producer ids
+  restores         move leader epochs forward after a restore
   users            change the SCRAM credentials of users
   acls             create and delete ACLs
   voters           give the vote of a node to its disk

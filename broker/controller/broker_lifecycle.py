@@ -1,7 +1,8 @@
 """Serves brokers on the active controller: requests, fencing, and preferred leaders.
 
     request of a broker      command                                       response
-    RegisterBroker           register_broker                               Registered
+    RegisterBroker           register_broker; after a restore, first       Registered
+                             skip_leader_epochs
     Heartbeat                if needed: change_broker_state,               HeartbeatAnswer
                              complete_registration, upgrade_format
     AlterPartition           alter_partition                               AlteredPartitions
@@ -71,7 +72,8 @@ from .elections import balance, elect_longest_logs
 from .faults import remove_faulty
 from .features import upgrade_format
 from .isr import alter_partition
-from .producer_ids import PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
+from .producer_ids import MAX_SKIPPED_IDS, PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
+from .restores import skip_leader_epochs
 from .topics import NewTopic, create_internal_topic, create_topic
 
 RETRY_S = 0.5
@@ -143,6 +145,10 @@ class BrokerLifecycle:
             state = BrokerState.UNFENCED if is_own else BrokerState.FENCED
             return register_broker(image, config, request, offset, state)
 
+        if request.restored_epoch:
+            skip = partial(skip_leader_epochs, first_epoch=request.restored_epoch)
+            if refused := await self._execute(skip, lambda _: None):
+                return refused
         return await self._execute(command, Registered)
 
     def _refuse_registration(self, request: RegisterBroker) -> CommandResult | None:
@@ -243,7 +249,8 @@ class BrokerLifecycle:
             error_code = check_broker_epoch(image, broker_id, epoch)
             if error_code:
                 return CommandResult([], error_code)
-            return reserve_producer_ids(image, broker_id)
+            skipped = self._controller.random.randrange(MAX_SKIPPED_IDS)
+            return reserve_producer_ids(image, broker_id, skipped)
 
         return await self._execute(
             command, lambda first: ReservedProducerIds(first, PRODUCER_IDS_PER_BLOCK)

@@ -2,6 +2,11 @@
 
 The active controller reserves blocks of ids for the brokers, and each broker gives the ids of its
 block to producers. No id is ever given twice; those left in a block at a restart are skipped.
+
+After a restore, the metadata lacks the latest blocks, whose producers may still run. If a new
+producer got one of their ids, the records of one would be dropped as duplicates of the other's. So
+each block begins a random distance after the last. A clock would not do: it may once have been
+ahead.
 """
 
 import asyncio
@@ -15,6 +20,9 @@ from .command import CommandResult
 from .controller import Controller
 
 PRODUCER_IDS_PER_BLOCK = 1000
+MAX_SKIPPED_IDS = 1 << 32
+"""A block meets a given lost one in one of two million cases. The ids stay below 2^53, which
+JavaScript counts exactly, for four million blocks."""
 TIMEOUT_MS = 5000
 
 
@@ -58,9 +66,9 @@ class ProducerIds:
         return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
 
-def reserve_producer_ids(image: Image, broker_id: int) -> CommandResult:
-    """Reserve a block of producer ids for a broker; `value` is the first id."""
-    first = image.next_producer_id
+def reserve_producer_ids(image: Image, broker_id: int, skipped: int = 0) -> CommandResult:
+    """Reserve a block of producer ids after `skipped` unused ones; `value` is the first id."""
+    first = image.next_producer_id + skipped
     record = ProducerIdsReserved(
         broker_id=broker_id, next_producer_id=first + PRODUCER_IDS_PER_BLOCK
     )

@@ -358,7 +358,7 @@ def new_partition(
         replicas=replicas,
         isr=isr,
         leader=isr[0],
-        leader_epoch=0,
+        leader_epoch=image.first_leader_epoch,
         partition_epoch=0,
     )
 

@@ -6,6 +6,7 @@
 from collections.abc import Collection
 from dataclasses import replace
 
+from ...protocol.restored_epochs import first_epoch_after_restore
 from ..metadata.image import Image
 from ..metadata.records import FormatUpgraded, ProducerIdsReserved
 from ..raft.messages import NO_NODE, ReplicaKey
@@ -14,6 +15,7 @@ from ..raft.voters import majority_of, voter_pinned
 from .command import CommandResult
 from .features import FORMAT_WITH_VOTER_CHANGES
 from .partitions import all_partitions, change_records
+from .restores import moved_epoch
 
 SKIPPED_PRODUCER_IDS = 1_000_000
 SKIPPED_PARTITION_EPOCHS = 10_000
@@ -45,6 +47,7 @@ def recover_quorum(image: Image, survivor: ReplicaKey) -> list[MetadataRecord]:
     Any disks of the other voters can then elect it. Its image may be outdated, so no replica counts
     as in sync any more, and each partition elects its longest log.
     """
+    first_epoch = first_epoch_after_restore(image.first_leader_epoch, 0, 0)
     records: list[MetadataRecord] = [
         FormatUpgraded(format=max(image.format, FORMAT_WITH_VOTER_CHANGES))
     ]
@@ -54,14 +57,16 @@ def recover_quorum(image: Image, survivor: ReplicaKey) -> list[MetadataRecord]:
             leader=NO_NODE,
             isr=(),
             elr=(),
-            leader_epoch=before.leader_epoch + SKIPPED_PARTITION_EPOCHS,
+            leader_epoch=moved_epoch(before.leader_epoch, image, first_epoch),
             partition_epoch=before.partition_epoch + SKIPPED_PARTITION_EPOCHS,
         )
         records += change_records(topic, before, after)
     next_id = image.next_producer_id + SKIPPED_PRODUCER_IDS
     return [
         *records,
-        ProducerIdsReserved(broker_id=survivor.node_id, next_producer_id=next_id),
+        ProducerIdsReserved(
+            broker_id=survivor.node_id, next_producer_id=next_id, first_leader_epoch=first_epoch
+        ),
         *(VoterRemoved(voter_id=each) for each in sorted(image.voters) if each != survivor.node_id),
         voter_pinned(survivor),
     ]

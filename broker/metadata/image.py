@@ -153,6 +153,8 @@ class Image:
     deleted_names: Counter[str] = field(default_factory=Counter[str])
     """The names in `deleted_topics`; a new topic may have one of them."""
     next_producer_id: int = 0
+    first_leader_epoch: int = 0
+    """The leader epoch of a new partition; each restore raises it."""
     users: dict[str, Credentials] = field(default_factory=dict[str, Credentials])
     """The credentials of each user, by name; every user has at least one."""
     has_had_users: bool = False
@@ -230,6 +232,7 @@ class Image:
                 self._change_group(record)
             case ProducerIdsReserved():
                 self.next_producer_id = record.next_producer_id
+                self.first_leader_epoch = record.first_leader_epoch or self.first_leader_epoch
             case UserCredentialChanged():
                 self.users.setdefault(record.user, {})[record.mechanism] = record
                 self.has_had_users = True

@@ -144,10 +144,12 @@ class GroupConfigsChanged(MetadataRecord):
 
 
 class ProducerIdsReserved(MetadataRecord):
-    """A broker may use the producer ids from the previous `next_producer_id` up to this one."""
+    """A broker may use a block of producer ids that ends before `next_producer_id`."""
 
     broker_id: int
     next_producer_id: int
+    first_leader_epoch: int | None = None
+    """Set after a restore. A record type of its own would need a new storage format."""
 
 
 class SecurityRecord(MetadataRecord):

@@ -40,6 +40,7 @@ _CLUSTER_FIELDS = (
     "voters",
     "broker_configs",
     "next_producer_id",
+    "first_leader_epoch",
     "has_had_users",
 )
 _broker_values = attrgetter(*(each.name for each in fields(BrokerImage)))

@@ -13,5 +13,7 @@ cluster_member   connects the node to its cluster: registration and heartbeats
 cluster_clock    compares the node's clock with those of the others
 leaderless       reports log ends, so that the longest log can be elected
 faulty_replicas  hands over the partitions whose replicas cannot do their work
+stored_metadata  reads the metadata of a stopped node, for commands
+restore_marker   tells the cluster that a directory comes from a backup
 quorum_recovery  continues a cluster that has lost most of its voters
 """

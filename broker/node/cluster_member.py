@@ -381,11 +381,13 @@ class ClusterMember:
         *,
         is_lossless: bool,
         previous_epoch: int | None,
+        restored_epoch: int,
     ) -> None:
         """Register this broker, as soon as there is a controller; raises BrokerIdTaken.
 
         `clients` has the address that the clients of each listener get. `previous_epoch` is that of
-        the last process with this data directory, if it stopped cleanly.
+        the last process with this data directory, if it stopped cleanly. For `restored_epoch`, see
+        `restore_marker`.
         """
         config, replicas = self._config, self._replicas
         incarnation = self._random.randbytes(INCARNATION_BYTES).hex()
@@ -410,6 +412,7 @@ class ClusterMember:
             features=tuple(SupportedFeature(*each) for each in ANNOUNCED_FEATURES.items()),
             directory_id=directory_id,
             has_crashed=known is not None and previous_epoch is None,
+            restored_epoch=restored_epoch,
         )
         self._session = session = BrokerSession(
             self._controller,

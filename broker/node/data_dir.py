@@ -5,6 +5,7 @@
     the checkpoints        which records the logs must contain (`log/offset_checkpoints.py`)
     the clean marker       written last at a clean shutdown, deleted before a partition is opened
     the note of the run    the flush mode, boot and release of the last run (`log/last_run.py`)
+    restored               from `mark-restored` to the next registration (`restore_marker.py`)
     reserved-space         room for these files on a full volume (`log/reserve.py`)
     security/              the files of `--secure` (`security/directory.py`)
 
@@ -34,6 +35,7 @@ from ..raft.peers import ForeignDirectory
 from ..raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
 from ..replica.store import DAMAGED_ENDING
 from .kafka_directory import refuse_kafka_directory
+from .restore_marker import RESTORED, read_marker
 
 LOCK_FILE = ".lock"
 SECURITY_DIRECTORY = "security"
@@ -58,6 +60,8 @@ class DataDir:
     def __init__(self, files: Files, path: str) -> None:
         self.identity: DataDirIdentity
         self.checkpoints: OffsetCheckpoints
+        self.restored_epoch = 0
+        """The leader epoch in the marker of a restore; 0 without one."""
         self._marker_epoch: int | None = None
         """The broker epoch in the marker of a clean shutdown; None after an unclean one."""
         self._files = files
@@ -77,6 +81,7 @@ class DataDir:
                 f"{error}; if you cannot change that, choose another directory with --data-dir"
             ) from error
         self.identity = DataDirIdentity(files, path, node_id, cluster_id)
+        self.restored_epoch = read_marker(files, path)
         files.reserve = Reserve(files, path, f"{path}/{METADATA_DIRECTORY}")
         self._marker_epoch = checkpoints.read_clean_shutdown(files, path)
         self.checkpoints = OffsetCheckpoints(files, path)
@@ -113,6 +118,11 @@ class DataDir:
     def take_clean_marker(self) -> int | None:
         """Delete the marker of a clean shutdown, and return the broker epoch in it, if any."""
         return checkpoints.take_clean_shutdown(self._files, self._path)
+
+    def remove_restore_marker(self) -> None:
+        """Delete the marker of a restore; the cluster must have committed its epoch."""
+        if self.restored_epoch:
+            self._files.unlink(f"{self._path}/{RESTORED}")
 
     def is_lossless(self) -> bool:
         """Return whether all records of the last run are still there."""

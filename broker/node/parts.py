@@ -40,9 +40,11 @@ from ..config.broker import BrokerConfig
 from ..config.options import ConfigError
 from ..controller.brokers import register_broker
 from ..controller.cluster_log import RULES, ClusterLog
+from ..controller.command import Command
 from ..controller.controller import Controller
 from ..controller.features import SUPPORTED_FEATURES
 from ..controller.producer_ids import ProducerIds
+from ..controller.restores import skip_leader_epochs
 from ..coordinator.node_parts import NodeParts
 from ..log import checkpoints
 from ..log.files import CorruptLog, DiskFull, Files, StorageError
@@ -503,7 +505,9 @@ class Parts:
                 self._node.ports.advertised,
                 is_lossless=is_lossless,
                 previous_epoch=previous_epoch,
+                restored_epoch=self._dir.restored_epoch,
             )
+        self._dir.remove_restore_marker()
         # A partition that could not be opened still has the derived files of the other release.
         self.store.is_foreign &= bool(self.replicas.unserved)
         self._dir.note_run(self.config.flush, is_of_other_release=self.store.is_foreign)
@@ -560,11 +564,15 @@ class Parts:
         registration = RegisterBroker(
             node_id, "", "", 0, "", 0, is_lossless=is_lossless, features=features
         )
-        decision = await controller.submit(
+        await self._commit(lambda image: skip_leader_epochs(image, self._dir.restored_epoch))
+        await self._commit(
             lambda image: register_broker(
                 image, self.live.config, registration, controller.end_offset, BrokerState.UNFENCED
             )
         )
+
+    async def _commit(self, command: Command) -> None:
+        decision = await self.controller.submit(command)
         if decision.error_code:
             raise StorageError(decision.message)
 

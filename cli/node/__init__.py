@@ -6,7 +6,9 @@ run               runs a command beside a throwaway broker
 registry          runs a Schema Registry
 certificate       writes the files of --secure for a further node
 authority         replaces the authority that signs the certificates
+mark_restored     prepares a restored data directory for its start
 recover_quorum    continues a cluster that has lost most of its voters
+stopped_node      opens a data directory for these commands
 node_options      merges the options of a node from all sources
 kafka_properties  reads those of Apache Kafka
 secure            the files and options of --secure

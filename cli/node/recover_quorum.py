@@ -5,33 +5,20 @@ node must not be running.
 """
 
 import asyncio
-from contextlib import closing
 from datetime import UTC, datetime
 from random import SystemRandom
 
 import click
 
-from ...broker.log import checkpoints
-from ...broker.log.files import CorruptLog, Files, StorageError
-from ...broker.node.data_dir import LOCK_FILE, forget_metadata
+from ...broker.node.data_dir import forget_metadata
 from ...broker.node.quorum_recovery import QuorumRecovery
-from ...broker.raft.messages import UnknownRecord
-from ...broker.raft.peers import ForeignDirectory
+from ...broker.node.stored_metadata import StoredMetadata
 from ...broker.replica.store import STRAY_ENDING
-from ..failure import Failure
-
-_UNUSABLE = (
-    CorruptLog,
-    ForeignDirectory,
-    OSError,
-    StorageError,
-    UnknownRecord,
-    checkpoints.CorruptCheckpoint,
-)
+from .stopped_node import data_dir_argument, locked, stored_metadata
 
 
 @click.command("recover-quorum")
-@click.argument("data_dir", metavar="DATA_DIR", type=click.Path(exists=True, file_okay=False))
+@data_dir_argument
 @click.option("--dry-run", is_flag=True, help="Report what may be missing; change nothing.")
 @click.option(
     "--rejoin",
@@ -56,25 +43,18 @@ def recover_quorum(data_dir: str, dry_run: bool, rejoin: bool) -> None:
     """
     if dry_run and rejoin:
         raise click.UsageError("--dry-run and --rejoin cannot be used together")
-    files = Files()
-    try:
-        path = f"{data_dir}/{checkpoints.META_PROPERTIES}"
-        owner = checkpoints.load(files, path, checkpoints.decode_meta_properties)
-        if owner is None:
-            raise click.UsageError(f"{data_dir} is not a data directory: {path} is missing")
-        with closing(files.lock(f"{data_dir}/{LOCK_FILE}")):
-            if rejoin:
-                aside = forget_metadata(files, data_dir, owner, SystemRandom(), STRAY_ENDING)
-                click.echo(f"Node {owner.node_id} can rejoin. Its old metadata is in {aside}.")
-            else:
-                with closing(QuorumRecovery(files, data_dir, owner)) as recovery:
-                    _recover(recovery, dry_run)
-    except _UNUSABLE as error:
-        raise Failure(f"cannot recover from {data_dir}: {error}") from error
+    if rejoin:
+        with locked(data_dir, "recover from") as (files, owner):
+            aside = forget_metadata(files, data_dir, owner, SystemRandom(), STRAY_ENDING)
+        click.echo(f"Node {owner.node_id} can rejoin. Its old metadata is in {aside}.")
+    else:
+        with stored_metadata(data_dir, "recover from") as stored:
+            _recover(stored, dry_run)
 
 
-def _recover(recovery: QuorumRecovery, dry_run: bool) -> None:
-    _report(recovery)
+def _recover(stored: StoredMetadata, dry_run: bool) -> None:
+    recovery = QuorumRecovery(stored)
+    _report(stored, recovery)
     if dry_run:
         click.echo("Dry run: nothing was changed.")
         return
@@ -85,11 +65,11 @@ def _recover(recovery: QuorumRecovery, dry_run: bool) -> None:
     )
 
 
-def _report(recovery: QuorumRecovery) -> None:
-    changed = datetime.fromtimestamp(recovery.last_change_ms // 1000, UTC).isoformat()
+def _report(stored: StoredMetadata, recovery: QuorumRecovery) -> None:
+    changed = datetime.fromtimestamp(stored.last_change_ms // 1000, UTC).isoformat()
     click.echo(
-        f"The metadata of node {recovery.survivor.node_id} ends at epoch {recovery.last_epoch}, "
-        f"offset {recovery.end_offset}, written {changed}.\n"
+        f"The metadata of node {stored.owner.node_id} ends at epoch {stored.log.last_epoch}, "
+        f"offset {stored.log.end_offset}, written {changed}.\n"
         "Unless another node still has them, these are missing:\n"
         "  later changes of topics and options, and records written while the node was down\n"
         f"  all records of: {', '.join(recovery.absent_partitions()) or 'no partition'}\n"

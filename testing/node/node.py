@@ -96,6 +96,6 @@ class TestedNode(Node):
     def _with_epoch(self, record: MetadataRecord) -> MetadataRecord:
         if isinstance(record, PartitionCreated) and record.snapshot is None:
             fields = vars(record).copy()
-            fields["leader_epoch"] = self.first_epoch
+            fields["leader_epoch"] += self.first_epoch
             return PartitionCreated(**fields)
         return record

@@ -119,6 +119,27 @@ MUTATIONS = (
         "tests/broker/metadata/test_snapshot.py",
     ),
     _mutation(
+        "restore: producer ids are given again",
+        "broker/controller/producer_ids.py",
+        "image.next_producer_id + skipped",
+        "image.next_producer_id",
+        "tests/sim/test_restoring.py",
+    ),
+    _mutation(
+        "restore: the second one repeats the leader epochs of the first",
+        "broker/node/restore_marker.py",
+        "image.first_leader_epoch, *ages_ms",
+        "image.first_leader_epoch, 0, 0",
+        "tests/sim/test_restoring.py",
+    ),
+    _mutation(
+        "restore: the second one repeats the schema ids of the first",
+        "registry/store.py",
+        "secrets.choice(SKIPPED_IDS)",
+        "SKIPPED_IDS[0]",
+        "tests/cli/node/test_mark_restored.py",
+    ),
+    _mutation(
         "acknowledge at the append",
         "broker/log/log.py",
         'if self.options.flush_mode == "os" else self.recovery_point',

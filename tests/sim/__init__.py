@@ -37,6 +37,7 @@ compacted   a client that sets and deletes keys of a compacted topic in transact
 sharing     a share group, and the client that writes its jobs
 operator    moves partitions, changes options, and recreates a topic
 nemesis     injects faults
+restoring   restores a backup of all nodes, while clients keep running
 world       runs a cluster with all of these, and checks safety and liveness
 scenario    a world without clients and random faults, which a test drives step by step
 three_nodes three nodes with one partition, without checks of invariants

@@ -112,6 +112,7 @@ class Nemesis:
         return [
             each
             for each in self._setup.faults
+            if each != "restore"  # It comes after all others: see `restoring`.
             if overtime_s < 0 or self.fired[each] < (MIN_NEW_DISKS if each == "new-disk" else 1)
         ]
 

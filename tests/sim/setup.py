@@ -26,7 +26,16 @@ FAULTS = (
     "clock",
     "client",
 )
-RARE_FAULTS = ("first-batch", "away", "new-disk", "blackout", "damage", "wrong-day", "hung-disk")
+RARE_FAULTS = (
+    "first-batch",
+    "away",
+    "new-disk",
+    "blackout",
+    "damage",
+    "wrong-day",
+    "hung-disk",
+    "restore",
+)
 """Faults that need special clients or a cluster that can survive them; see `_can_have`."""
 OLDER_SEEDS = (18, 302, 1316, 2007, 3013, 20057)
 """Stored seeds that predate "damage" and the later rare faults, which would displace their own."""

@@ -53,6 +53,7 @@ from .nemesis import Nemesis
 from .operator import OperatorClient
 from .pipelining import PipeliningClient
 from .process import Process
+from .restoring import Restores
 from .setup import Setup
 from .share_history import check_shares
 from .sharing import (
@@ -304,6 +305,10 @@ class World(SimulatedCluster):
         report = report_on(self.history)
         if not report.is_valid:
             self.violations.append(report.text())
+        if "restore" in self.setup.faults:
+            self.nemesis.fired["restore"] += 1
+            random = self._random_for("restore")
+            await self._as_client(Restores(self, random, is_marked=random.random() < 0.7).run())
 
     async def _as_client(self, work: Any) -> None:
         await self.loop.new_process("127.0.2.254", "admin").create_task(work)

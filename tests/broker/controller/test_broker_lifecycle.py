@@ -194,7 +194,8 @@ async def test_an_isr_is_altered_by_its_leader(tmp_path: Path) -> None:
 async def test_producer_ids_are_for_brokers_that_are_registered(tmp_path: Path) -> None:
     cluster = await Cluster.begin(tmp_path)
     epoch = cluster.image.brokers[1].epoch
-    assert await cluster.ask(ReserveProducerIds(1, epoch)) == ReservedProducerIds(0, 1000)
+    block = await cluster.ask(ReserveProducerIds(1, epoch))
+    assert block == ReservedProducerIds(cluster.image.next_producer_id - 1000, 1000)
     refused = await cluster.ask(ReserveProducerIds(1, epoch - 1))
     assert refused.error == "STALE_BROKER_EPOCH"
     cluster.duties.end()

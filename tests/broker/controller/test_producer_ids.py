@@ -12,11 +12,12 @@ from .members import Cluster, Member
 from .test_controller import controller_of
 
 
-async def test_ids_follow_each_other_over_the_ends_of_blocks(tmp_path: Path) -> None:
+async def test_ids_follow_each_other_within_a_block(tmp_path: Path) -> None:
     cluster = await Cluster.begin(tmp_path)
     ids = ProducerIds(cluster.controller, 1)
     given = [await ids.take() for _ in range(PRODUCER_IDS_PER_BLOCK + 5)]
-    assert given == [*range(PRODUCER_IDS_PER_BLOCK + 5)]
+    assert given[:-5] == [*range(given[0], given[0] + PRODUCER_IDS_PER_BLOCK)]
+    assert given[-5] > given[-6] + 1
 
 
 async def test_concurrent_requests_share_one_block(tmp_path: Path) -> None:
@@ -51,7 +52,7 @@ async def test_without_a_block_there_is_an_error_and_no_id(tmp_path: Path) -> No
     files.append_error = FULL
     assert await ids.take() is ErrorCode.KAFKA_STORAGE_ERROR
     files.append_error = None
-    assert await ids.take() == 0
+    assert not isinstance(await ids.take(), ErrorCode)
 
 
 async def test_an_unregistered_broker_gets_a_temporary_error(tmp_path: Path) -> None:
@@ -59,7 +60,7 @@ async def test_an_unregistered_broker_gets_a_temporary_error(tmp_path: Path) -> 
     ids = ProducerIds(Member(cluster), 2)
     assert await ids.take() is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     await cluster.register(2)
-    assert await ids.take() == 0
+    assert not isinstance(await ids.take(), ErrorCode)
 
 
 async def test_an_unreachable_controller_is_a_temporary_error(tmp_path: Path) -> None:

@@ -28,7 +28,8 @@ async def ids_of(node: ServedNode, count: int) -> list[int]:
 @pytest.mark.parametrize("version", range(6))
 async def test_every_version_returns_an_id_with_epoch_0(node: ServedNode, version: int) -> None:
     answer = await node.call(REQUEST, version)
-    assert (answer.error_code, answer.producer_id, answer.producer_epoch) == (0, 0, 0)
+    assert (answer.error_code, answer.producer_epoch) == (0, 0)
+    assert answer.producer_id >= 0
 
 
 async def test_no_id_is_returned_twice(node: ServedNode) -> None:

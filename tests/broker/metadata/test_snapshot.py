@@ -101,7 +101,7 @@ def test_a_snapshot_has_every_field_of_the_image():
         records.PartitionChanged(topic_id=bytes(16), index=0, leader=2, isr=(2,), leader_epoch=1),
         *created(1),
         deleted(1),
-        records.ProducerIdsReserved(broker_id=1, next_producer_id=1 << 50),
+        records.ProducerIdsReserved(broker_id=1, next_producer_id=1 << 50, first_leader_epoch=7),
         records.UserCredentialChanged(user="u", mechanism="SCRAM-SHA-256", **keys),
         records.AclCreated(**Acl("User:u", AclOperation.READ, ResourceType.TOPIC, "t")._asdict()),
     ):
@@ -113,7 +113,7 @@ def test_a_snapshot_has_every_field_of_the_image():
 
 def test_a_new_field_needs_a_new_version():
     counts = [len(fields(each)) for each in (Image, BrokerImage, TopicImage, PartitionImage)]
-    assert (snapshot.VERSION[0], counts) == (1, [18, 10, 4, 12])
+    assert (snapshot.VERSION[0], counts) == (1, [19, 10, 4, 12])
 
 
 def test_a_snapshot_of_another_version_is_ignored(monkeypatch):
