@@ -70,7 +70,14 @@ from minikafka.tutorials.checks import programs
 
 from . import reference
 from .cli.conftest import read_output
-from .record_path import failover_path, fetch_path, job_path, produce_path, replicated_write_path
+from .record_path import (
+    failover_path,
+    fetch_path,
+    job_path,
+    produce_path,
+    repair_path,
+    replicated_write_path,
+)
 from .state_diagrams import diagram
 from .waiting import DEADLINE_S, time_limit
 
@@ -282,6 +289,7 @@ PRINTED: dict[str, Callable[[], str]] = {
     "the path of a fetched record": fetch_path,
     "the path of a replicated write": replicated_write_path,
     "the path of a failover": failover_path,
+    "the path of a repair": repair_path,
     "the path of a job": job_path,
     "the states of a group": lambda: diagram(group),
     "the states of a transaction": lambda: diagram(transaction),

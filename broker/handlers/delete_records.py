@@ -2,8 +2,8 @@
 
 The new start is on disk before the response; retention deletes the segments below it later.
 Followers learn the new start with their next fetch. So the low watermark in the response is the
-leader's start; Kafka waits for the replicas and returns their minimum. Nothing is awaited here, and
-the request's timeout has no effect.
+leader's start; Kafka waits for the replicas and returns their minimum. Only the disk is awaited,
+and the request's timeout has no effect.
 
     internal topic                             INVALID_TOPIC_EXCEPTION
     this broker is not the leader              NOT_LEADER_OR_FOLLOWER
@@ -39,7 +39,7 @@ NO_LOW_WATERMARK = -1
 log = logging.getLogger("minikafka.delete_records")
 
 
-def handle(
+async def handle(
     exchange: Exchange, request: DeleteRecordsRequest, context: Context
 ) -> DeleteRecordsResponse:
     """Raise the start offset of each partition; return one result per partition.
@@ -51,6 +51,7 @@ def handle(
     for topic in request.topics:
         for each in topic.partitions:
             offsets.setdefault(topic.name, {})[each.partition_index] = each.offset
+    await _flush_acknowledged(offsets, context)
     ids = _topic_ids(request)
     response = DeleteRecordsResponse(topics=[])
     wanted: list[tuple[Partition, int]] = []
@@ -71,11 +72,29 @@ def handle(
             if isinstance(found, Partition):
                 wanted.append((found, offset))
                 answers.append(answer)
-    for (partition, _), answer, code in zip(wanted, answers, _delete(wanted, context), strict=True):
+    codes = await _delete(wanted, context)
+    for (partition, _), answer, code in zip(wanted, answers, codes, strict=True):
         answer.error_code = code
         if not code:
             answer.low_watermark = partition.log.log_start_offset
     return response
+
+
+async def _flush_acknowledged(offsets: dict[str, dict[int, int]], context: Context) -> None:
+    """Wait for the flush of records to delete: acks=1 comes before it, the high watermark after."""
+    unflushed: list[Partition] = []
+    for name, partitions in offsets.items():
+        for index, offset in partitions.items():
+            if (found := context.replicas.find(name, index)) and found.is_leader:
+                written_offset = found.log.written_offset
+                end_offset = written_offset if offset == TO_HIGH_WATERMARK else offset
+                if found.log.flushed_offset < end_offset <= written_offset:
+                    unflushed.append(found)
+    try:
+        if unflushed:
+            await context.replicas.flush(*unflushed)
+    except StorageFailed as error:
+        context.replicas.on_failure(error)
 
 
 def _topic_ids(request: DeleteRecordsRequest) -> dict[str, bytes]:
@@ -99,9 +118,9 @@ def _refuse_as_new_leader(partition: Partition, offset: int) -> ErrorCode:
     return ErrorCode.NONE
 
 
-def _delete(wanted: list[tuple[Partition, int]], context: Context) -> list[ErrorCode]:
+async def _delete(wanted: list[tuple[Partition, int]], context: Context) -> list[ErrorCode]:
     try:
-        return context.housekeeping.delete_records(wanted)
+        return await context.housekeeping.delete_records(wanted)
     except StorageError as error:
         log.error(
             "cannot save the new log start offsets: %s; deleted records may reappear after a "

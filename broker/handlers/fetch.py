@@ -22,7 +22,8 @@ add to the response.
 and for partitions that only the session names. A session belongs to the principal that opened it.
 
 The fetches of followers are handled in `shared/follower_fetch.py`, and those of damaged replicas
-in `shared/repair_fetch.py`.
+in `shared/repair_fetch.py`. Any other client with ANY_REPLICA_ID, such as
+`kafka-replica-verification`, is a consumer that may also read from followers.
 """
 
 from ...protocol.api.fetch import (
@@ -63,6 +64,8 @@ from .shared.fetch_responses import (
 from .shared.topics import find_replica, find_topic
 
 FIRST_VERSION_WITH_TOPIC_IDS = 13
+MAX_CHECKED_BATCHES = 30_000
+"""A response ends when about this many batches had to be verified one by one."""
 MAX_ABORTED = 4_000
 """A response ends after about this many aborted transactions: other clients wait while they are
 listed, which takes a few microseconds each."""
@@ -72,7 +75,7 @@ def handle(exchange: Exchange, request: FetchRequest, context: Context) -> Fetch
     """Read the wanted partitions; return the response, or None to wait for more records."""
     if request.replica_state.replica_id >= 0 or request.replica_id >= 0:
         return follower_fetch.handle(exchange, request, context)
-    if request.replica_state.replica_id == ANY_REPLICA_ID:
+    if request.replica_state.replica_id == ANY_REPLICA_ID and _is_of_repair(request):
         from .shared import repair_fetch  # Imported on use: most nodes never need it.
 
         return repair_fetch.handle(exchange, request, context)
@@ -84,6 +87,12 @@ def handle(exchange: Exchange, request: FetchRequest, context: Context) -> Fetch
         return fetch.respond()
     fetch.park()
     return None
+
+
+def _is_of_repair(request: FetchRequest) -> bool:
+    """Tell a repair from Kafka's tools: it asks for one partition, and for no wait and no bytes."""
+    has_one_partition = [len(topic.partitions) for topic in request.topics] == [1]
+    return has_one_partition and request.max_wait_ms == request.min_bytes == 0
 
 
 def _open_session(
@@ -215,10 +224,12 @@ class PartitionReader:
         "_context",
         "_left_aborted",
         "_left_bytes",
+        "_left_checks",
         "_min_bytes",
         "_must_respond",
         "_read_bytes",
         "_reads_committed",
+        "_reads_followers",
         "responses",
     )
 
@@ -229,10 +240,15 @@ class PartitionReader:
         self._context = context
         self._access = access
         self._reads_committed = request.isolation_level == READ_COMMITTED
+        self._reads_followers = ANY_REPLICA_ID in (
+            request.replica_id,
+            request.replica_state.replica_id,
+        )
         self._must_respond = False
         self._min_bytes = min(request.min_bytes, max_bytes)
         self._left_bytes = max_bytes
         self._left_aborted = MAX_ABORTED
+        self._left_checks = MAX_CHECKED_BATCHES
         self._read_bytes = 0
         self._available: dict[SessionPartition, int] = {}
         self._available_bytes = 0
@@ -274,6 +290,9 @@ class PartitionReader:
         if records is not None:
             self._read_bytes += len(records)
             self._left_bytes = max(self._left_bytes - len(records), 0)
+            self._left_checks -= records.checked_batches
+            if self._left_checks <= 0:
+                self._left_bytes, self._must_respond = 0, True
         elif self._read_bytes and max_bytes == self._left_bytes and offset < self._end(partition):
             self._left_bytes = 0  # Smaller batches of other partitions must not overtake this one.
         response = FetchResponsePartition(
@@ -329,7 +348,10 @@ class PartitionReader:
         if isinstance(partition, Unserved):
             return partition.error_code
         known_epoch = max(wanted.asked.current_leader_epoch, NO_EPOCH)
-        return partition.refuse_as_leader(known_epoch) or partition
+        error = partition.refuse_as_leader(known_epoch)
+        if self._reads_followers and error is ErrorCode.NOT_LEADER_OR_FOLLOWER:
+            return partition
+        return error or partition
 
     def _is_denied(self, wanted: SessionPartition, topic: TopicImage | ErrorCode) -> bool:
         if topic is ErrorCode.UNKNOWN_TOPIC_ID:

@@ -35,11 +35,16 @@ NO_SUCH_KIND = "coordinators are supported only for groups, transactions and sha
 
 def handle(
     exchange: Exchange, request: FindCoordinatorRequest, context: Context
-) -> Work[FindCoordinatorResponse] | Coroutine[Any, Any, FindCoordinatorResponse]:
+) -> Work[FindCoordinatorResponse] | Coroutine[Any, Any, FindCoordinatorResponse] | None:
     """Return the coordinator of each key.
 
-    The response is immediate, unless the internal topic has to be created first.
+    The response is immediate, unless the internal topic has to be created first. Returns None and
+    closes the connection if the client should ask another broker: this one might name itself for
+    ever, and then refuse each request.
     """
+    if context.replicas.lacks_metadata():
+        exchange.close("this broker cannot store new metadata, so its own may be out of date")
+        return None
     image, name = context.controller.image, find_topic_of(request.key_type)
     if name is None or name in image.topics or _refuse(name, context) is not None:
         return _answer(exchange, request, context)

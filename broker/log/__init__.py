@@ -14,6 +14,7 @@ verification        checks the segments of an open log, step by step
 recovery            opens a log at start, and repairs incomplete writes after a crash
 savepoints          the places in a segment from which recovery can continue
 steps               divides long work, so that a running node can serve requests meanwhile
+erasing             removes deleted records whose damage would make recovery fail
 unloaded            opens a log whose holes must be filled before it can be replayed
 checkpoints         the formats of the files beside the segments
 offset_checkpoints  the recovery points, high watermarks and start offsets of all logs

@@ -44,6 +44,7 @@ Not supported: memory-mapped files. When the disk is full, writing to one kills 
 SIGBUS instead of raising an error.
 """
 
+import _thread
 import asyncio
 import errno
 import fcntl
@@ -69,6 +70,8 @@ TEMPORARY_ENDING = ".tmp"
 FLUSH_THREADS = 8
 """Maximum number of simultaneous flushes of records, and of other files. The file system writes its
 journal only once for flushes that run at the same time."""
+SLOW_DELETION_BYTES = 16 << 20
+"""A deleted file of this size is closed in a thread."""
 MAX_CHUNKS = 1024
 """Maximum number of buffers in one writev: IOV_MAX of Linux and macOS."""
 
@@ -256,8 +259,16 @@ class File:
         Files that are shared are closed when the last reference is gone.
         """
         descriptor, self._descriptor = self._descriptor, -1
-        if descriptor >= 0:
-            self._calls.close(descriptor)
+        if descriptor < 0:
+            return
+        is_large = self._calls is SYSTEM_CALLS and self.size_bytes >= SLOW_DELETION_BYTES
+        if is_large and not os.fstat(descriptor).st_nlink:
+            # The last close of a deleted file frees its space. `Thread` takes locks, which
+            # `__del__` must not.
+            with suppress(RuntimeError):
+                _thread.start_new_thread(os.close, (descriptor,))
+                return
+        self._calls.close(descriptor)
 
     def __del__(self) -> None:
         """Close the file when the last reference is gone."""

@@ -14,6 +14,7 @@ from typing import NamedTuple, TypeAlias
 from ...protocol.batch import HEADER_BYTES, BatchHeader, read_header
 from .files import CorruptLog, File
 from .scan import REPLAY_WINDOW_BYTES, Expectations, find_batch, scan
+from .steps import Pace, Stepwise
 
 SEARCH_BYTES = 4096
 """How much one step searches for the next batch. A disk also fails to read whole pages."""
@@ -45,14 +46,15 @@ class Hole(NamedTuple):
 
 
 def survey(
-    file: File, base_offset: int, min_end: int, max_end: int, expected: Expectations
+    file: File, base_offset: int, min_end: int, max_end: int, expected: Expectations, start: int = 0
 ) -> Iterator[Placed | Hole | None]:
     """Yield the intact batches and the holes of a segment that ends between two offsets.
 
-    A long search for the next batch also yields None, so that the caller can pause.
+    A long search for the next batch also yields None, so that the caller can pause. The survey
+    begins at the position `start`, where it expects `base_offset`.
     """
-    offset, end_position = base_offset, 0
-    for found in _with_valid_checksums(file, base_offset):
+    offset, end_position = base_offset, start
+    for found in _with_valid_checksums(file, base_offset, start):
         if found is None:
             yield None
             continue
@@ -73,6 +75,35 @@ def survey(
         yield Hole(offset, max(offset, min_end), end_position, file.size_bytes)
 
 
+def find_deleted_part(
+    file: File, parts: Iterator[Placed | Hole | None], base_offset: int, start_offset: int
+) -> Stepwise[Hole | None]:
+    """Return what a segment has before the batch with the log start, given a `survey` of it."""
+    end_offset, end_position, pace = base_offset, 0, Pace()
+    for part in parts:
+        if isinstance(part, Hole):
+            if part.end_offset > start_offset or part.start_offset >= start_offset:
+                break
+            end_offset, end_position = part.end_offset, part.end_position
+            if end_position == file.size_bytes and not _is_one_batch(file, part):
+                end_position = part.position  # These bytes may also hold later records.
+        elif part is None:
+            yield end_offset
+        else:
+            position, header = part
+            if header.next_offset > start_offset:
+                break
+            end_offset, end_position = header.next_offset, position + header.size_bytes
+            if pace.ends_step(header.size_bytes):
+                yield end_offset
+    return Hole(base_offset, end_offset, 0, end_position) if end_offset > base_offset else None
+
+
+def _is_one_batch(file: File, hole: Hole) -> bool:
+    header = _header_at(file, hole.position)
+    return header is not None and hole.position + header.size_bytes == hole.end_position
+
+
 def _is_in_place(
     file: File, header: BatchHeader, before: Hole, end_offset: int, *, may_be_gap: bool
 ) -> bool:
@@ -81,9 +112,11 @@ def _is_in_place(
     lost_count = before.end_offset - before.start_offset
     lost = _header_at(file, before.position) if follows_damage else None
     if not lost_count or (lost and lost_count in (lost.record_count, lost.last_offset_delta + 1)):
-        return True
+        return True  # No offset is missing, or the damaged header accounts for all of them.
     next_position = before.end_position + header.size_bytes
     if next_position == file.size_bytes:
+        # The last batch must end where the segment does. After a crash, that end may be later than
+        # the known one, but only damaged bytes explain the offsets that are missing before it.
         return (
             may_be_gap
             or header.next_offset == end_offset
@@ -91,15 +124,15 @@ def _is_in_place(
         )
     following = _header_at(file, next_position)
     if following is None or not following.batch_length:
-        return follows_damage or may_be_gap
+        return follows_damage or may_be_gap  # No successor can confirm or contradict it.
+    # A flipped bit in the base offset would move the batch away from its successor, or into it.
     if follows_damage and not may_be_gap:
         return header.next_offset == following.base_offset
     return header.next_offset <= following.base_offset
 
 
-def _with_valid_checksums(file: File, base_offset: int) -> Iterator[Placed | None]:
+def _with_valid_checksums(file: File, base_offset: int, position: int) -> Iterator[Placed | None]:
     """Yield the batches whose checksums match, whatever their offsets, and None for each pause."""
-    position = 0
     while position < file.size_bytes:
         start, first = position, _header_at(file, position)
         with suppress(CorruptLog):

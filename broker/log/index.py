@@ -87,6 +87,11 @@ class OffsetIndex:
         count = bisect_right(range(len(self)), position, key=self._position)
         return self._last_right(count, self.is_right)
 
+    def last_below(self, offset: int) -> int:
+        """Return the largest offset below `offset` that has an entry, or else the base offset."""
+        count = bisect_left(range(len(self)), offset - self._base_offset, key=self._offset)
+        return self._base_offset + (self._offset(count - 1) if count else 0)
+
     def position_after(self, position: int, count: int) -> int | None:
         """Return the position in the entry that is `count` entries after `position`, if any."""
         index = bisect_right(range(len(self)), position, key=self._position) + count
@@ -179,6 +184,11 @@ class TimeIndex:
         """Return the last entry with `timestamp` or an earlier one."""
         index = bisect_right(range(len(self)), timestamp, key=self._timestamp)
         return self._entry(index - 1) if index else self._none()
+
+    def ceiling(self, timestamp: int) -> TimestampOffset | None:
+        """Return the first entry with `timestamp` or a later one."""
+        index = bisect_left(range(len(self)), timestamp, key=self._timestamp)
+        return self._entry(index) if index < len(self) else None
 
     def last_below(self, offset: int) -> TimestampOffset:
         """Return the last entry whose batch ends before `offset`."""

@@ -15,7 +15,7 @@ at least until the next boot, after which the unwritten data is gone as well. Un
 finds that data in the page cache and rewrites it (see `unflushed`).
 
 The file also names the release that has derived the transaction indexes and producer snapshots from
-the logs; any other release rebuilds them. Every release replaces the whole file at its start, and
+the logs; other releases may rebuild them. Every release replaces the whole file at its start, and
 those before 0.3.0 write no name, so the name does not survive a run of another release.
 """
 
@@ -25,6 +25,8 @@ from typing import Any, NamedTuple
 from .files import CorruptLog, Files
 
 LAST_RUN = "last-run"
+SAME_DERIVED_FILES = ("0.5.0",)
+"""The earlier releases after which nothing is rebuilt, so that an upgrade reads no whole log."""
 
 
 class LastRun(NamedTuple):

@@ -34,8 +34,7 @@ as in Kafka, so a log without timestamps rolls by size only.
 
 import os
 from bisect import bisect_right
-from collections.abc import Callable, Generator, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
 from typing import Literal, NamedTuple, TypeAlias
 
 from ...protocol.batch import CONTROL_BIT, MAX_BATCH_OFFSETS, BatchHeader
@@ -45,6 +44,7 @@ from . import time_lookup
 from .aborted import AbortedTransactions
 from .files import CorruptLog, File, Files, StorageError, StorageFailed
 from .holes import Hole, KnownHole
+from .index import NO_TIMESTAMP
 from .recovery import BeforeKeeping, Confirmed, load_segments
 from .scan import (
     ANY_GAPS,
@@ -53,7 +53,7 @@ from .scan import (
     Gaps,
 )
 from .segment import Batch, FileSlice, Segment
-from .steps import Stepwise, run_through
+from .steps import Result, Stepwise, run_through
 from .time_lookup import FoundOffset
 
 MAX_DESCRIBED_HOLES = 3
@@ -374,7 +374,7 @@ class Log:
     def _write(self, staged: list[Batch]) -> None:
         """Append the batches, with one system call for each segment, and roll when one is full."""
         segment = self._segments[-1]
-        position, first_timestamp = segment.size_bytes, segment.first_timestamp
+        position, first_timestamp = segment.size_bytes, self._first_timestamp(segment)
         group: list[Batch] = []
         for batch in staged:
             header = batch[1]
@@ -388,6 +388,15 @@ class Log:
             group.append(batch)
             position += len(batch[0])
         self._append(segment, group)
+
+    def _first_timestamp(self, segment: Segment) -> int:
+        try:
+            return segment.first_timestamp
+        except CorruptLog as damage:
+            if segment.base_offset >= self.log_start_offset:
+                raise
+            self.report(damage)  # A deleted batch must not make an append fail.
+            return NO_TIMESTAMP
 
     def _is_full(
         self, base_offset: int, position: int, first_timestamp: int, header: BatchHeader
@@ -503,9 +512,17 @@ class Log:
                 if file_slice is not None or segment.reaches(offset):
                     return file_slice
         except CorruptLog as damage:
-            self.report(damage)
-            raise
+            if not self._gets_around(damage):
+                raise
+            return self.read(offset, max_bytes, end_offset, at_least_one, verify)
         return None
+
+    def _gets_around(self, damage: CorruptLog) -> bool:
+        """Report damage; return whether to try again, because it may be in deleted records."""
+        self.report(damage)
+        start_offset = self.log_start_offset
+        is_known = isinstance(damage, KnownHole)
+        return not is_known and self.segment_of(start_offset).skip_deleted(start_offset)
 
     def headers(self, from_offset: int) -> Iterator[BatchHeader]:
         """Yield the headers of the written batches, from the batch with `from_offset`."""
@@ -565,16 +582,13 @@ class Log:
     def offset_for_time(self, timestamp_ms: int, end_offset: int) -> FoundOffset | None:
         """Return the first record below `end_offset` with this timestamp or a later one."""
         start_offset, end_offset = self.log_start_offset, min(end_offset, self.written_offset)
-        with self._looking_up():
-            return time_lookup.first_at_or_after(
-                self._segments, timestamp_ms, start_offset, end_offset
-            )
+        segments, find = self._segments, time_lookup.first_at_or_after
+        return self._look_up(lambda: find(segments, timestamp_ms, start_offset, end_offset))
 
     def max_timestamp(self, end_offset: int) -> FoundOffset | None:
         """Return the record with the largest timestamp below `end_offset`, the first of several."""
         start_offset, end_offset = self.log_start_offset, min(end_offset, self.written_offset)
-        with self._looking_up():
-            return time_lookup.latest(self._segments, start_offset, end_offset)
+        return self._look_up(lambda: time_lookup.latest(self._segments, start_offset, end_offset))
 
     def report(self, damage: CorruptLog) -> None:
         """Note damage in the segment that the error names, or in any if it names the directory."""
@@ -611,9 +625,10 @@ class Log:
         keeps_hole = any(hole.start_offset < offset for hole in segment.holes)
         if self.damage is not None and (self.suspects or self.is_being_rewritten or keeps_hole):
             raise KnownHole(self.damage.path, self.damage.position, self.damage.reason)
-        with self._looking_up():
-            if segment.base_offset < offset <= segment.next_offset:
-                segment.check(offset - 1, segment.position_of(offset))
+        if segment.base_offset < offset <= segment.next_offset:
+            self._look_up(lambda: segment.check(offset - 1, segment.position_of(offset)))
+        if self.damage is not None and self.suspects:  # The look-up has got around new damage.
+            raise KnownHole(self.damage.path, self.damage.position, self.damage.reason)
 
     def lower_start(self, offset: int) -> None:
         """Start the log before its first segment, with a hole for the records in between."""
@@ -655,17 +670,18 @@ class Log:
                 segment.rest()
         self._unread = self._warm.copy()
 
-    @contextmanager
-    def _looking_up(self) -> Generator[None]:
+    def _look_up(self, find: Callable[[], Result]) -> Result:
         """Report damage; then close the segments that were opened, except recently read ones."""
         try:
-            yield
+            found = find()
         except CorruptLog as damage:
-            self.report(damage)
-            raise
+            if not self._gets_around(damage):
+                raise
+            return self._look_up(find)
         for segment in self._segments[:-1]:
             if segment.is_open and segment not in self._warm:
                 segment.rest()
+        return found
 
     def truncate_to(self, offset: int) -> None:
         """Remove the staged batches, and all batches that end at or after `offset`, durably.

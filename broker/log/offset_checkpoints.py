@@ -14,10 +14,11 @@ A start believes the manifest, unless it is damaged or missing, or two checkpoin
 One fault cannot change two files, so the manifest is outdated then: an earlier release has run, for
 example. Without a manifest, a damaged checkpoint counts as empty.
 
-While the node runs, `save` flushes the new files without blocking the event loop. If a topic is
-deleted in the meantime, `forget` writes the current offsets, and `save` discards its older ones.
+While the node runs, `save` and `change` flush the new files without blocking the event loop, one
+after the other. A blocking write overtakes them, and they discard their older files.
 """
 
+import asyncio
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
@@ -59,6 +60,11 @@ class OffsetCheckpoints:
         self._files = files
         self._data_dir = data_dir
         self._changes = 0
+        """The number of blocking writes so far."""
+        self._saving = asyncio.Lock()
+        self._has_unflushed_names = False
+        self.lacks_starts = False
+        """Whether the start has found no log start at all, so that their file may be lost."""
         self.damaged_files = 0
         """How often a file was found damaged; the next save replaces it."""
         self._written = {name: self._read(name) for name in (*_CHECKPOINTS, MANIFEST)}
@@ -91,14 +97,36 @@ class OffsetCheckpoints:
         The `unopened` logs keep their offsets in the checkpoints.
         """
         self._replace(rows, unopened)
-        change, changed = self._changes, self._changed()
+        await self._save()
+
+    async def change(self, rows: Mapping[TopicPartition, Confirmed | None]) -> None:
+        """Save new rows of some logs, or None for deleted ones, without blocking the event loop."""
+        for name, row in rows.items():
+            if row is None:
+                self._rows.pop(name, None)
+            else:
+                self._rows[name] = row
+        is_saved = all(self._saved_rows.get(name) == row for name, row in rows.items())
+        if not is_saved or self._saving.locked() or self._has_unflushed_names:
+            await self._save()
+
+    async def _save(self) -> None:
+        async with self._saving:
+            while not await self._try_to_save():
+                pass
+            if self._has_unflushed_names:
+                await self._files.flush([self._data_dir])
+                self._has_unflushed_names = False
+
+    async def _try_to_save(self) -> bool:
+        """Replace the files that have changed; return False if a blocking write came between."""
+        change, rows, changed = self._changes, dict(self._rows), self._changed()
         temporary = self._write_temporary(changed)
         if temporary:
             await self._files.flush(temporary)
         if change == self._changes:
-            self._rename(temporary, changed)
-            if temporary:
-                await self._files.flush([self._data_dir])
+            self._rename(temporary, changed, rows)
+        return change == self._changes
 
     def save_now(
         self, rows: Mapping[TopicPartition, Confirmed], unopened: Iterable[TopicPartition]
@@ -155,7 +183,6 @@ class OffsetCheckpoints:
     ) -> None:
         kept = {name: self._rows[name] for name in unopened if name in self._rows}
         self._rows = {**kept, **rows}
-        self._changes += 1
 
     def _path(self, name: str) -> str:
         return f"{self._data_dir}/{name}"
@@ -194,6 +221,13 @@ class OffsetCheckpoints:
                     self._report(f"{self._path(name)} differs from {MANIFEST}")
                 return _allow_later_removals(rows, others)
         found = self._decode_all(_CHECKPOINTS)
+        self.lacks_starts = not found.get(LOG_START)
+        # No release saves a high watermark above the recovery point, so such a number is wrong.
+        points = found.get(RECOVERY_POINT, {})
+        found[HIGH_WATERMARK] = {
+            name: min(offset, points.get(name, offset))
+            for name, offset in found.get(HIGH_WATERMARK, {}).items()
+        }
         columns = [found.get(name, {}) for name in _CHECKPOINTS]
         names = dict.fromkeys(name for offsets in columns for name in offsets)
         return {name: Confirmed.of(offsets.get(name, 0) for offsets in columns) for name in names}
@@ -217,19 +251,26 @@ class OffsetCheckpoints:
         temporary = self._write_temporary(changed)
         if temporary:
             self._files.flush_now(temporary)
-        self._rename(temporary, changed)
-        if temporary:
+        self._rename(temporary, changed, dict(self._rows))
+        if self._has_unflushed_names:
             self._files.fsync_directory(self._data_dir)
+            self._has_unflushed_names = False
 
     def _write_temporary(self, changed: Mapping[str, bytes]) -> list[File]:
         return [self._files.write_temporary(self._path(name), changed[name]) for name in changed]
 
-    def _rename(self, temporary: Sequence[File], changed: Mapping[str, bytes]) -> None:
+    def _rename(
+        self,
+        temporary: Sequence[File],
+        changed: Mapping[str, bytes],
+        rows: dict[TopicPartition, Confirmed],
+    ) -> None:
+        self._has_unflushed_names |= bool(temporary)
         self._must_compare = True  # After an error, some of the files are new.
         for file, name in zip(temporary, changed, strict=True):
             self._files.rename(file.path, file.path.removesuffix(TEMPORARY_ENDING))
             self._written[name] = changed[name]
-        self._saved_rows = dict(self._rows)
+        self._saved_rows = rows
         self._must_compare = None in self._written.values()
 
 

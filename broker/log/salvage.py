@@ -76,6 +76,11 @@ def is_skipped(header: BatchHeader) -> bool:
     return is_anonymous and not header.record_count
 
 
+def padding(start_offset: int, end_offset: int, epoch: int) -> Batch:
+    """Return an empty batch for offsets that retention or compaction has removed."""
+    return filler(start_offset, end_offset, max(epoch, 0), timestamp_ms=0)
+
+
 def filler(
     start_offset: int, end_offset: int, epoch: int, timestamp_ms: int = NO_TIMESTAMP
 ) -> Batch:

@@ -213,16 +213,16 @@ def scan(
         position += size_bytes
 
 
-def is_unbroken(
+def count_unbroken(
     file: File, position: int, end_position: int, offsets: range, expected: Expectations
-) -> bool:
-    """Return whether the batches between two positions are intact, and have all `offsets`.
+) -> int:
+    """Return the number of batches between two positions if they are intact, with all `offsets`.
 
     Fetches without `blocks` run this loop, which is several times faster than `scan`. If the result
-    is False, only a scan can tell damage from a gap of compaction. Raises CorruptLog.
+    is 0, only a scan can tell damage from a gap of compaction. Raises CorruptLog.
     """
     data = memoryview(bytearray(min(end_position - position, VERIFY_WINDOW_BYTES)))
-    unpack, size = _CHECKED.unpack_from, 0
+    unpack, size, batches = _CHECKED.unpack_from, 0, 0
     next_offset = epoch = None
     while position < end_position:
         count = file.pread_into(data[: end_position - position], position)
@@ -230,11 +230,11 @@ def is_unbroken(
         while at <= last_start:
             base_offset, length, its_epoch, magic, crc, last_delta = unpack(data, at)
             if base_offset != next_offset and (epoch is not None or base_offset > offsets.start):
-                return False
+                return 0
             if its_epoch != epoch:  # It is enough to look up the first and last batch of an epoch.
                 edges = (at - size, at) if at else (at,)
                 if not all(expected.has_right_epoch(read_header(data, each)) for each in edges):
-                    return False
+                    return 0
                 epoch = its_epoch
             size, next_offset = LENGTH_END + length, base_offset + last_delta + 1
             end = at + size
@@ -242,15 +242,15 @@ def is_unbroken(
             if end > last_start:
                 is_inside = position + end <= end_position and (end <= count or count == len(data))
                 if not is_inside or not expected.has_right_epoch(read_header(data, at)):
-                    return False
+                    return 0
                 found = _continue_crc(file, data, position + count, end - count, found)
             if found != crc or magic != MAGIC or size < HEADER_BYTES:
-                return False
-            at = end
+                return 0
+            at, batches = end, batches + 1
         if not at:
-            return False
+            return 0
         position += at
-    return next_offset == offsets.stop
+    return batches if next_offset == offsets.stop else 0
 
 
 def _continue_crc(file: File, buffer: memoryview, position: int, count: int, checksum: int) -> int:

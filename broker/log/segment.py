@@ -31,6 +31,7 @@ A file name can have an ending after these names, as in `<base offset>.log.swap`
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from itertools import islice, takewhile
 from struct import Struct
 from typing import TypeAlias
 
@@ -40,7 +41,7 @@ from ...protocol.markers import Marker, read_marker
 from .blocks import BlockChecksums
 from .deletion import delete_file
 from .files import CorruptLog, DiskFull, File, Files
-from .holes import Hole, survey
+from .holes import Hole, find_deleted_part, survey
 from .index import NO_TIMESTAMP, Indexes, TimestampOffset
 from .savepoints import Savepoint, Tables, encode_savepoint, find_savepoint
 from .scan import (
@@ -48,16 +49,18 @@ from .scan import (
     SCAN_WINDOW_BYTES,
     WALK_WINDOW_BYTES,
     Expectations,
-    is_unbroken,
+    count_unbroken,
     scan,
     walk,
 )
-from .steps import BATCH_COST_BYTES, Pace, Stepwise, run_through
+from .steps import BATCH_COST_BYTES, STEP_BYTES, Pace, Stepwise, run_through
 
 MAX_CURSORS = 32
 INDEX_SUFFIXES = ("index", "timeindex", "txnindex", "checksums", "savepoints")
 MAX_WALKED_ENTRIES = 512
 """A read that verifies each batch ends after this many index entries: 2 MiB of small batches."""
+MAX_SURVEYED = 1000
+"""Maximum number of batches and damaged pages in the search for the batch with the log start."""
 CLEANED_ENDING = ".cleaned"
 SWAP_ENDING = ".swap"
 DELETED_ENDING = ".deleted"
@@ -80,13 +83,17 @@ class FileSlice:
     limit or the end of the segment cut the slice short.
     """
 
-    __slots__ = ("end_offset", "file", "length", "position")
+    __slots__ = ("checked_batches", "end_offset", "file", "length", "position")
 
-    def __init__(self, file: File, position: int, length: int, end_offset: int) -> None:
+    def __init__(
+        self, file: File, position: int, length: int, end_offset: int, checked_batches: int = 0
+    ) -> None:
         self.file = file
         self.position = position
         self.length = length
         self.end_offset = end_offset
+        self.checked_batches = checked_batches
+        """How many batches the read has verified one by one."""
 
     def __len__(self) -> int:
         return self.length
@@ -112,6 +119,7 @@ class Segment:
         "_are_indexes_saved",
         "_blocks",
         "_cursors",
+        "_deleted",
         "_directory",
         "_file",
         "_files",
@@ -153,6 +161,8 @@ class Segment:
         self._largest: TimestampOffset | None = None
         self._first_timestamp: int | None = None
         self._cursors: dict[int, int] = {}
+        self._deleted: Hole | None = None
+        """Deleted batches that look-ups must skip, because they may be damaged."""
         self._are_indexes_saved = False
         self.base_offset = base_offset
         self.next_offset = next_offset
@@ -349,11 +359,14 @@ class Segment:
             end_offset, end = self._shorten(start, end_offset, end, max_bytes, at_least_one)
         if end <= start:
             return None
+        count = 0
         if verify and not self._has_intact_blocks(offset, start, end_offset, end):
-            end_offset, end = self._verify_batches(offset, start, end_offset, end)
+            end_offset, end = self._limit_walk(start, end_offset, end)
+            count = count_unbroken(self.file, start, end, range(offset, end_offset), self.expected)
+            count = count or self.check(offset, end)
         if hole is None:
             self._remember(end_offset, end)
-        return FileSlice(self.file, start, end - start, end_offset)
+        return FileSlice(self.file, start, end - start, end_offset, count)
 
     def _has_intact_blocks(self, offset: int, start: int, end_offset: int, end: int) -> bool:
         """Return whether the checksums of the blocks vouch for a read; raises CorruptLog."""
@@ -376,16 +389,12 @@ class Segment:
             return self.is_verified and (position, offset) == (self.size_bytes, self.next_offset)
         return header.base_offset == offset and self.expected.has_right_epoch(header)
 
-    def _verify_batches(
-        self, offset: int, start: int, end_offset: int, end: int
-    ) -> tuple[int, int]:
-        """Verify a read batch by batch; return its end, which is earlier if that takes long."""
+    def _limit_walk(self, start: int, end_offset: int, end: int) -> tuple[int, int]:
+        """Return the end of a read, or an earlier one if it has too many batches to verify."""
         if end - start > SCAN_WINDOW_BYTES:
             limit = self.indexes.offsets.position_after(start, MAX_WALKED_ENTRIES) or end
             if (max_bytes := max(limit - start, SCAN_WINDOW_BYTES)) < end - start:
                 end_offset, end = self._shorten(start, end_offset, end, max_bytes, True)
-        if not is_unbroken(self.file, start, end, range(offset, end_offset), self.expected):
-            self.check(offset, end)
         return end_offset, end
 
     def _hole_after(self, offset: int) -> Hole | None:
@@ -397,17 +406,38 @@ class Segment:
 
     def _after_holes(self, offset: int) -> int:
         """Return the position after the last hole below `offset`, or 0."""
-        ends = (each.end_position for each in self.holes if each.end_offset <= offset)
-        return max(ends, default=0)
+        holes = (*self.holes, self._deleted) if self._deleted else self.holes
+        return max((each.end_position for each in holes if each.end_offset <= offset), default=0)
 
-    def check(self, offset: int, end_position: int) -> None:
-        """Verify the batches from `offset` up to a position; raises CorruptLog.
+    def skip_deleted(self, start_offset: int) -> bool:
+        """Let look-ups begin at the log start instead of before it; return whether that is new."""
+        known, self._deleted = self._deleted, self._find_deleted_part(start_offset)
+        return self._deleted not in (None, known)
+
+    def _find_deleted_part(self, start_offset: int) -> Hole | None:
+        """Return the part before the batch with the log start, if an index leads near to it."""
+        if not self.base_offset < start_offset < self.next_offset:
+            return None
+        with suppress(CorruptLog):
+            if (indexes := self._indexes or self._read_indexes()) is not None:
+                start = indexes.offsets.floor(start_offset - 1, self._is_offset_entry)
+                first = self._header_at(start) if start else None
+                offset, end = first.base_offset if first else self.base_offset, self.next_offset
+                parts = islice(
+                    survey(self.file, offset, end, end, self.expected, start), MAX_SURVEYED
+                )
+                return run_through(
+                    find_deleted_part(self.file, parts, self.base_offset, start_offset)
+                )
+        return None
+
+    def check(self, offset: int, end_position: int) -> int:
+        """Verify and count the batches from `offset` up to a position; raises CorruptLog.
 
         No checksum covers a base offset, so the batches before and after them are included.
         """
-        for position, _ in self._verified_around(offset):
-            if position >= end_position:
-                return
+        batches = self._verified_around(offset)
+        return sum(1 for _ in takewhile(lambda each: each[0] < end_position, batches))
 
     def _verified_around(self, offset: int) -> Iterator[tuple[int, BatchHeader]]:
         """Yield verified batches, from one at or before `offset` up to the next hole."""
@@ -424,17 +454,19 @@ class Segment:
             if hole is not None and position + header.size_bytes >= hole.position:
                 return
 
-    def find_holes(self, max_end: int | None = None) -> Iterator[int]:
+    def find_holes(self, max_end: int | None = None, start_offset: int = 0) -> Iterator[int]:
         """Find the holes, and index the intact batches; yields the bytes of each short step.
 
-        If the end of the segment is unknown, it is between `next_offset` and `max_end`.
+        If the end of the segment is unknown, it is between `next_offset` and `max_end`. A large
+        part below the log start, `start_offset`, becomes a hole without being read.
         """
         file, is_unlinked = self._reopen()
         indexes, holes, fingerprint = self.new_indexes(), list[Hole](), 0
-        end_offset = self.next_offset
-        for found in survey(
-            file, self.base_offset, end_offset, max_end or end_offset, self.expected
-        ):
+        offset, end_offset, start = self.base_offset, self.next_offset, 0
+        deleted = self._find_deleted_part(start_offset) if self.fingerprint is None else None
+        if deleted is not None and STEP_BYTES < deleted.end_position <= file.size_bytes:
+            holes, offset, start = [deleted], deleted.end_offset, deleted.end_position
+        for found in survey(file, offset, end_offset, max_end or end_offset, self.expected, start):
             if isinstance(found, Hole):
                 holes.append(found)
             elif found is None:
@@ -452,7 +484,7 @@ class Segment:
         self._file, self._indexes, self.holes, self.next_offset = file, indexes, holes, end_offset
         self.distrust()
         self._are_indexes_saved, self.is_verified = False, not holes
-        self._saved_sizes = _NOTHING_SAVED
+        self._saved_sizes, self._deleted = _NOTHING_SAVED, None
         self._cursors.clear()
 
     def _reopen(self) -> tuple[File, bool]:
@@ -521,6 +553,9 @@ class Segment:
         entry = self.indexes.times.floor(timestamp_ms)
         if self.holes:
             return min(entry.offset, self.holes[0].start_offset)
+        if self.is_verified:  # No entry is missing, so timestamps do not rise between two of them.
+            later = self.indexes.times.ceiling(timestamp_ms) or self.indexes.largest
+            return self.indexes.offsets.last_below(later.offset)
         return entry.offset if self._is_time_entry(entry, self.indexes) else self.base_offset
 
     def largest_below(self, offset: int) -> tuple[int, int] | None:
@@ -528,11 +563,9 @@ class Segment:
 
         It is in the batch with the first offset, or in one of the few from the second offset on.
         """
-        entry = self.indexes.times.last_below(offset)
-        indexed = self._header_at(self.indexes.offsets.floor(offset - 1))
-        if indexed is None or not self.is_verified:  # A damaged entry could hide a later record.
+        if not self.is_verified:  # A damaged entry could hide a later record.
             return None
-        return entry.offset, indexed.base_offset
+        return self.indexes.times.last_below(offset).offset, self.indexes.offsets.last_below(offset)
 
     def reaches(self, offset: int) -> bool:
         """Return whether the segment has a batch that ends at or after `offset`."""
@@ -561,7 +594,7 @@ class Segment:
         if offset >= self.next_offset:
             return end
         start = self.indexes.offsets.floor(offset)
-        if self.holes:
+        if self.holes or self._deleted:
             start = max(start, self._after_holes(offset))
             for hole in self.holes:
                 if hole.start_offset <= offset < hole.end_offset:
@@ -629,7 +662,7 @@ class Segment:
         position, indexes, file = self.position_of(offset), self.indexes, self.file
         position = min([position, *(hole.position for hole in self.holes)])
         self._are_indexes_saved = False
-        self._largest = self.fingerprint = None
+        self._largest = self.fingerprint = self._deleted = None
         self._cursors.clear()
         blocks = self.blocks.truncated(position)
         self.remove_savepoints()

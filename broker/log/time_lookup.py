@@ -130,7 +130,7 @@ def _latest_candidates(
         for position, header in islice(segment.headers(known[0]), 1):
             if header.base_offset >= start_offset:
                 yield StoredBatch(segment, position, header)
-                start_offset = known[1]
+                start_offset = max(known)
     for position, header in segment.headers(start_offset):
         if header.base_offset >= end_offset:
             return

@@ -113,7 +113,8 @@ class DataDir:
 
     def is_of_other_release(self) -> bool:
         """Return whether another release may have written the derived files of the partitions."""
-        return last_run.load(self._files, self._path).release != SOFTWARE_VERSION
+        release = last_run.load(self._files, self._path).release
+        return release not in (SOFTWARE_VERSION, *last_run.SAME_DERIVED_FILES)
 
     def take_clean_marker(self) -> int | None:
         """Delete the marker of a clean shutdown, and return the broker epoch in it, if any."""

@@ -119,19 +119,17 @@ class ReplicaHost:
         files are usually useless. But if another node has lost its disk, or the cluster its latest
         metadata, they may be the only copy of acknowledged records.
         """
-        strays = [
-            name
-            for name in self._store.names_on_disk()
-            if name != METADATA_LOG and not self._is_placed_here(name)
-        ]
-        topics = {name: (name[0], self._store.find_topic_id(name)) for name in strays}
+        names = [name for name in self._store.names_on_disk() if name != METADATA_LOG]
+        strays = [name for name in names if not self._is_placed_here(name)]
+        # The ids decide, because a deleted topic may have been created again.
+        topics = {name: (name[0], self._store.find_topic_id(name)) for name in names}
         ids = {topic_id for _, topic_id in topics.values() if topic_id is not None}
         ids -= self._image.topic_names.keys()
         deleted = await find_deleted_topics(ids) if ids else set[tuple[str, bytes]]()
-        removed = [name for name in strays if topics[name] in deleted]
+        removed = [name for name in names if topics[name] in deleted]
         if removed:
             self._store.delete(removed)
-            self._store.forget(removed)
+            await self._store.forget(removed)
             log.info("deleted partitions whose topics no longer exist: %s", _summary(removed))
         if kept := [name for name in strays if topics[name] not in deleted]:
             # Name them all: with a guess, the user could remove a partition in use.
@@ -215,7 +213,7 @@ class ReplicaHost:
                 self._remove(name)
             self._store.delete(some)
             await asyncio.sleep(0)
-        self._store.forget(names)
+        await self._store.forget(names)
 
     def _is_placed_here(self, name: TopicPartition) -> bool:
         """Return whether the partition exists and has a replica on this node."""

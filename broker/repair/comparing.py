@@ -38,28 +38,61 @@ async def _compare_batch(
     own: BatchHeader,
     around: Sequence[BatchHeader],
 ) -> None:
+    """Correct the epoch of our batch, or note that the leader has another batch or none."""
     theirs, offset = next((each for _, each in batches_in(answer)), own), own.base_offset
     epoch = theirs.partition_leader_epoch
-    is_other = epoch != own.partition_leader_epoch and theirs.base_offset <= offset
-    if is_other and (theirs.base_offset, theirs.crc) == (offset, own.crc):
-        epochs = [each.partition_leader_epoch for each in around]
-        restores_order = epochs[0] <= epoch <= epochs[-1] and epochs != sorted(epochs)
-        if not damaged.is_partition:  # No controller writes the same batch twice.
-            is_flipped = restores_order or answer.standing != UNLOADED
-        else:
-            is_committed = answer.standing == LOADED and offset < answer.high_watermark
-            is_flipped = (restores_order or is_committed or answer.standing == LEADER) and (
-                await damaged.agrees_before(source, offset, damaged.own_epoch(offset - 1))
-            )
-        if is_flipped:
-            unloaded.corrected_epochs[own.last_offset] = epoch
-            path = damaged.log.segment_of(offset).path("log")
-            damaged.log.report(CorruptLog(path, 0, f"offset {offset} has a wrong epoch"))
-            return
-    # A flipped bit can turn the epoch of an uncommitted batch into that of the next controller.
-    is_other |= not damaged.is_partition and theirs.base_offset <= offset and theirs.crc != own.crc
-    if answer.standing == LEADER and (is_other or answer.log_end_offset <= offset):
+    has_other_epoch = epoch != own.partition_leader_epoch and theirs.base_offset <= offset
+    has_same_records = (theirs.base_offset, theirs.crc) == (offset, own.crc)
+    if (
+        has_other_epoch
+        and has_same_records
+        and await _is_flipped(damaged, source, answer, theirs, around)
+    ):
+        unloaded.corrected_epochs[own.last_offset] = epoch
+        path = damaged.log.segment_of(offset).path("log")
+        damaged.log.report(CorruptLog(path, 0, f"offset {offset} has a wrong epoch"))
+    elif answer.standing == LEADER and (
+        has_other_epoch
+        or answer.log_end_offset <= offset
+        or _is_other_batch(damaged, answer, own, theirs)
+    ):
         damaged.diverges_at(offset)
+
+
+def _is_other_batch(
+    damaged: DamagedLog, answer: Batches, own: BatchHeader, theirs: BatchHeader
+) -> bool:
+    """Return whether the records differ: a flipped bit can make the epochs of two batches equal."""
+    # Compaction and commands such as `log recompress` change committed batches of a partition.
+    saved_offset = damaged.unloaded.confirmed.high_watermark if damaged.unloaded else 0
+    changed_offset = max(saved_offset, damaged.compacted_offset, answer.compacted_offset)
+    may_be_rewritten = own.base_offset < changed_offset or not (
+        own.record_count and theirs.record_count
+    )
+    is_comparable = not (damaged.is_partition and may_be_rewritten)
+    return is_comparable and theirs.base_offset <= own.base_offset and theirs.crc != own.crc
+
+
+async def _is_flipped(
+    damaged: DamagedLog,
+    source: Source,
+    answer: Batches,
+    theirs: BatchHeader,
+    around: Sequence[BatchHeader],
+) -> bool:
+    """Return whether our copy of a batch has the wrong epoch, and not that of the other replica."""
+    offset, epochs = theirs.base_offset, [each.partition_leader_epoch for each in around]
+    # Epochs never decrease in a log, so ours is wrong if theirs puts its neighbours in order.
+    is_between = epochs[0] <= theirs.partition_leader_epoch <= epochs[-1]
+    restores_order = is_between and epochs != sorted(epochs)
+    if not damaged.is_partition:  # No controller writes the same batch twice.
+        return restores_order or answer.standing != UNLOADED
+    is_committed = answer.standing == LOADED and offset < answer.high_watermark
+    is_theirs_right = restores_order or is_committed or answer.standing == LEADER
+    # If a producer has sent the batch to two leaders, the logs may already differ before it.
+    return is_theirs_right and await damaged.agrees_before(
+        source, offset, damaged.own_epoch(offset - 1)
+    )
 
 
 async def _edges_of_epochs(damaged: DamagedLog) -> AsyncIterator[BatchHeader]:

@@ -22,15 +22,10 @@ from ...protocol.control import Batches
 from ...protocol.primitives import NO_EPOCH
 from ..log.files import CorruptLog, File
 from ..log.holes import Hole
-from ..log.salvage import filler, is_skipped
+from ..log.salvage import is_skipped, padding
 from ..log.segment import Batch, Segment
 from .copies import LEADER, MAX_BYTES
 from .damaged_log import DamagedLog, Postponed, Source, batches_in
-
-
-def padding(start_offset: int, end_offset: int, epoch: int) -> Batch:
-    """Return an empty batch for offsets that retention or compaction has removed."""
-    return filler(start_offset, end_offset, max(epoch, 0), timestamp_ms=0)
 
 
 class Filling:
@@ -53,9 +48,9 @@ class Filling:
         damaged, hole, log = self._damaged, self.hole, self._damaged.log
         while not self._is_at_end():
             offset, resume_offset = self._offset, hole.end_offset
-            if hole.end_offset <= log.log_start_offset:
+            if hole.end_offset <= log.log_start_offset:  # Deleted records need no source.
                 self._offset = hole.end_offset
-                return [padding(offset, hole.end_offset, damaged.own_epoch(log.log_start_offset))]
+                return [padding(offset, hole.end_offset, 0)]
             max_bytes = max(hole.end_position - self._position, 0) or MAX_BYTES
             asked_offset = max(offset, log.log_start_offset)
             for source in damaged.sources:
@@ -76,7 +71,8 @@ class Filling:
     async def _take(self, source: Source, answer: Batches) -> list[Batch]:
         """Return the batches at the start of a response that fit."""
         taken: list[Batch] = []
-        if answer.log_end_offset <= self._offset:
+        ends_before_hole = answer.log_end_offset <= self._offset
+        if ends_before_hole:
             self._note_mismatch(answer)
         for batch, header in batches_in(answer):
             if self._is_at_end():
@@ -86,7 +82,8 @@ class Filling:
                     continue  # Compaction may have removed this one here.
                 break
             epoch = header.partition_leader_epoch
-            if header.base_offset > self._offset and not self.is_compacted:
+            skips_deleted = header.base_offset > self._offset and not self.is_compacted
+            if skips_deleted:  # Without compaction, `_fits` allows a gap only below the log start.
                 taken.append(padding(self._offset, header.base_offset, epoch))
             taken.append((batch, header))
             self._offset, self._epoch_before = header.next_offset, epoch
@@ -94,37 +91,42 @@ class Filling:
         return taken
 
     async def _fits(self, source: Source, answer: Batches, batch: Batch) -> bool:
-        damaged, log, header = self._damaged, self._damaged.log, batch[1]
-        epoch, known_epoch = header.partition_leader_epoch, damaged.epoch_at(header.last_offset)
-        # The log start can be within a batch, so the first segment may have begun earlier.
-        is_first = self._offset == log.segments[0].base_offset <= header.last_offset
-        begins_within = is_first or header.base_offset >= self._offset
-        may_fit = begins_within and header.next_offset <= self.hole.end_offset
-        may_fit &= known_epoch in (epoch, NO_EPOCH)
-        is_next = header.base_offset <= max(self._offset, log.log_start_offset)
-        if may_fit and (is_next or self.is_compacted) and self._matches_remains(batch, known_epoch):
+        """Return whether a batch of another replica is the next one that the hole has lost."""
+        header = batch[1]
+        epoch, own_epoch = header.partition_leader_epoch, self._damaged.epoch_at(header.last_offset)
+        contradicts_table = own_epoch not in (epoch, NO_EPOCH)
+        may_fit = self._is_within_hole(header) and not contradicts_table
+        leaves_gap = header.base_offset > max(self._offset, self._damaged.log.log_start_offset)
+        if self.is_compacted:  # Any other batch could revive a deleted key.
+            return may_fit and self._matches_remains(batch, own_epoch)
+        if may_fit and not leaves_gap and self._matches_remains(batch, own_epoch):
             return True
-        if self.is_compacted:
-            return False
-        if (
-            not is_next
-            or header.record_count <= header.last_offset_delta
-            or header.delete_horizon_ms
-        ):
+        if leaves_gap or _is_changed_by_compaction(header):
+            # It lacks records that this log had. That is no sign of another history.
             self.is_compacted_elsewhere |= not is_skipped(header)
             return False
-        if not may_fit or NO_EPOCH < self._epoch_after < epoch:
+        is_newer_than_successor = NO_EPOCH < self._epoch_after < epoch
+        if not may_fit or is_newer_than_successor:
             self._note_mismatch(answer)
             return False
-        if epoch in (known_epoch, self._epoch_after):
-            return True
+        # The leader that wrote our batch after the hole also wrote all earlier ones of its epoch.
+        has_our_epoch = epoch in (own_epoch, self._epoch_after)
         is_committed = header.next_offset <= answer.high_watermark
-        return is_committed and (
-            epoch == self._epoch_before
-            or await damaged.agrees_before(source, self._offset, self._epoch_before)
-        )
+        return has_our_epoch or (is_committed and await self._follows_our_record(source, epoch))
+
+    def _is_within_hole(self, header: BatchHeader) -> bool:
+        # The log start can be within a batch, so the first segment may have begun earlier.
+        is_first = self._offset == self._damaged.log.segments[0].base_offset <= header.last_offset
+        begins_within = is_first or header.base_offset >= self._offset
+        return begins_within and header.next_offset <= self.hole.end_offset
+
+    async def _follows_our_record(self, source: Source, epoch: int) -> bool:
+        """Return whether the logs are equal before a batch; else it would join two histories."""
+        own = self._epoch_before
+        return epoch == own or await self._damaged.agrees_before(source, self._offset, own)
 
     def _matches_remains(self, batch: Batch, known_epoch: int) -> bool:
+        """Return whether the damaged bytes were this batch: its checksum or its content is left."""
         view, header = batch
         size_bytes = min(len(view), self.hole.end_position - self._position)
         remains = read_remains(self._segment.file, self._position, size_bytes)
@@ -135,8 +137,14 @@ class Filling:
         return has_epoch and (lost.crc == header.crc or remains[CRC_END:] == bytes(view[CRC_END:]))
 
     def _note_mismatch(self, answer: Batches) -> None:
+        """Note a divergence if the leader differs. A follower may itself have stale records."""
         if answer.standing == LEADER:
             self._damaged.diverges_at(self._offset)
+
+
+def _is_changed_by_compaction(header: BatchHeader) -> bool:
+    """Return whether a batch has lost records, or has got a time at which its tombstones expire."""
+    return header.record_count <= header.last_offset_delta or bool(header.delete_horizon_ms)
 
 
 def read_remains(file: File, position: int, size_bytes: int) -> bytes:

@@ -4,6 +4,9 @@ A flipped bit in the checkpoint, or a missing first segment, makes a log start t
 leader, such a replica would make all others delete their records. So it opens all its segments, and
 does not lead until it has compared its *claimed* start with theirs. If they do not answer in time,
 it serves clients from its first segment, but no followers.
+
+Without its checkpoint, a log starts too early, and would serve deleted records again. So a node
+that knows no log start at all also compares a start of 0.
 """
 
 from collections.abc import Sequence
@@ -13,6 +16,8 @@ from .copies import LEADER
 
 MAX_WAIT_S = 15.0
 """How long to wait for replicas that do not answer."""
+MAX_WAIT_AT_ZERO_S = 3.0
+"""The same for a claimed start of 0, which cannot cost a record."""
 
 
 def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | None]) -> int | None:
@@ -21,8 +26,18 @@ def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | No
     The start is the claimed one, but at most the highest start of the others: a lower one may be
     that of a replica which has missed a deletion. A log that is empty, or ends before our first
     segment at `first_offset`, says nothing about it.
+
+    A claimed start of 0 rises to the leader's, or to one that two replicas have reached: a single
+    follower may have a flipped bit.
     """
     known = [each for each in answers if each and each.log_end_offset >= max(first_offset, 1)]
+    if not claimed:
+        starts = sorted(each.log_start_offset for each in known)
+        confirmed = starts[:-1] + [
+            each.log_start_offset for each in known if each.standing == LEADER
+        ]
+        is_undecided = not confirmed and 0 not in starts and None in answers
+        return None if is_undecided else max(confirmed, default=0)
     highest = max((each.log_start_offset for each in known), default=claimed)
     is_certain = any(each.standing == LEADER or each.log_start_offset >= claimed for each in known)
     return min(claimed, highest) if is_certain or None not in answers else None

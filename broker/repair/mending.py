@@ -5,8 +5,8 @@
     3  for an unloaded log, compare the epochs that no table confirms with those of other replicas
     4  rewrite each damaged segment from its own intact batches and those of other replicas
 
-Invariant: no step removes an intact batch, except where another replica's compaction has done so.
-A hole without a source stays a hole.
+Invariant: no step removes an intact batch, unless it is below the log start, or another replica's
+compaction has removed it. A hole without a source stays a hole.
 """
 
 import logging
@@ -16,11 +16,12 @@ from ..log.cleaner import finish_swaps
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.log import Log
 from ..log.recovery import free_path
+from ..log.salvage import padding
 from ..log.segment import Batch, Segment, add_to_fingerprint
 from .comparing import compare
 from .copies import MAX_BYTES
 from .damaged_log import DamagedLog, LogChanged, Postponed, Source
-from .filling import Filling, compacted_part, padding, read_remains
+from .filling import Filling, compacted_part, read_remains
 from .rewriting import Rewriting, rewrite
 
 FIRST_PAUSE_S, MAX_PAUSE_S = 0.05, 2.0
@@ -91,6 +92,7 @@ async def _mend(damaged: DamagedLog) -> None:
 
 
 async def _find_holes(damaged: DamagedLog) -> None:
+    """Read the segments in which damage was reported, and note their holes."""
     log, damaged.held = damaged.log, ()
     while log.suspects or log.segments[-1].holes:
         segment = (log.suspects or log.segments)[-1]
@@ -101,7 +103,7 @@ async def _find_holes(damaged: DamagedLog) -> None:
         elif segment not in log.suspects:
             continue
         damaged.held = [segment]
-        for size_bytes in segment.find_holes():
+        for size_bytes in segment.find_holes(start_offset=log.log_start_offset):
             await damaged.count_work(size_bytes)
         log.suspects, damaged.held = [each for each in log.suspects if each is not segment], ()
 
@@ -119,6 +121,11 @@ async def _fill(damaged: DamagedLog, segment: Segment, fillings: list[Filling]) 
         raise Postponed
     _check_rest(damaged, fillings)
     async with rewrite(damaged, [segment], segment.size_bytes) as rewriting:
+        # Only its fingerprint shows that a compacted segment has all its batches back. That covers
+        # the deleted ones too, so they stay unless some are lost.
+        has_deleted = fillings[0].hole.start_offset < rewriting.start_offset
+        if must_be_same := segment.fingerprint is not None and not has_deleted:
+            rewriting.start_offset = 0
         offset = segment.base_offset
         for filling, first in zip(fillings, firsts, strict=True):
             await _add_own(damaged, rewriting, offset, filling.hole.start_offset)
@@ -128,8 +135,7 @@ async def _fill(damaged: DamagedLog, segment: Segment, fillings: list[Filling]) 
                 batches = await filling.next_batches()
             _check_rest(damaged, fillings)
         await _add_own(damaged, rewriting, offset, segment.next_offset)
-        has_deleted = fillings[0].hole.start_offset < damaged.log.log_start_offset
-        if segment.fingerprint not in (None, rewriting.fingerprint) and not has_deleted:
+        if must_be_same and segment.fingerprint != rewriting.fingerprint:
             raise Postponed
         for filling in fillings:
             if not filling.is_complete:

@@ -41,7 +41,7 @@ from ..replica.problems import describe_damage
 from ..replica.store import PartitionStore
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, Source
-from .log_start import MAX_WAIT_S, agreed_start
+from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start
 from .mending import FIRST_WARNING_S, Patience, mend, offset_to_cut
 
 HAND_OVER_INTERVAL_S = 20.0
@@ -173,12 +173,9 @@ class ReplicaRepairs:
             return str(damage)
         if partition.is_removed or partition.log.suspects:
             return "the log has changed during the repair"
-        partition.log.damage = partition.hand_over_epoch = None
         self._replicas.faults.count_repair()
+        partition.repaired()
         self._replicas.changed_role(partition)
-        after_repair, partition.after_repair = partition.after_repair, None
-        if after_repair is not None:
-            after_repair()
         return None
 
     async def _mend_unloaded(self, name: TopicPartition, unloaded: UnloadedLog) -> str | None:
@@ -221,11 +218,16 @@ class ReplicaRepairs:
             return False
         image = topic.partitions[name[1]]
         is_committed = offset < unloaded.confirmed.high_watermark
-        if is_committed and image.unclean_epoch <= unloaded.last_epoch:
+        # Only an unclean election gives up committed records. Without one, the leader has lost
+        # them, and this log may have the last copy.
+        is_given_up = image.unclean_epoch > unloaded.last_epoch
+        if is_committed and not is_given_up:
             return False
         unloaded.is_diverging = True
         self._replicas.faults.has_news.set()
-        return self._live.config.node_id not in (*image.isr, *image.elr)
+        # The controller must first stop counting on this log to be complete.
+        may_be_elected = self._live.config.node_id in (*image.isr, *image.elr)
+        return not may_be_elected
 
     def _before_swap(
         self, name: TopicPartition, replica: Partition | UnloadedLog, copied_offset: int
@@ -259,8 +261,8 @@ class ReplicaRepairs:
         while (claimed := partition.claimed_start) is not None and not partition.is_removed:
             sources = self._sources(partition.log_name)
             answers = await asyncio.gather(*(source(0, 1) for source in sources))
-            if self._loop.time() >= began_s + MAX_WAIT_S:
-                if any(answers) or partition.log_name in self._refused:
+            if self._loop.time() >= began_s + (MAX_WAIT_S if claimed else MAX_WAIT_AT_ZERO_S):
+                if not claimed or any(answers) or partition.log_name in self._refused:
                     answers = [each for each in answers if each]
                 else:
                     self._let_lead(partition)
@@ -276,20 +278,18 @@ class ReplicaRepairs:
 
     def _set_start(self, partition: Partition, claimed: int, agreed: int) -> None:
         opened = partition.log
-        if agreed < claimed:
+        if agreed != claimed:
             message = "%s: the log starts at offset %d as on the other replicas, and not at %d"
             log.warning(message, partition, agreed, claimed)
         if agreed < opened.log_start_offset == opened.segments[0].base_offset <= claimed:
             opened.lower_start(agreed)
         move_start(partition, min(agreed, opened.written_offset))
-        partition.high_watermark = max(partition.high_watermark, opened.log_start_offset)
-        partition.claimed_start = None
+        partition.start_agreed()
         self._let_lead(partition)
 
     def _let_lead(self, partition: Partition) -> None:
         if not partition.is_removed:
-            partition.may_lead = True
-            partition.suspend(partition.is_suspended)
+            partition.let_lead()
             self._replicas.changed_role(partition)
 
     def _sources(self, name: TopicPartition) -> list[Source]:
@@ -313,7 +313,7 @@ class ReplicaRepairs:
         )
         request = FetchRequest(
             replica_state=ReplicaState(replica_id=ANY_REPLICA_ID),
-            max_wait_ms=0,
+            max_wait_ms=0,  # These two zeros tell the request from those of Kafka's tools.
             min_bytes=0,
             topics=[FetchRequestTopic(topic_id=topic.topic_id, partitions=[wanted])],
         )

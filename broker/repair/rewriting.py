@@ -2,16 +2,23 @@
 
 The log keeps its old segments until the new ones are complete and flushed, so a crash or a full
 disk loses nothing. Several new segments count together: see `recovery.UNFINISHED_SWAP`.
+
+Invariants:
+- Deleted batches decide nothing. One empty batch replaces them, with the epoch of its successor.
+- The new segments are read again, and must pass the checks of log recovery before they count.
 """
 
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager, closing
 
-from ...protocol.batch import MAX_BATCH_OFFSETS
+from ...protocol.batch import MAX_BATCH_OFFSETS, BatchHeader
 from ...protocol.markers import read_marker
+from ...protocol.primitives import NO_EPOCH
 from ..log.cleaner import WRITE_BYTES, swap
-from ..log.files import DiskFull, StorageError, StorageFailed
+from ..log.files import CorruptLog, DiskFull, StorageError, StorageFailed
 from ..log.recovery import UNFINISHED_SWAP, abandon_swap
+from ..log.salvage import padding
+from ..log.scan import ANY_GAPS, Expectations, Gaps, scan
 from ..log.segment import CLEANED_ENDING, INDEX_SUFFIXES, Batch, Segment, add_to_fingerprint
 from .damaged_log import DamagedLog, LogChanged
 
@@ -42,6 +49,10 @@ class Rewriting:
         self.next_offset = old[0].base_offset
         self.fingerprint = 0
         """The fingerprint of the last new segment."""
+        self.start_offset = damaged.log.log_start_offset
+        """The batches that end below this offset are left out."""
+        self._deleted: BatchHeader | None = None
+        """The last of them, until an empty batch has taken their place."""
         self.has_holes = False
         """Whether some lost batches are still missing in the new segments."""
         self._damaged, self._log, self._old = damaged, damaged.log, old
@@ -58,7 +69,21 @@ class Rewriting:
             raise DiskFull(f"the repair needs {needed_bytes} bytes of free space")
 
     async def add(self, batch: Batch) -> None:
-        """Append the next batch."""
+        """Append the next batch, unless it is deleted."""
+        header = batch[1]
+        is_in_reach = header.next_offset - self._old[0].base_offset <= MAX_BATCH_OFFSETS
+        if header.next_offset <= self.start_offset and is_in_reach:
+            self._deleted = header
+            return
+        await self._pad_deleted(header.partition_leader_epoch)
+        await self._add(batch)
+
+    async def _pad_deleted(self, epoch: int) -> None:
+        deleted, self._deleted = self._deleted, None
+        if deleted is not None:
+            await self._add(padding(self.next_offset, deleted.next_offset, epoch))
+
+    async def _add(self, batch: Batch) -> None:
         header = batch[1]
         if self._needs_segment(batch):
             await self._write()
@@ -102,6 +127,7 @@ class Rewriting:
     async def finish(self, copied_offset: int = 0) -> None:
         """Put the new segments into the log; they are another replica's below `copied_offset`."""
         damaged, log, old, new = self._damaged, self._log, self._old, self.new
+        await self._pad_deleted(0)  # No later batch can have a lower epoch.
         await self._write()
         new[-1].next_offset = old[-1].next_offset
         has_transactions = self._has_transactions or log.aborted.has_files or damaged.unloaded
@@ -120,6 +146,7 @@ class Rewriting:
             )
             paths = segment.save_aborted(content) if content or is_unindexed else []
             await damaged.flush([segment.file, *segment.save_indexes(), *paths])
+        await self._verify(copied_offset)
         damaged.before_swap(copied_offset)
         if len(new) > 1:
             damaged.files.open(self._unfinished_path, create=True)
@@ -133,6 +160,20 @@ class Rewriting:
                 await damaged.flush(files)
         if not self._is_swapped:
             raise LogChanged
+
+    async def _verify(self, copied_offset: int) -> None:
+        """Raise StorageError unless log recovery would accept the new segments."""
+        gaps = self._log.expected.gaps.including(Gaps(copied_offset, 0))
+        expected = Expectations(ANY_GAPS if self.has_holes else gaps)
+        # The epochs of a log that is about to be cut may be out of order, after that place.
+        epoch = NO_EPOCH if self._damaged.diverging_offset is None else None
+        try:
+            for segment in self.new:
+                for _, header in scan(segment.file, segment.base_offset, epoch, expected=expected):
+                    epoch = None if epoch is None else header.partition_leader_epoch
+                    await self._damaged.count_work(header.size_bytes)
+        except CorruptLog as error:
+            raise StorageError(f"the repaired segment is not valid: {error}") from None
 
     def _commit(self, copied_offset: int) -> None:
         if len(self.new) > 1:

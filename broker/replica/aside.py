@@ -9,25 +9,67 @@ No node serves these files; `minikafka log dump` reads them. They are on disk be
 truncated.
 
 Whole segments are renamed, which takes neither time nor space. Only the end of the segment that
-stays in the log is copied. If the copy does not fit, the log is unchanged, and the follower tries
-again with its next fetch.
+stays in the log is copied, in steps. If the copy does not fit, the log is unchanged, and the
+follower tries again with its next fetch.
 """
 
 import re
 from collections.abc import Generator, Sequence
 from contextlib import contextmanager
 from functools import partial
+from typing import NamedTuple
 
-from ..log.files import TEMPORARY_ENDING, DiskFull, Files, StorageError, StorageFailed
+from ..log.files import (
+    TEMPORARY_ENDING,
+    CorruptLog,
+    DiskFull,
+    File,
+    Files,
+    StorageError,
+    StorageFailed,
+)
 from ..log.log import Log
 from ..log.recovery import free_path
-from ..log.scan import SCAN_WINDOW_BYTES
 from ..log.segment import Segment
 from . import following
 from .partition import Partition
 
 CUT_ENDING = ".cut"
+COPY_BYTES = 4 << 20
+"""How much one step copies and flushes."""
 _STALE_NAME = re.compile(r"\d{20}\.stale(\d+)((\.\d+)?\.cut)+", re.ASCII)
+
+
+class EndCopy(NamedTuple):
+    """A temporary file that gets the end of a segment."""
+
+    origin: tuple[Segment, int, int]
+    """The segment, the position of the first byte, and the number of truncations of the log."""
+    file: File
+
+
+def prepare_truncation(files: Files, partition: Partition, offset: int) -> bool:
+    """Copy the next piece for `truncate_to`; return whether nothing is left to copy."""
+    log, segment = partition.log, partition.log.segment_of(offset)
+    start = segment.position_of(offset) if offset > log.log_start_offset else segment.size_bytes
+    origin = segment, start, log.truncations
+    copy, partition.end_copy = partition.end_copy, None
+    is_needed = start < segment.size_bytes and not segment.file.has_failed
+    if copy is not None and not (is_needed and copy.origin == origin):
+        files.unlink(copy.file.path)
+        copy = None
+    if not is_needed:
+        return True
+    file = copy.file if copy else _begin_copy(files, log, segment, offset)
+    try:
+        if piece := segment.file.pread(COPY_BYTES, start + file.size_bytes):
+            file.append([piece])
+            files.flush_now([file])
+    except (StorageError, CorruptLog):
+        files.unlink(file.path)
+        raise
+    partition.end_copy = EndCopy(origin, file)
+    return len(piece) < COPY_BYTES
 
 
 def truncate_to(files: Files, partition: Partition, offset: int) -> list[str]:
@@ -39,7 +81,7 @@ def truncate_to(files: Files, partition: Partition, offset: int) -> list[str]:
     if offset <= log.log_start_offset:
         return restart_at(files, partition, offset)
     staying = [each for each in log.segments if each.base_offset <= offset]
-    copies = _copy_end(files, log, staying[-1], offset)
+    copies = _copy_end(files, partition, offset)
     try:
         partition.storage.before_truncation(partition, offset)
     except StorageError:
@@ -82,26 +124,29 @@ def remove_stale_copy(files: Files, partition: Partition) -> None:
     partition.may_have_stale_copy = False
 
 
-def _copy_end(files: Files, log: Log, segment: Segment, offset: int) -> list[str]:
-    """Copy the batches of a segment from `offset` on; return the path of the copy, if any."""
+def _begin_copy(files: Files, log: Log, segment: Segment, offset: int) -> File:
     start = segment.position_of(offset)
-    if start >= segment.size_bytes or segment.file.has_failed:
-        return []
     first_offset = offset if segment.holes else next(segment.headers(offset))[1].base_offset
     size_bytes, path = segment.size_bytes - start, _path(log, first_offset, CUT_ENDING)
     if size_bytes > files.volume_space(log.directory)[1]:
         # An attempt would take the remaining space from all other partitions, again and again.
         raise DiskFull(f"no space to keep {size_bytes} bytes in {path}")
-    copy = files.write_temporary(path, b"")
+    return files.write_temporary(path, b"")
+
+
+def _copy_end(files: Files, partition: Partition, offset: int) -> list[str]:
+    """Finish the copy of a segment from `offset` on; return its path, if any."""
+    while not prepare_truncation(files, partition, offset):
+        pass
+    copy, partition.end_copy = partition.end_copy, None
+    if copy is None:
+        return []
     try:
-        for position in range(start, segment.size_bytes, SCAN_WINDOW_BYTES):
-            copy.append([segment.file.pread(SCAN_WINDOW_BYTES, position)])
-        files.flush_now([copy])
-        kept = free_path(files, path)
-        files.rename(copy.path, kept)
+        kept = free_path(files, copy.file.path.removesuffix(TEMPORARY_ENDING))
+        files.rename(copy.file.path, kept)
     finally:
-        files.unlink(path + TEMPORARY_ENDING)
-    files.fsync_directory(log.directory)
+        files.unlink(copy.file.path)
+    files.fsync_directory(partition.log.directory)
     return [kept]
 
 

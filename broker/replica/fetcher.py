@@ -82,6 +82,8 @@ NO_DIVERGENCE = -1
 _NO_ERROR = int(ErrorCode.NONE)
 _OUT_OF_RANGE = int(ErrorCode.OFFSET_OUT_OF_RANGE)
 BrokerNotAvailable = error_class(ErrorCode.BROKER_NOT_AVAILABLE)
+STEP_OFFSETS = 2_000
+"""Other tasks run between two partitions of a response, once this many records are appended."""
 
 log = logging.getLogger("minikafka.fetcher")
 
@@ -351,7 +353,7 @@ class LeaderFetcher:
         if response.error_code:
             raise KafkaError.of(response.error_code)
         session.id = response.session_id if session.asked else NO_SESSION
-        session.epoch = session.epoch % MAX_INT32 + 1
+        session.epoch, step_offsets = session.epoch % MAX_INT32 + 1, 0
         for topic in response.responses:
             for answer in topic.partitions:
                 found = session.asked.get((topic.topic_id, answer.partition_index))
@@ -361,7 +363,12 @@ class LeaderFetcher:
                 if found.is_throttled:
                     owner.throttle.spend(len(answer.records or b""))
                 if found.is_current and found.partition in self.partitions:
+                    end_offset = found.partition.log.log_end_offset
                     self._apply(found.partition, answer)
+                    step_offsets += abs(found.partition.log.log_end_offset - end_offset)
+                if step_offsets >= STEP_OFFSETS or found.partition.replay is not None:
+                    step_offsets = 0
+                    await asyncio.sleep(0)
 
     async def _connect(self) -> Connection:
         owner = self._owner
@@ -492,7 +499,7 @@ def apply_response(
         return False
     if diverging.epoch != NO_DIVERGENCE:
         offset = following.diverging_offset(partition, diverging.epoch, diverging.end_offset)
-        if not partition.storage.prepare_truncation(partition, offset):
+        if not _prepare_truncation(partition, offset, files):
             return True  # The next fetch gets the same response at once, and does the next step.
         is_compacted = offset < partition.cleaned_offset
         _truncate(partition, offset, files)
@@ -531,7 +538,7 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
         # The cluster has lost metadata, and may have used the present epoch before as well.
         epoch, end_offset = partition.leader_epoch - 1, own.log_end_offset
         offset = following.diverging_offset(partition, epoch, end_offset) if epoch >= 0 else 0
-        if partition.storage.prepare_truncation(partition, offset):
+        if _prepare_truncation(partition, offset, files):
             _truncate(partition, offset, files)
     elif is_empty and 0 <= leader_start_offset < own.log_end_offset:
         # The leader's log ends before ours begins.
@@ -539,6 +546,14 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
     else:
         return False
     return True
+
+
+def _prepare_truncation(partition: Partition, offset: int, files: Files) -> bool:
+    """Do one step of the work that precedes `_truncate`; return whether it is complete."""
+    if not partition.storage.prepare_truncation(partition, offset):
+        return False
+    needs_copy = following.may_be_acknowledged(partition, offset)
+    return not needs_copy or aside.prepare_truncation(files, partition, offset)
 
 
 def _truncate(partition: Partition, offset: int, files: Files) -> None:

@@ -13,6 +13,7 @@ beside the log, see `aside.py`. The other side of a fetch is in `leading.py`.
 """
 
 from collections.abc import Iterator
+from itertools import islice
 
 from ...protocol.batch import (
     CONTROL_BIT,
@@ -30,6 +31,8 @@ from ..log.segment import Batch
 from .partition import Partition
 
 UNKNOWN_OFFSET = -1
+MAX_BATCHES = 2_500
+"""Other requests wait while a response is appended, so further batches are fetched again."""
 
 
 class UnsoundBatch(Exception):
@@ -57,7 +60,7 @@ def append_as_follower(
     the disk is unreliable from now on.
     """
     partition.matched_epoch = partition.leader_epoch
-    batches = list(_sound_batches(partition, records))
+    batches = list(islice(_sound_batches(partition, records), MAX_BATCHES))
     if leader_purged == UNKNOWN_OFFSET:
         leader_purged = 0 if _continues_copy(partition, now_ms) else MAX_OFFSET
     for offset, header in _find_gaps(partition.log.log_end_offset, batches):

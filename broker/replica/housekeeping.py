@@ -24,13 +24,14 @@ damage.
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Generator, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ..config.broker import BrokerConfig
-from ..log.files import CorruptLog, Files, StorageError, StorageFailed
+from ..log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
 from ..log.segment import Segment
 from ..runtime.process import ExpirationClock
 from .deleting import (
@@ -103,13 +104,13 @@ class Housekeeping:
         if self._tasks:
             await asyncio.wait(self._tasks)
 
-    def delete_records(self, wanted: Sequence[tuple[Partition, int]]) -> list[ErrorCode]:
+    async def delete_records(self, wanted: Sequence[tuple[Partition, int]]) -> list[ErrorCode]:
         """Move the start of each log to an offset, durably; retention deletes the segments later.
 
         Raises StorageError if the new starts cannot be saved; then they hold until the next start.
         """
         answers = [delete_records(partition, offset) for partition, offset in wanted]
-        self._store.save_log_starts(partition for partition, _ in wanted)
+        await self._store.save_log_starts(partition for partition, _ in wanted)
         for partition, _ in wanted:
             self._replicas.start_moved(partition)
         return answers
@@ -119,7 +120,7 @@ class Housekeeping:
         partitions = list(self._replicas.partitions.values())
         try:
             await self._for_each(partitions, self._apply_retention)
-            self._store.before_deletion(partitions)  # One write instead of one for each partition.
+            await self._save_starts(partitions)  # One write instead of one for each partition.
             await self._for_each(partitions, self._delete_below_start)
             if self._clock.wall.steady_s() >= self._next_warning_s:
                 await self._for_each(partitions, self._warn_of_future)
@@ -127,6 +128,10 @@ class Housekeeping:
             self._replicas.on_failure(error)
         except StorageError as error:
             log.error("retention cannot delete old segments: %s", error)
+
+    async def _save_starts(self, partitions: Sequence[Partition]) -> None:
+        with suppress(DiskFull):  # `PartitionStore.before_deletion` does without the space.
+            await self._store.save_log_starts(partitions)
 
     async def _for_each(
         self, partitions: Sequence[Partition], step: Callable[[Partition], Awaitable[None]]
@@ -204,6 +209,7 @@ class Housekeeping:
             if len(partition.log.segments) == 1:
                 partition.log.roll()
             await self._replicas.flush(partition)
+            await self._save_starts([partition])
             if not has_segment_below_start(partition) or len(partition.log.segments) == 1:
                 continue  # The log was removed or truncated in the meantime.
             if partition.log.segments[0] is not first:

@@ -44,6 +44,7 @@ from .purgatory import Watcher
 
 if TYPE_CHECKING:
     from ..metadata.image import BrokerImage, PartitionImage
+    from .aside import EndCopy
     from .snapshots import Replay
 
 
@@ -143,6 +144,8 @@ class Partition:
         """An offset and the producers there, which are saved when the high watermark reaches it."""
         self.replay: Replay | None = None
         """The search for the producers at the offset to which a follower is about to truncate."""
+        self.end_copy: EndCopy | None = None
+        """The copy of the records that this truncation removes, if they may be acknowledged."""
         self.epochs = epochs
         self.storage = storage
         self.topic_id = ZERO_UUID
@@ -279,6 +282,23 @@ class Partition:
             self.epochs.assign(self.leader_epoch, self._epoch_start)
         self.is_suspended = is_suspended
         self._set_role()
+
+    def repaired(self) -> None:
+        """Note that the log is whole again, and resume a coordinator that has waited for that."""
+        self.log.damage = self.hand_over_epoch = None
+        after_repair, self.after_repair = self.after_repair, None
+        if after_repair is not None:
+            after_repair()
+
+    def start_agreed(self) -> None:
+        """Note that the other replicas have confirmed or corrected the log start."""
+        self.high_watermark = max(self.high_watermark, self.log.log_start_offset)
+        self.claimed_start = None
+
+    def let_lead(self) -> None:
+        """Stop waiting for that comparison, and serve clients if this node is the leader."""
+        self.may_lead = True
+        self.suspend(self.is_suspended)
 
     def leave(self) -> None:
         """Mark the partition as removed from this node."""

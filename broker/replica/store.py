@@ -41,9 +41,9 @@ from ..log.files import (
     StorageError,
     StorageFailed,
 )
-from ..log.log import FlushMode, Log
+from ..log.log import FlushMode, Log, LogOptions
 from ..log.offset_checkpoints import OffsetCheckpoints, directory_name
-from ..log.recovery import Confirmed, Damage, complete_swaps, list_segments
+from ..log.recovery import BeforeKeeping, Confirmed, Damage, complete_swaps, list_segments
 from ..log.scan import MAX_OFFSET, NO_GAPS, Expectations, Gaps
 from ..log.segment import Segment
 from ..log.steps import Pace, Stepwise, run_through
@@ -180,37 +180,24 @@ class PartitionStore:
         Raises CorruptLog or CorruptCheckpoint for damaged files, without changing them, and
         StorageError if the directory belongs to another topic.
         """
-        directory = self.directory(identity.log_name)
-        if is_replicated:
-            self._remove_damaged_identity(identity)
-        if self._load_topic_id(directory) not in (None, identity.topic_id):
-            if self.checkpoints.find(identity.log_name).topic_id == identity.topic_id:
-                path = f"{directory}/{checkpoints.PARTITION_METADATA}"
-                raise CorruptCheckpoint(f"cannot use {path}: the topic id in it has changed")
-            if owner := self._find_other_owner(identity.log_name):
-                raise StorageError(
-                    f"{directory} contains the records of topic {owner!r}, probably because file "
-                    "names on this disk ignore case; delete one of the two topics"
-                )
-            self._set_stray_aside(identity.log_name)
+        self._claim_directory(identity, is_replicated=is_replicated)
         confirmed, claimed_start = self._expect(
             identity.log_name, config, is_replicated=is_replicated
         )
-        opened = yield from Log.load(
-            self._files,
-            directory,
-            log_options(config, self._flush),
-            confirmed._replace(high_watermark=max(confirmed.high_watermark, repaired_end or 0)),
-            self._refuse_hole if is_replicated else self._before_keeping,
-            clean=self.is_clean and repaired_end is None,
-        )
-        opened.expected.gaps = confirmed.gaps.up_to(opened.log_end_offset)
-        if fingerprints := dict(confirmed.fingerprints):
-            for segment in opened.segments[:-1]:
-                segment.fingerprint = fingerprints.get(segment.base_offset)
-        self._write_identity(directory, identity)
-        epochs = yield from self._open_epochs(opened, confirmed)
-        producers = yield from self._open_producers(opened, epochs, confirmed)
+        options, name = log_options(config, self._flush), identity.log_name
+        before_keeping = self._refuse_hole if is_replicated else self._before_keeping
+        is_clean = self.is_clean and repaired_end is None
+        load = partial(self._load_log, identity, options, repaired_end or 0)
+        # Only a manifest, which has the topic id, proves that records are deleted.
+        if not (confirmed.log_start_offset and confirmed.topic_id):
+            opened, epochs, producers = yield from load(confirmed, before_keeping, is_clean)
+        else:
+            try:
+                opened, epochs, producers = yield from load(confirmed, _refuse_cut, is_clean)
+            except CorruptLog:
+                if (yield from self._erase_damaged(name, confirmed)):
+                    confirmed, is_clean = confirmed._replace(fingerprints=()), False
+                opened, epochs, producers = yield from load(confirmed, before_keeping, is_clean)
         partition = Partition(
             identity.topic, identity.index, opened, config, producers, epochs, self
         )
@@ -224,6 +211,53 @@ class PartitionStore:
         partition.may_lead = claimed_start is None
         self.save_progress(partition)
         return partition
+
+    def _claim_directory(self, identity: PartitionIdentity, *, is_replicated: bool) -> None:
+        """Make sure that the directory of a partition has no records of another topic."""
+        directory = self.directory(identity.log_name)
+        if is_replicated:
+            self._remove_damaged_identity(identity)
+        if self._load_topic_id(directory) not in (None, identity.topic_id):
+            if self.checkpoints.find(identity.log_name).topic_id == identity.topic_id:
+                path = f"{directory}/{checkpoints.PARTITION_METADATA}"
+                raise CorruptCheckpoint(f"cannot use {path}: the topic id in it has changed")
+            if owner := self._find_other_owner(identity.log_name):
+                raise StorageError(
+                    f"{directory} contains the records of topic {owner!r}, probably because file "
+                    "names on this disk ignore case; delete one of the two topics"
+                )
+            self._set_stray_aside(identity.log_name)
+
+    def _load_log(
+        self,
+        identity: PartitionIdentity,
+        options: LogOptions,
+        min_end: int,
+        confirmed: Confirmed,
+        before_keeping: BeforeKeeping,
+        is_clean: bool,
+    ) -> Stepwise[tuple[Log, LeaderEpochs, Producers]]:
+        directory = self.directory(identity.log_name)
+        required = confirmed._replace(high_watermark=max(confirmed.high_watermark, min_end))
+        opened = yield from Log.load(
+            self._files, directory, options, required, before_keeping, clean=is_clean
+        )
+        opened.expected.gaps = confirmed.gaps.up_to(opened.log_end_offset)
+        if fingerprints := dict(confirmed.fingerprints):
+            for segment in opened.segments[:-1]:
+                segment.fingerprint = fingerprints.get(segment.base_offset)
+        self._write_identity(directory, identity)
+        epochs = yield from self._open_epochs(opened, confirmed)
+        return opened, epochs, (yield from self._open_producers(opened, epochs, confirmed))
+
+    def _erase_damaged(self, name: TopicPartition, confirmed: Confirmed) -> Stepwise[bool]:
+        from ..log.erasing import erase_damaged  # Imported on use, for a fast start.
+
+        def before_change() -> None:
+            self._report(f"{self.directory(name)} has damage in deleted records")
+            self.checkpoints.forget_fingerprints([name])
+
+        return erase_damaged(self._files, self.directory(name), confirmed, before_change)
 
     def _open_producers(
         self, opened: Log, epochs: LeaderEpochs, confirmed: Confirmed
@@ -299,7 +333,9 @@ class PartitionStore:
             saved = self.checkpoints.saved_gaps(name) or NO_GAPS
             gaps = gaps.up_to(max(row.end_offset, segments[-1].base_offset, saved.within_segments))
         claimed_start = max(first_offset, row.log_start_offset)
-        return row._replace(log_start_offset=first_offset, gaps=gaps), claimed_start or None
+        is_doubted = claimed_start or (row.end_offset and self.checkpoints.lacks_starts)
+        row = row._replace(log_start_offset=first_offset, gaps=gaps)
+        return row, claimed_start if is_doubted else None
 
     def _remove_damaged_identity(self, identity: PartitionIdentity) -> None:
         """Remove a partition.metadata that is invalid, or that the manifest contradicts."""
@@ -393,33 +429,35 @@ class PartitionStore:
         own = [name for name in names if self._find_other_owner(name) is None]
         delete_logs(self._files, [self.directory(name) for name in own])
 
-    def forget(self, names: Iterable[TopicPartition]) -> None:
+    async def forget(self, names: Iterable[TopicPartition]) -> None:
         """Remove deleted partitions from the checkpoints, which may need the space they used."""
-        self.checkpoints.forget(names)
+        await self.checkpoints.change(dict.fromkeys(names))
 
-    def save_log_starts(self, partitions: Iterable[Partition]) -> None:
+    async def save_log_starts(self, partitions: Iterable[Partition]) -> None:
         """Write the log start offsets of partitions to the checkpoints, durably."""
-        rows: dict[TopicPartition, Confirmed] = {}
-        for each in partitions:
-            row = self.checkpoints.find(each.log_name)
-            rows[each.log_name] = each.complete(
-                row._replace(log_start_offset=each.log.log_start_offset)
-            )
-        self.checkpoints.update(rows)
+        await self.checkpoints.change(self._rows_with_new_starts(partitions))
 
     def before_deletion(self, partitions: Iterable[Partition]) -> None:
-        """Save the log starts that have moved, or the next start would miss deleted segments."""
-        moved = [
-            each
-            for each in partitions
-            if each.log.log_start_offset > self.checkpoints.saved_start(each.log_name)
-            and not each.is_removed
-        ]
+        """Save the log starts that have moved, or the next start would miss deleted segments.
+
+        This blocks, unless `save_log_starts` has just done the work.
+        """
         try:
-            if moved:
-                self.save_log_starts(moved)
+            if rows := self._rows_with_new_starts(partitions):
+                self.checkpoints.update(rows)
         except DiskFull:
             self.checkpoints.remove_manifest()
+
+    def _rows_with_new_starts(
+        self, partitions: Iterable[Partition]
+    ) -> dict[TopicPartition, Confirmed]:
+        rows: dict[TopicPartition, Confirmed] = {}
+        for each in partitions:
+            name, start_offset = each.log_name, each.log.log_start_offset
+            if start_offset > self.checkpoints.saved_start(name) and not each.is_removed:
+                row = self.checkpoints.find(name)._replace(log_start_offset=start_offset)
+                rows[name] = each.complete(row)
+        return rows
 
     def allow_gaps(self, partition: Partition, gaps: Gaps) -> None:
         """Store that the log may have these gaps, and other compacted segments than so far."""
@@ -645,6 +683,11 @@ class PartitionStore:
         path = f"{self.directory(partition.log_name)}/{checkpoints.LEADER_EPOCHS}"
         data = checkpoints.encode_leader_epochs(partition.epochs.entries)
         return self._files.write_temporary(path, data)
+
+
+def _refuse_cut(damage: Damage) -> None:
+    """Keep log recovery from cutting off intact batches: the damage may be in deleted ones."""
+    raise damage.error
 
 
 def _read_epochs(

@@ -1,7 +1,8 @@
 """Random damage on several nodes, together with other faults: `python -m tests.damage.seeds`.
 
 Damage is limited per batch, not per node. Any committed batch may break on any node, as long as one
-copy of it survives. Of the compacted topic, one whole replica survives. Each seed checks that
+copy of it survives. Of the compacted topic, one whole replica survives. Deleted batches may
+break on all nodes, and also on the only replica. Each seed checks that
 
     no node gives up an intact, committed batch (see `ledger`)
     a consumer that checks no checksums, and look-ups by time, get the right answer or an error
@@ -18,6 +19,7 @@ from random import Random
 
 from minikafka import ConfigChange, ConfigResource, KafkaError, NewTopic, TopicPartition
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
+from minikafka.broker.log.recovery import Confirmed
 from minikafka.client.consumer import Consumer
 from minikafka.client.producer import Producer
 from minikafka.protocol.batch import CRC_END, read_header
@@ -33,6 +35,9 @@ from .cluster import Cluster
 from .ledger import Ledger, batches_from, segments_of
 
 PLAIN, KEYS = TopicPartition("plain", 0), TopicPartition("keys", 0)
+QUEUE = TopicPartition("queue", 0)
+QUEUED = 4
+"""The number of records in `queue` that are not deleted."""
 STEPS = 14
 FIRST_RECORDS = 12
 EPOCH_BYTES = range(12, 16)
@@ -78,11 +83,14 @@ class Seed(Cluster):
         self.start()
         await self.until_whole()
         await self._create_topics()
-        self._tasks = [asyncio.create_task(each) for each in (self._write(), self._read())]
+        self._tasks = [
+            asyncio.create_task(each) for each in (self._write(), self._read(), self._use_queue())
+        ]
         await self.until(lambda: self._count >= FIRST_RECORDS)
         faults = [self._flip] * 6 + [self._flip_compacted, self._lose_file, self._turn_off] * 2
         faults += [self._restart, self._restart, self._lag, self._replace_disk, self._fill_disk]
         faults += [self._hang, self._crash_in_repair, self._change_policy]
+        faults += [self._flip_deleted] * 4
         for _ in range(STEPS):
             self._check_while_waiting()
             fault, machine = self._random.choice(faults), self._random.choice(self.machines)
@@ -136,6 +144,7 @@ class Seed(Cluster):
         plain = NewTopic(PLAIN.topic, configs=configs, replica_assignments={0: replicas})
         async with self.clients.admin() as admin:
             await admin.create_topics([plain, NewTopic(KEYS.topic, 1, 3, configs | COMPACTED)])
+            await admin.create_topics([NewTopic(QUEUE.topic, 1, self._random.choice((1, 3)))])
 
     async def _write(self) -> None:
         options = {
@@ -179,7 +188,39 @@ class Seed(Cluster):
                         )
                         offset += 1
 
+    async def _use_queue(self) -> None:
+        """Write records and delete the older ones, within one segment; then read the rest."""
+        options = self._options | {"request_timeout_ms": 3000, "retry_backoff_ms": 400}
+        async with (
+            Producer(**options, delivery_timeout_ms=600_000) as producer,
+            self.clients.admin() as admin,
+        ):
+            is_last = False
+            while not is_last:
+                is_last = self._is_over
+                for _ in range(QUEUED):
+                    sent = await producer.send_and_wait(QUEUE.topic, b"job", timestamp_ms=EPOCH_MS)
+                live = range(sent.offset + 1 - QUEUED, sent.offset + 1)
+                with suppress(KafkaError):
+                    await admin.delete_records({QUEUE: live.start})
+                await asyncio.sleep(2 * (live.start > 0))
+        async with Consumer(**options) as consumer:
+            consumer.assign([QUEUE])
+            consumer.seek(QUEUE, live.start)
+            assert [(await consumer.getone()).offset for _ in live] == list(live)
+
     # Damage
+
+    def _flip_deleted(self, machine: Machine) -> None:
+        """Damage a batch below the log start on each node, and perhaps restart one of them."""
+        for each in self.machines:
+            start_offset = _checkpoint_on(each, "queue-0").log_start_offset
+            contents = segments_of(each.disk, "queue-0").values()
+            batches = [batch for content in contents for batch in batches_from(content)]
+            deleted = [one for one in batches if read_header(one).next_offset <= start_offset]
+            self._flip_one_of(each, "queue-0", deleted)
+        if self._random.random() < 0.5:
+            self._restart(machine)
 
     def _flip(self, machine: Machine) -> None:
         ledger = self._random.choice([self._plain, *self._ledgers])
@@ -324,9 +365,13 @@ class Seed(Cluster):
 
 
 def _confirmed_on(machine: Machine, folder: str) -> int:
-    """Return the high watermark in the checkpoints that would survive a power failure."""
+    return _checkpoint_on(machine, folder).high_watermark
+
+
+def _checkpoint_on(machine: Machine, folder: str) -> Confirmed:
+    """Return a log's row in the checkpoints that would survive a power failure."""
     files = SimulatedFiles(crash(machine.disk, Way.NOTHING, Random(0)))
-    return OffsetCheckpoints(files, DATA_DIR).find((folder.removesuffix("-0"), 0)).high_watermark
+    return OffsetCheckpoints(files, DATA_DIR).find((folder.removesuffix("-0"), 0))
 
 
 def _table_on(machine: Machine) -> dict[bytes, bytes] | None:

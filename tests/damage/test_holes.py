@@ -199,6 +199,28 @@ def test_data_without_a_manifest_is_compared_with_the_other_replicas(fault):
     ThreeNodes().run(test)
 
 
+@pytest.mark.parametrize("checkpoint", ["log-start", "replication"])
+def test_a_wrong_checkpoint_without_a_manifest_changes_no_offset(checkpoint):
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3], segment_bytes="10000")
+        await nodes.admin.delete_records({("orders", 0): 4})
+        await nodes.checks(2)
+        for node_id in (3, 2, 1):  # Node 1 stays the leader.
+            await nodes.stop(node_id)
+            nodes.machine(node_id).disk.lose(f"{DATA_DIR}/checkpoint-manifest")
+        disk, path = nodes.machine(1).disk, f"{DATA_DIR}/{checkpoint}-offset-checkpoint"
+        if checkpoint == "log-start":
+            disk.lose(path)
+        else:
+            disk.overwrite(path, disk.tree()[path].replace(b" 0 ", b" 0 9"))
+        await nodes.start(1, 2, 3)
+        await nodes.until(lambda: len(nodes.replica(2).isr) == 3)
+        assert [nodes.replica(each).log.log_start_offset for each in (1, 2, 3)] == [4, 4, 4]
+        assert await read_keys(nodes, 6, first=4) == list(range(4, 10))
+
+    ThreeNodes().run(test)
+
+
 def test_ready_nodes_have_compared_their_log_starts():
     """librdkafka's admin client does not retry a request that a leader refuses."""
 

@@ -25,6 +25,8 @@ LOG_FAULTS = "tests/sim/test_faults.py::test_a_log_survives_the_failure_of_every
 FSYNC_FAILS = f"{LOG_FAULTS}[fsync-EIO-fsync]"
 NODE_FILES = "tests/sim/test_node_files.py"
 HANGING_DISK = "tests/broker/replica/test_disk_watch.py::test_a_leader_whose_disk_hangs_hands_over"
+LOG_AGE = "tests/broker/replica/test_age.py"
+REPAIR = "tests/broker/repair/test_decisions.py"
 IN_SYNC = "tests/broker/replica/test_in_sync.py"
 STORE = "tests/broker/replica/test_store.py"
 TRANSACTIONS = "tests/broker/replica/test_transactions.py"
@@ -273,6 +275,90 @@ MUTATIONS = (
         "offsets[0] > opened.log_end_offset:",
         "offsets[0] < 0:",
         LOG_STATES,
+    ),
+    _mutation(
+        "old logs: a replay of the producers has no steps",
+        "broker/replica/snapshots.py",
+        "            if pace.ends_step(header.size_bytes):\n                return False\n",
+        "",
+        f"{LOG_AGE}::test_a_truncation_below_all_snapshots_runs_in_steps",
+    ),
+    _mutation(
+        "old logs: log recovery ignores the savepoints",
+        "broker/log/recovery.py",
+        "first.last_savepoint(confirmed.recovery_point)",
+        "None",
+        f"{LOG_AGE}::test_a_start_after_a_crash_reads_only_recent_batches",
+    ),
+    _mutation(
+        "old logs: the savepoint of another history is believed",
+        "broker/log/savepoints.py",
+        " if _is_in_place(savepoint, log_file) else None",
+        "",
+        f"{LOG_AGE}::test_outdated_derived_files_are_ignored",
+    ),
+    _mutation(
+        "old logs: the checksum of a block is not compared",
+        "broker/log/blocks.py",
+        "native_crc32c(data[:block_bytes], 0) != self._checksum(block)",
+        "False",
+        f"{LOG_AGE}::test_a_fetch_by_the_block_serves_no_damaged_byte",
+    ),
+    _mutation(
+        "old logs: deleted damage cuts off records",
+        "broker/replica/store.py",
+        "load(confirmed, _refuse_cut, is_clean)",
+        "load(confirmed, before_keeping, is_clean)",
+        f"{LOG_AGE}::test_deleted_damage_above_the_recovery_point_cuts_off_no_record",
+    ),
+    _mutation(
+        "mending: deleted batches stay",
+        "broker/repair/rewriting.py",
+        "header.next_offset <= self.start_offset and is_in_reach",
+        "False",
+        REPAIR,
+    ),
+    _mutation(
+        "mending: the new segment is not verified",
+        "broker/repair/rewriting.py",
+        "        await self._verify(copied_offset)\n",
+        "",
+        REPAIR,
+    ),
+    _mutation(
+        "mending: the new segment is not flushed",
+        "broker/repair/rewriting.py",
+        "[segment.file, *segment",
+        "[*segment",
+        REPAIR,
+    ),
+    _mutation(
+        "mending: committed records are cut",
+        "broker/repair/replicas.py",
+        "is_committed and not is_given_up",
+        "False",
+        REPAIR,
+    ),
+    _mutation(
+        "mending: the table of epochs is ignored",
+        "broker/repair/filling.py",
+        " and not contradicts_table",
+        "",
+        REPAIR,
+    ),
+    _mutation(
+        "mending: any batch of a follower fits",
+        "broker/repair/filling.py",
+        "return has_our_epoch or",
+        "return answer.standing != LEADER or has_our_epoch or",
+        REPAIR,
+    ),
+    _mutation(
+        "mending: a late log start is believed",
+        "broker/repair/log_start.py",
+        "min(claimed, highest)",
+        "claimed",
+        REPAIR,
     ),
     _mutation(
         "fsync error swallowed",

@@ -1,6 +1,11 @@
 """The log start of a partition moves only on its leader, and the followers take it from there."""
 
 from dataclasses import replace
+from random import Random
+
+import pytest
+
+from minikafka import NewTopic, Producer
 
 from ..parts import parts_of
 from .three_nodes import ThreeNodes
@@ -58,5 +63,35 @@ def test_a_leader_does_not_take_the_log_start_of_a_follower():
         await nodes.checks()
         assert nodes.first_stored()[:2] == [0, 0]
         assert nodes.replica(3).high_watermark == 11
+
+    ThreeNodes().run(test)
+
+
+def test_a_node_that_was_away_deletes_a_topic_whose_name_is_in_use_again():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        await nodes.producer.send_and_wait("orders", b"to be forgotten")
+        await nodes.stop(3)
+        await nodes.admin.delete_topics(["orders"])
+        await nodes.admin.create_topics([NewTopic("orders", replica_assignments={0: [1, 2, 3]})])
+        await nodes.start(3)
+        assert b"to be forgotten" not in b"".join(
+            filter(None, nodes.machine(3).disk.tree().values())
+        )
+
+    ThreeNodes().run(test)
+
+
+@pytest.mark.parametrize("offset", [11, -1])
+def test_a_record_can_be_deleted_as_soon_as_it_is_acknowledged(offset):
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1])
+        parts_of(nodes.machine(1).node).files.flush_s = 0.2
+        options = {"acks": 1, "enable_idempotence": False, "random": Random(1)}
+        async with Producer(bootstrap_servers=nodes.bootstrap, **options) as producer:
+            await producer.send_and_wait("orders", b"value", timestamp_ms=nodes.now_ms)
+            assert nodes.replica(1).high_watermark == 10
+            await nodes.admin.delete_records({("orders", 0): offset})
+        assert nodes.replica(1).log.log_start_offset == 11
 
     ThreeNodes().run(test)

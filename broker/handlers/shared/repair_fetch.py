@@ -20,8 +20,6 @@ from .fetch_responses import refusal
 
 def handle(exchange: Exchange, request: FetchRequest, context: Context) -> FetchResponse:
     """Return verified batches of the one partition in the request, without waiting."""
-    if [len(topic.partitions) for topic in request.topics] != [1]:
-        return FetchResponse(error_code=ErrorCode.INVALID_REQUEST, responses=[])
     topic_id, asked = request.topics[0].topic_id, request.topics[0].partitions[0]
     access = exchange.session.access
     is_denied = access is not FULL_ACCESS and access.refuse(CLUSTER_ACTION, CLUSTER)

@@ -9,11 +9,14 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator, Sequence
+from queue import SimpleQueue
+from threading import get_ident
 
 import pytest
 
 from minikafka.broker.log.files import (
     MAX_CHUNKS,
+    SLOW_DELETION_BYTES,
     DiskFull,
     File,
     Files,
@@ -21,6 +24,8 @@ from minikafka.broker.log.files import (
     StorageFailed,
     sync_calls,
 )
+
+from ...waiting import DEADLINE_MS
 
 
 @pytest.fixture
@@ -301,3 +306,20 @@ def test_disk_full_and_failed_are_storage_errors():
     assert issubclass(DiskFull, StorageError)
     assert issubclass(StorageFailed, StorageError)
     assert not issubclass(StorageFailed, DiskFull)
+
+
+def test_a_large_deleted_file_is_closed_in_another_thread(tmp_path, monkeypatch) -> None:
+    files, threads = Files(), SimpleQueue[int]()
+    file = files.open(str(tmp_path / "large"), create=True)
+    file.truncate(SLOW_DELETION_BYTES)
+    files.unlink(file.path)
+    descriptor, close = file.fileno(), os.close
+
+    def note_close(closed: int) -> None:
+        close(closed)
+        if closed == descriptor:
+            threads.put(get_ident())
+
+    monkeypatch.setattr(os, "close", note_close)
+    del file
+    assert threads.get(timeout=DEADLINE_MS / 1000) != get_ident()

@@ -7,7 +7,7 @@ import pytest
 from minikafka.broker.log import verification
 from minikafka.broker.log.files import CorruptLog, Files
 from minikafka.broker.log.log import Log, LogOptions
-from minikafka.broker.log.scan import ANY_GAPS, NO_GAPS, VERIFY_WINDOW_BYTES, Gaps, is_unbroken
+from minikafka.broker.log.scan import ANY_GAPS, NO_GAPS, VERIFY_WINDOW_BYTES, Gaps, count_unbroken
 from minikafka.broker.log.verification import Verification
 from minikafka.protocol.batch import iterate_batches, read_header
 from minikafka.protocol.records import Record, build_batch
@@ -188,4 +188,5 @@ def test_a_read_verifies_batches_across_the_ends_of_its_buffer(value_bytes):
     for position in (VERIFY_WINDOW_BYTES - 1, VERIFY_WINDOW_BYTES, file.size_bytes - 1):
         for is_intact in (False, True):
             disk.flip_bit(file.path, 8 * position)
-            assert is_unbroken(file, 0, file.size_bytes, range(count), log.expected) == is_intact
+            found = count_unbroken(file, 0, file.size_bytes, range(count), log.expected)
+            assert found == count * is_intact

@@ -5,7 +5,8 @@ from random import Random
 
 import pytest
 
-from minikafka import ConfigChange, ConfigResource, Consumer, ShareConsumer
+from minikafka import ConfigChange, ConfigResource, Consumer, NewTopic, ShareConsumer
+from minikafka.protocol.api.fetch import ANY_REPLICA_ID, FetchResponse, ReplicaState
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
@@ -14,6 +15,7 @@ from ...parts import parts_of
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
 from ...sim.three_nodes import ThreeNodes
+from ..in_process import fetch_request
 
 FIRST_LOG = f"/srv/minikafka/orders-0/{0:020d}.log"
 VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 7 * 8
@@ -222,3 +224,30 @@ def test_a_coordinator_that_cannot_store_its_resignation_returns_no_old_offsets(
         assert response.error_code == ErrorCode.NOT_COORDINATOR
 
     ThreeNodes(offsets_topic_num_partitions=1).run(test)
+
+
+@pytest.mark.parametrize("version", [12, 17])
+def test_a_tool_with_the_replica_id_of_repairs_reads_several_partitions_of_a_follower(
+    version,
+) -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        await nodes.admin.create_topics([NewTopic("others", replica_assignments={0: [1, 2]})])
+        await nodes.checks(1)
+        topics = parts_of(nodes.machine(2).node).controller.image.topics
+        request, other = (
+            fetch_request(name, 0, topic_id=topics[name].topic_id) for name in ("orders", "others")
+        )
+        request.topics += other.topics
+        if version < 15:
+            request.replica_id = ANY_REPLICA_ID
+        else:
+            request.replica_state = ReplicaState(replica_id=ANY_REPLICA_ID)
+        connection = await Connector().connect(nodes.machine(2).host, 9092, timeout_ms=3000)
+        response = await connection.request(request, FetchResponse, 3000, version)
+        connection.close()
+        answers = [each for topic in response.responses for each in topic.partitions]
+        assert [(each.error_code, each.high_watermark) for each in answers] == [(0, 10), (0, 0)]
+        assert answers[0].records
+
+    ThreeNodes().run(test)

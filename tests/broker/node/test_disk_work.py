@@ -11,7 +11,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.primitives import Buffer
 
 from ...parts import parts_of
-from ...waiting import until
+from ...waiting import DEADLINE_MS, until
 from ..in_process import SetClock, as_after_kill, batch_of, serving
 
 LOG = "00000000000000000000.log"
@@ -148,3 +148,17 @@ async def test_a_topic_is_created_while_all_flushes_of_records_wait(tmp_path):
         finally:
             may_end.set()
         await flushing
+
+
+async def test_deleting_records_and_topics_flushes_nothing_in_the_event_loop(
+    tmp_path: Path,
+) -> None:
+    calls = CountingCalls(tmp_path)
+    async with serving(tmp_path, files=Files(calls)) as node:
+        await node.create("orders")
+        await node.produce("orders", batch_of(b"apples", b"pears"))
+        calls.blocking.clear()
+        await parts_of(node.node).housekeeping.delete_records([(node.partition("orders"), 1)])
+        await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 5)
+        await until(lambda: b"orders" not in (tmp_path / "checkpoint-manifest").read_bytes())
+        assert calls.blocking == []

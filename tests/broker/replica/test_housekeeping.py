@@ -210,7 +210,7 @@ async def test_a_log_shrinks_to_its_maximum_size(node: ServedNode) -> None:
 async def test_segments_below_the_log_start_are_deleted(node: ServedNode) -> None:
     await fill(node, [NOW_MS] * 6)
     partition = node.partition("orders")
-    parts_of(node.node).housekeeping.delete_records([(partition, 5)])
+    await parts_of(node.node).housekeeping.delete_records([(partition, 5)])
     assert bases(node) == [0, 2, 4]
     await parts_of(node.node).housekeeping.delete_old_segments()
     assert (bases(node), partition.log.log_start_offset) == ([4], 5)
@@ -222,7 +222,7 @@ async def test_one_check_after_a_restart_deletes_all_segments_below_the_log_star
     async with serving(tmp_path) as node:
         await fill(node, [NOW_MS] * 9, retention_ms="-1")
     async with serving(tmp_path) as node:
-        parts_of(node.node).housekeeping.delete_records([(node.partition("orders"), 8)])
+        await parts_of(node.node).housekeeping.delete_records([(node.partition("orders"), 8)])
         await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [8]
     assert "retention cannot" not in caplog.text

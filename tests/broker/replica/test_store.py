@@ -303,7 +303,7 @@ def test_a_deleted_partition_is_removed_from_the_checkpoint(tmp_path: Path) -> N
     send(partition, 0)
     checkpoint(store, partition)
     store.delete([partition.log_name])
-    store.forget([partition.log_name])
+    asyncio.run(store.forget([partition.log_name]))
     assert not (tmp_path / "orders-0").exists()
     saved = (tmp_path / checkpoints.RECOVERY_POINT).read_bytes()
     assert checkpoints.decode_offsets(saved) == {}

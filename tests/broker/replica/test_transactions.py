@@ -97,7 +97,7 @@ def test_deleted_records_do_not_hold_back_readers(tmp_path: Path, start_offset: 
     assert partition.last_stable_offset == expected
     check_transactions(partition)
     store = store_of(tmp_path)
-    store.save_log_starts([partition])
+    store.before_deletion([partition])
     close(store, partition)
     again = follower(tmp_path, is_clean=True)
     again.high_watermark = 35
