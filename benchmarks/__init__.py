@@ -11,6 +11,8 @@ targets      the programs that are measured
 cluster      the running nodes of a target
 
 librdkafka   measurements with confluent-kafka, which several suites share
+operations   what an operator does, as the manual describes it
+watcher      another client, which notes how long it has to wait
 wire         a blocking connection without a client library
 pipeline     sends encoded requests as fast as possible
 process      CPU time and memory; functions in a process of their own

@@ -4,9 +4,10 @@ import subprocess
 import tempfile
 import time
 import uuid
+from collections import defaultdict
 from collections.abc import Generator
 from contextlib import AbstractContextManager, closing, contextmanager
-from itertools import count
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -28,14 +29,13 @@ class Cluster:
         self.target = target
         self.setup = setup
         self._directory = tempfile.TemporaryDirectory(prefix="benchmarks-")
-        self._ports = ReservedPorts(3 * setup.nodes)
+        self._ports: list[ReservedPorts] = []
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self.nodes: dict[int, Node] = {}
-        addresses = (Address(HOST, port) for port in self._ports.numbers)
-        for node_id, *three in zip(count(1), addresses, addresses, addresses):
-            directory = Path(self._directory.name, f"node-{node_id}")
-            directory.mkdir()
-            self.nodes[node_id] = Node(node_id, directory, *three)
+        self.options = defaultdict[int, dict[str, str]](dict)
+        """Further options for the next start of each node; an empty value removes an option."""
+        for _ in range(setup.nodes):
+            self.add_node()
         self.launched_s = 0.0
         """The `time.perf_counter` at which the last process was started."""
 
@@ -54,13 +54,27 @@ class Cluster:
         """The process ids of the running nodes."""
         return [each.pid for each in self._processes.values()]
 
+    def pid_of(self, node_id: int) -> int | None:
+        """Return the process id of a node; None if it does not run."""
+        running = self._processes.get(node_id)
+        return None if running is None else running.pid
+
+    def add_node(self) -> int:
+        """Give a further node its directory and ports, and return its id."""
+        node_id, ports = len(self.nodes) + 1, ReservedPorts(4)
+        self._ports.append(ports)
+        directory = Path(self._directory.name, f"node-{node_id}")
+        directory.mkdir()
+        self.nodes[node_id] = Node(node_id, directory, *(Address(HOST, p) for p in ports.numbers))
+        return node_id
+
     def launch(self) -> None:
         """Start the nodes that do not run."""
         if self.target.command is None:
             return
         nodes = list(self.nodes.values())
         commands = {
-            node: self.target.command(self.target, self.setup, node, nodes)
+            node: self.target.command(self._target_of(node), self.setup, node, nodes)
             for node in nodes
             if node.id not in self._processes
         }
@@ -74,6 +88,9 @@ class Cluster:
                     stdout=output,
                     stderr=output,
                 )
+
+    def _target_of(self, node: Node) -> Target:
+        return replace(self.target, options={**self.target.options, **self.options[node.id]})
 
     def start(self) -> None:
         """Start the nodes that do not run, and wait until each knows all; raises BrokerError."""

@@ -94,7 +94,7 @@ def _start_targets(suite: Suite, effort: Effort, clusters: list[Cluster], table:
                 raise FileNotFoundError("it is not installed; see benchmarks/README.md")
             if all(cluster.target != target for cluster in clusters):
                 say(f"{suite.name}: starting {target.name}")
-                clusters.append(_started(Cluster(target, suite.setup), effort))
+                clusters.append(_started(Cluster(target, suite.setup), suite, effort))
             table.targets.append(target.name)
             versions.append(version)
     clusters.sort(key=lambda cluster: suite.targets.index(cluster.target))
@@ -102,11 +102,13 @@ def _start_targets(suite: Suite, effort: Effort, clusters: list[Cluster], table:
     table.caption = f"{date.today()}. {', '.join([machine.describe(), *programs])}."
 
 
-def _started(cluster: Cluster, effort: Effort) -> Cluster:
+def _started(cluster: Cluster, suite: Suite, effort: Effort) -> Cluster:
     with ExitStack() as on_failure:
         on_failure.callback(cluster.close)
         cluster.start()
-        if cluster.target.is_jvm and effort.warms_up:
+        if suite.prepare is not None:
+            suite.prepare(cluster, effort)
+        elif cluster.target.is_jvm and effort.warms_up:
             _warm_up_jvm(cluster)
         on_failure.pop_all()
     return cluster

@@ -58,6 +58,8 @@ class Suite:
     setup: Setup = Setup()  # noqa: RUF009  (it is frozen)
     packages: Sequence[str] = ()
     """The clients whose versions the table names."""
+    prepare: Callable[[Cluster, Effort], None] | None = None
+    """Runs once on each new cluster, in place of the warm-up of a JVM; it needs its own `setup`."""
 
 
 def percentiles(values: Sequence[float], unit: str) -> Figures:

@@ -49,6 +49,7 @@ class Setup:
 
     nodes: int = 1
     has_tls: bool = False
+    has_metrics: bool = False
     options: Mapping[str, str] = field(default_factory=dict[str, str])
     """Broker configs that minikafka and Kafka both know."""
 
@@ -61,6 +62,12 @@ class Node(NamedTuple):
     address: Address
     controller: Address
     tls: Address
+    metrics: Address
+
+    @property
+    def data_dir(self) -> Path:
+        """The directory of its logs."""
+        return self.directory / "data"
 
     @property
     def security(self) -> SecurityDirectory:
@@ -118,14 +125,16 @@ def _voters(nodes: Sequence[Node]) -> str:
 
 def _minikafka(target: Target, setup: Setup, node: Node, nodes: Sequence[Node]) -> list[str]:
     command = [str(Path(target.python.executable).with_name("minikafka")), "serve"]
-    command += [f"--node-id={node.id}", f"--data-dir={node.directory / 'data'}"]
-    if len(nodes) > 1:
-        command.append(f"--voters={_voters(nodes)}")
+    command += [f"--node-id={node.id}", f"--data-dir={node.data_dir}"]
     options = {"listen": str(node.address), "controller.listen": str(node.controller)}
     if setup.has_tls:
         options = _listeners(setup, node)
+    if len(nodes) > 1:
+        options["voters"] = _voters(nodes)
+    if setup.has_metrics:
+        options["metrics"] = str(node.metrics)
     options |= {**setup.options, **target.options}
-    return command + [f"-c{name}={value}" for name, value in options.items()]
+    return command + [f"-c{name}={value}" for name, value in options.items() if value]
 
 
 def _kafka(target: Target, setup: Setup, node: Node, nodes: Sequence[Node]) -> list[str]:
@@ -136,7 +145,7 @@ def _kafka(target: Target, setup: Setup, node: Node, nodes: Sequence[Node]) -> l
             **dict.fromkeys(KAFKA_ALONE if len(nodes) == 1 else (), "1"),
             "node.id": node.id,
             "controller.quorum.voters": _voters(nodes),
-            "log.dirs": node.directory / "data",
+            "log.dirs": node.data_dir,
             **_listeners(setup, node),
             **target.options,
             **setup.options,

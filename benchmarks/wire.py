@@ -240,12 +240,12 @@ def receive_frame(source: socket.socket) -> memoryview:
     return frame
 
 
-def make_batch(record_bytes: int, count: int = 1) -> bytes:
-    """Return a record batch of `count` records without keys, with values of `record_bytes`."""
+def make_batch(record_bytes: int, count: int = 1, key: bytes | None = None) -> bytes:
+    """Return a record batch of `count` records with values of `record_bytes`."""
     builder = BatchBuilder()
     timestamp_ms = int(time.time() * 1000)
     for _ in range(count):
-        builder.append(timestamp_ms, None, b"\xa5" * record_bytes)
+        builder.append(timestamp_ms, key, b"\xa5" * record_bytes)
     return bytes(builder.build())
 
 

@@ -8,6 +8,7 @@ because the disk may still be busy after it has deleted 20 GB.
 from typing import Final
 
 from . import (
+    aged,
     burst,
     clients,
     following,
@@ -48,5 +49,7 @@ SUITES: Final = (
     burst.THREE_NODES,
     following.SUITE,
     registry.SUITE,
+    aged.ONE_NODE,
+    aged.THREE_NODES,
     repair.SUITE,
 )

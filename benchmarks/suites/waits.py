@@ -2,9 +2,7 @@
 
 import signal
 import time
-from collections.abc import Iterator
 from contextlib import ExitStack
-from struct import pack
 from typing import Final
 
 from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
@@ -15,7 +13,7 @@ from minikafka.protocol.api.list_transactions import (
     ListTransactionsResponse,
 )
 from minikafka.protocol.batch import iterate_batches, read_header
-from minikafka.protocol.records import BatchBuilder
+from minikafka.tests.aged import aborted_transactions
 
 from .. import wire
 from ..cluster import Cluster
@@ -24,8 +22,6 @@ from ..targets import KAFKA, MINIKAFKA
 
 CONNECTIONS: Final = 50
 READ_COMMITTED: Final = 1
-ABORT_MARKER: Final = pack(">hh", 0, 0), pack(">hi", 0, 0)
-"""The key (version, type) and the value (version, coordinator epoch) of the control record."""
 
 
 def _waits(cluster: Cluster, *requests: object) -> Rounds:
@@ -85,7 +81,7 @@ def _aborts(cluster: Cluster, effort: Effort) -> Rounds:
         cluster.stop(1, signal.SIGKILL)
         (segment,) = cluster.nodes[1].directory.glob(f"data/**/{topic}-0/*.log")
         with segment.open("ab") as file:
-            file.writelines(_aborted_transactions(count))
+            file.writelines(aborted_transactions(count, 1, int(time.time() * 1000)))
         cluster.start()
         with cluster.connect() as connection:
             fetches = _fetches(connection, topic, count)
@@ -114,18 +110,6 @@ def _fetches(connection: wire.Connection, topic: str, aborts: int) -> list[Fetch
     if len(aborted) != aborts:
         raise wire.BrokerError(f"{len(aborted)} of {aborts} aborted transactions are listed")
     return fetches
-
-
-def _aborted_transactions(count: int) -> Iterator[bytearray]:
-    """Yield a batch and a marker, 180 bytes together, for each transaction; from offset 1 on."""
-    now_ms = int(time.time() * 1000)
-    for number in range(count):
-        records = BatchBuilder(transactional=True)
-        records.append(now_ms, None, bytes(34))
-        yield records.build(1 + 2 * number, 1, 0, number, leader_epoch=0)
-        marker = BatchBuilder(transactional=True, control=True)
-        marker.append(now_ms, *ABORT_MARKER)
-        yield marker.build(2 + 2 * number, 1, 0, leader_epoch=0)
 
 
 WAITS: Final = Suite(
