@@ -83,7 +83,7 @@ JOB = [
     *steps("application", "Job.create", "Sender.send", "Producer.send"),
     *steps("broker", "produce.handle", "Window.acquire"),
     *steps("worker", "Dispatcher.dispatch", "Job.parse", "Queue.call"),
-    *steps("broker", "Window.acknowledge", "ShareShard.store"),
+    *steps("broker", "Window.acknowledge", "ShareShard.begin_write"),
     *steps("worker", "Upkeep.sweep"),
 ]
 

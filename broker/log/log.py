@@ -797,6 +797,11 @@ class Log:
             self.recovery_point = self.written_offset
         self.release_files()
 
+    def detach(self) -> None:
+        """Drop the callbacks of a removed partition, with which it forms reference cycles."""
+        self.on_roll, self.on_damage = _ignore_roll, _ignore_damage
+        self.expected.has_right_epoch = lambda _: True
+
     def release_files(self) -> None:
         """Close all files without writing: the log is closed, or about to be deleted."""
         for segment in self._segments:

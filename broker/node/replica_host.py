@@ -272,6 +272,7 @@ class ReplicaHost:
             if self.fetcher is not None:
                 self.fetcher.forget(removed)
             removed.log.release_files()
+            removed.log.detach()
 
     def _open_and_add(self, topic: TopicImage, image: PartitionImage, config: TopicConfig) -> None:
         """Open a partition, or log why it is unavailable."""

@@ -37,15 +37,6 @@ async def finish(work: Work[T]) -> T:
         return end.value
 
 
-def finish_at_once(work: Work[T]) -> T:
-    """Do all steps without a pause, and return the result."""
-    try:
-        while True:
-            next(work)
-    except StopIteration as end:
-        return end.value
-
-
 def begin(work: Work[T]) -> T | Coroutine[Any, Any, T]:
     """Do the first step; return the result, or a coroutine that does the other steps."""
     try:

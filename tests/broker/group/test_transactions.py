@@ -12,10 +12,10 @@ import pytest
 from minikafka.broker.group.coordinator import GroupCoordinator
 from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
+from minikafka.broker.log.steps import run_through
 from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import NO_TRANSACTION
-from minikafka.broker.runtime.steps import finish_at_once
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers
 from minikafka.broker.transaction.transaction import ProducerEpoch
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
@@ -301,7 +301,7 @@ async def test_a_marker_counts_at_any_step_of_a_load(node: ServedNode, is_commit
     await group.end(1, is_commit=is_commit)
     for shard, load in zip(shards, loads, strict=True):
         shard.end_transaction(1, is_commit)  # as the partition does for its current shard
-        finish_at_once(load)
+        run_through(load)
         offsets = shard.groups[GROUP].offsets
         assert not offsets.pending()
         assert [each.offset for each in offsets.newest().values()] == ([7, 8] if is_commit else [3])
