@@ -156,11 +156,12 @@ def scrape(cluster: Cluster) -> None:
 
 def copy_records(cluster: Cluster) -> None:
     """Save committed records to a file and restore them, and reset a group to a time."""
+    recently_ms = int((time.time() - 600) * 1000)
     run(
         cluster,
         f"consume {ABORTS} -o json --isolation-level read_committed --exit-at-end > backup.jsonl",
         "produce --input-format json --file backup.jsonl",
-        f"group reset-offsets group-0 --topic {EVENTS} --to @{time.time_ns() // 1_000_000 - 600_000}",
+        f"group reset-offsets group-0 --topic {EVENTS} --to @{recently_ms}",
     )
 
 
