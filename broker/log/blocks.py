@@ -16,7 +16,7 @@ from ...protocol.crc32c import native_crc32c
 from .files import File
 
 ENTRY_BYTES = 4
-LARGE_BATCH_BYTES = 16 << 10
+LARGE_BATCH_BYTES = 8 << 10
 UNKNOWN = 0
 _BLOCKS_PER_READ = 4
 """Few enough to stay in the CPU's cache between the read and the checksum."""
@@ -47,18 +47,15 @@ class BlockChecksums:
         """Whether a full block has a checksum. Otherwise they get no file."""
         return self.full.count(0) < len(self.full)
 
-    def add(self, batch: memoryview) -> None:
-        """Include the next batch of the file."""
-        if len(batch) > LARGE_BATCH_BYTES:
-            self.skip(len(batch))
-            return
-        while len(batch) >= (room_bytes := self._room_bytes):
-            last = UNKNOWN if self._last is None else native_crc32c(batch[:room_bytes], self._last)
+    def add(self, data: memoryview) -> None:
+        """Include the next bytes of the file."""
+        while len(data) >= (room_bytes := self._room_bytes):
+            last = UNKNOWN if self._last is None else native_crc32c(data[:room_bytes], self._last)
             self.full += last.to_bytes(ENTRY_BYTES)
-            batch, self._last, self._room_bytes = batch[room_bytes:], 0, self._block_bytes
-        self._room_bytes -= len(batch)
+            data, self._last, self._room_bytes = data[room_bytes:], 0, self._block_bytes
+        self._room_bytes = room_bytes - len(data)
         if self._last is not None:
-            self._last = native_crc32c(batch, self._last)
+            self._last = native_crc32c(data, self._last)
 
     def skip(self, size_bytes: int) -> None:
         """Leave the blocks with the next bytes of the file unknown."""

@@ -51,9 +51,9 @@ import binascii
 import json
 import re
 import struct
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from itertools import pairwise
+from itertools import pairwise, starmap
 from typing import NamedTuple, TypeAlias, TypeVar, cast
 
 from ...protocol.crc32c import crc32c
@@ -247,11 +247,10 @@ def snapshot_name(offset: int) -> str:
     return f"{offset:020d}.snapshot"
 
 
-def encode_snapshot(entries: Sequence[ProducerEntry]) -> bytes:
-    """Return the content of a producer snapshot, with the entries in this order."""
-    body = _SNAPSHOT_COUNT.pack(len(entries)) + b"".join(
-        _SNAPSHOT_ENTRY.pack(*entry) for entry in entries
-    )
+def encode_snapshot(entries: Iterable[tuple[int, ...]]) -> bytes:
+    """Return the content of a producer snapshot, with each `ProducerEntry` in this order."""
+    packed = list(starmap(_SNAPSHOT_ENTRY.pack, entries))
+    body = _SNAPSHOT_COUNT.pack(len(packed)) + b"".join(packed)
     return _SNAPSHOT_HEAD.pack(_SNAPSHOT_VERSION, crc32c(body)) + body
 
 

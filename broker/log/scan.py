@@ -202,7 +202,7 @@ def scan(
         if reason is not None:
             raise CorruptLog(file.path, position, reason)
         if blocks is not None:
-            if size_bytes <= len(view):
+            if size_bytes <= LARGE_BATCH_BYTES and size_bytes <= len(view):
                 blocks.add(view[:size_bytes])
             else:
                 blocks.skip(size_bytes)

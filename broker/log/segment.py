@@ -38,7 +38,7 @@ from typing import TypeAlias
 from ...protocol.batch import CONTROL_BIT, HEADER_BYTES, BatchHeader, read_header
 from ...protocol.crc32c import crc32c
 from ...protocol.markers import Marker, read_marker
-from .blocks import BlockChecksums
+from .blocks import LARGE_BATCH_BYTES, BlockChecksums
 from .deletion import delete_file
 from .files import CorruptLog, DiskFull, File, Files
 from .holes import Hole, find_deleted_part, survey
@@ -315,13 +315,17 @@ class Segment:
         file, indexes, blocks = self.file, self.indexes, self.blocks
         self._are_indexes_saved = False
         start = position = file.size_bytes
-        file.append([view for view, _ in batches])
+        views = [view for view, _ in batches]
+        file.append(views)
+        if file.size_bytes - start > LARGE_BATCH_BYTES * len(views):
+            blocks.skip(file.size_bytes - start)
+        else:  # A copy is cheaper than a call for each batch.
+            blocks.add(views[0] if len(views) == 1 else memoryview(b"".join(views)))
         if start == 0:
             self._first_timestamp = batches[0][1].max_timestamp
         for view, header in batches:
             size_bytes = len(view)
             indexes.note(position, size_bytes, header)
-            blocks.add(view)
             position += size_bytes
         self.next_offset = batches[-1][1].next_offset
         return position - start

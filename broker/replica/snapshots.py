@@ -7,6 +7,8 @@ newer version, are ignored. `log/checkpoints.py` has the format.
 
 import logging
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import groupby
+from operator import attrgetter
 
 from ...protocol.batch import MAX_SEQUENCE, BatchHeader
 from ...protocol.markers import Marker
@@ -21,6 +23,7 @@ from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
 
 SNAPSHOT_ENDING = ".snapshot"
 KEPT_SNAPSHOTS = 2
+_NO_TRANSACTIONS = TransactionState()
 
 log = logging.getLogger("minikafka.store")
 
@@ -194,9 +197,7 @@ class Snapshots:
     ) -> None:
         """Write a producer snapshot, which the next flush confirms; skip it if the disk is full."""
         path = _snapshot_path(opened, end_offset)
-        content = encode_snapshot(
-            [entry for each in producers.items() for entry in to_entries(*each)]
-        )
+        content = encode_producers(producers.items())
         try:
             if not self._has_content(path, content):  # A crash must not tear a confirmed one.
                 file = self._files.open(path, create=True)
@@ -250,47 +251,40 @@ def _snapshot_path(opened: Log, end_offset: int) -> str:
     return f"{opened.directory}/{snapshot_name(end_offset)}"
 
 
-def to_entries(producer_id: int, producer: Producer) -> Iterator[ProducerEntry]:
-    """Yield an entry for each batch, or one for a producer without batches."""
-    state = producer.transaction or TransactionState()
-    transaction = state.coordinator_epoch, state.first_offset
-    for batch in producer.batches:
-        yield ProducerEntry(
-            producer_id,
-            producer.epoch,
-            batch.last_sequence,
-            batch.last_offset,
-            batch.last_offset - batch.base_offset,
-            batch.seen_ms,
-            *transaction,
-        )
-    if not producer.batches:
-        yield ProducerEntry(producer_id, producer.epoch, -1, -1, 0, state.marked_ms, *transaction)
+def encode_producers(producers: Iterable[tuple[int, Producer]]) -> bytes:
+    """Return a snapshot with an entry for each batch, or one for a producer without batches."""
+    return encode_snapshot(_to_entries(producers))
+
+
+def _to_entries(producers: Iterable[tuple[int, Producer]]) -> Iterator[tuple[int, ...]]:
+    """Yield the fields of each `ProducerEntry`; named tuples would take several times as long."""
+    for producer_id, (epoch, batches, transaction) in producers:
+        first_offset, coordinator, marked_ms = transaction or _NO_TRANSACTIONS
+        for _, sequence, base_offset, offset, seen_ms in batches:
+            delta = offset - base_offset
+            yield producer_id, epoch, sequence, offset, delta, seen_ms, coordinator, first_offset
+        if not batches:
+            yield producer_id, epoch, -1, -1, 0, marked_ms, coordinator, first_offset
 
 
 def _from_entries(entries: Iterable[ProducerEntry]) -> dict[int, Producer]:
-    """Return the producers by their ids."""
+    """Return the producers by their ids. The entries of a producer follow each other."""
     producers: dict[int, Producer] = {}
-    for entry in entries:
-        known = producers.get(entry.producer_id)
-        batches = known.batches if known and known.epoch == entry.producer_epoch else ()
-        if entry.last_offset >= 0:
-            batches = (*batches[1 - WINDOW :], _from_entry(entry))
+    for (producer_id, epoch), group in groupby(
+        entries, attrgetter("producer_id", "producer_epoch")
+    ):
+        own = list(group)[-WINDOW:]
+        batches = [
+            SentBatch((sequence - delta) & MAX_SEQUENCE, sequence, offset - delta, offset, seen_ms)
+            for _, _, sequence, offset, delta, seen_ms, _, _ in own
+            if offset >= 0
+        ]
+        last = own[-1]
         state = TransactionState(
-            entry.current_transaction_first_offset, entry.coordinator_epoch, entry.timestamp
+            last.current_transaction_first_offset, last.coordinator_epoch, last.timestamp
         )
-        is_transactional = state[:2] != TransactionState()[:2]
-        producers[entry.producer_id] = Producer(
-            entry.producer_epoch, batches, state if is_transactional else None
+        is_transactional = state[:2] != _NO_TRANSACTIONS[:2]
+        producers[producer_id] = Producer(
+            epoch, tuple(batches), state if is_transactional else None
         )
     return producers
-
-
-def _from_entry(entry: ProducerEntry) -> SentBatch:
-    return SentBatch(
-        (entry.last_sequence - entry.offset_delta) & MAX_SEQUENCE,
-        entry.last_sequence,
-        entry.last_offset - entry.offset_delta,
-        entry.last_offset,
-        entry.timestamp,
-    )

@@ -22,7 +22,7 @@ from ...broker.log.topic_partition import TopicPartition
 from ...broker.metadata.records import PartitionCreated
 from ...broker.raft.records import MetadataRecord
 from ...broker.replica.producers import NO_TRANSACTION
-from ...broker.replica.snapshots import to_entries
+from ...broker.replica.snapshots import encode_producers
 from ...broker.requests.context import Context
 
 if TYPE_CHECKING:
@@ -49,14 +49,13 @@ def save_log(partition: "Partition", snapshot: str) -> None:
     topic_id = checkpoints.encode_partition_metadata(partition.topic_id)
     Path(target, checkpoints.PARTITION_METADATA).write_bytes(topic_id)
     producers = [
-        entry
-        for producer in partition.producers.items()
-        for entry in to_entries(*producer)
-        if entry.current_transaction_first_offset != NO_TRANSACTION
+        (producer_id, producer)
+        for producer_id, producer in partition.producers.items()
+        if producer.transaction and producer.transaction.first_offset != NO_TRANSACTION
     ]
     # Without this file, the broker would search the restored log for producers.
     Path(target, checkpoints.snapshot_name(log.log_end_offset)).write_bytes(
-        checkpoints.encode_snapshot(producers)
+        encode_producers(producers)
     )
 
 
