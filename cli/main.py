@@ -42,6 +42,7 @@ COMMANDS: Final = {
     "ui": "inspect.ui",
     "registry": "node.registry",
     "log": "log.log",
+    "add-voters": "node.add_voters",
     "mark-restored": "node.mark_restored",
     "recover-quorum": "node.recover_quorum",
     "api": "inspect.api",

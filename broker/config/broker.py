@@ -157,8 +157,8 @@ class BrokerConfig:
     )
     voters: str = option(
         "",
-        "ID@HOST:PORT,… of all controllers; the same list on each of them; the ids cannot change "
-        "later; empty, without `join`: a standalone node",
+        "ID@HOST:PORT,… of all controllers; the same list on each of them; only `add-voters` "
+        "changes the ids; empty, without `join`: a standalone node",
     )
     join: str = option(
         "", "HOST:PORT,… of one or more controllers: join their cluster as a broker only"

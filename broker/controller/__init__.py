@@ -14,7 +14,7 @@ command            what a command returns; the commands are in
   restores         move leader epochs forward after a restore
   users            change the SCRAM credentials of users
   acls             create and delete ACLs
-  voters           give the vote of a node to its disk
+  voters           give the vote of a node to its disk; add voters
 partitions         chooses leader, ISR and ELR after each change, also when a broker fails
 log_ends           which replica has the longest log, if none is in sync
 faults             takes damaged and full replicas out of the ISR

@@ -51,7 +51,7 @@ from ..raft.metadata_log import MetadataLog, is_too_large
 from ..raft.peers import CannotJoinCluster, ForeignDirectory, Peers, QuorumConfig
 from ..raft.quorum_state import QuorumState
 from ..raft.records import ControllerElected, MetadataRecord, decode_only
-from ..raft.voters import voter_pinned
+from ..raft.voters import NO_DISK, voter_pinned
 from ..runtime.process import WallClock
 from .command import Command, CommandResult, create_cluster
 from .log_ends import LogEnds
@@ -187,7 +187,7 @@ class Controller:
         committed_offset = log.end_offset if config.is_only_voter else confirmed.high_watermark
         controller._replay(snapshot if log.has_prefix else None, committed_offset)
         try:
-            config.check_initial_voters(controller.image.voter_ids or log.initial_voters())
+            config.check_voters(quorum.stored_voter_ids, has_followed=state.has_followed)
         except ForeignDirectory:
             log.close()
             raise
@@ -659,7 +659,8 @@ class Controller:
                 self._apply_record(record)
         except ProtocolError as error:
             raise UnknownRecord(f"cannot read the metadata log: {error}") from error
-        self.quorum.load(committed_offset, self.image.voters)
+        voters = dict.fromkeys(self.image.voter_ids, NO_DISK) | self.image.voters
+        self.quorum.load(committed_offset, voters)
 
     def _activate(self) -> None:
         self.is_active = True

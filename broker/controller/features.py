@@ -20,6 +20,7 @@ type. The controller raises it with a FormatUpgraded record, and only if all nod
                              voter it is of no use, and earlier releases can still read the data.
                           3: users and ACLs. A cluster enters it with the first of them.
                           4: options of groups. A cluster enters it with the first of them.
+                          5: more voters than the cluster was created with, after `add-voters`.
 
 Each format includes the lower ones.
 """
@@ -41,6 +42,7 @@ ANNOUNCED_FEATURES: Mapping[str, int] = {**SUPPORTED_FEATURES, STORAGE_FORMAT: L
 FORMAT_WITH_VOTER_CHANGES = 2
 FORMAT_WITH_SECURITY = 3
 FORMAT_WITH_GROUP_CONFIGS = 4
+FORMAT_WITH_ADDED_VOTERS = 5
 _CONTENTS: Mapping[int, tuple[type, str]] = {
     FORMAT_WITH_SECURITY: (SecurityRecord, "users and ACLs"),
     FORMAT_WITH_GROUP_CONFIGS: (GroupConfigsChanged, "options of groups"),
@@ -62,7 +64,7 @@ def finalized_version(image: Image, name: str) -> int:
 def upgrade_format(image: Image, voter_ids: Collection[int]) -> CommandResult:
     """Enter storage format 2 if all voters and registered brokers support it."""
     is_due = len(voter_ids) > 1 and image.format < FORMAT_WITH_VOTER_CHANGES
-    if not is_due or _nodes_without(FORMAT_WITH_VOTER_CHANGES, image, voter_ids):
+    if not is_due or nodes_without(FORMAT_WITH_VOTER_CHANGES, image, voter_ids):
         return CommandResult([])
     return CommandResult([FormatUpgraded(format=FORMAT_WITH_VOTER_CHANGES)])
 
@@ -90,7 +92,7 @@ def refuse_format(
 
     `own_id` is the id of this node, which announces no format if it is standalone.
     """
-    old = _nodes_without(storage_format, image, voter_ids) - {own_id}
+    old = nodes_without(storage_format, image, voter_ids) - {own_id}
     if not old or image.format >= storage_format:
         return None
     _, contents = _CONTENTS[storage_format]
@@ -101,7 +103,7 @@ def refuse_format(
     return CommandResult([], ErrorCode.UNSUPPORTED_VERSION, message)
 
 
-def _nodes_without(storage_format: int, image: Image, voter_ids: Collection[int]) -> set[int]:
+def nodes_without(storage_format: int, image: Image, voter_ids: Collection[int]) -> set[int]:
     """Return the voters and registered brokers that are not known to support a storage format."""
     return {*voter_ids, *image.brokers} - {
         broker_id

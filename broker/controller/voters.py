@@ -1,11 +1,12 @@
-"""Commands that give the vote of a node to its disk, and that replace a lost majority. PURE.
+"""Commands that give the vote of a node to its disk, add voters, or replace a lost majority. PURE.
 
 `raft.voters` explains the records, and why these changes are safe.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Set
 from dataclasses import replace
 
+from ...protocol.errors import ErrorCode
 from ...protocol.restored_epochs import first_epoch_after_restore
 from ..metadata.image import Image
 from ..metadata.records import FormatUpgraded, ProducerIdsReserved
@@ -13,10 +14,11 @@ from ..raft.messages import NO_NODE, ReplicaKey
 from ..raft.records import MetadataRecord, VoterRemoved
 from ..raft.voters import majority_of, voter_pinned
 from .command import CommandResult
-from .features import FORMAT_WITH_VOTER_CHANGES
+from .features import FORMAT_WITH_ADDED_VOTERS, FORMAT_WITH_VOTER_CHANGES, nodes_without
 from .partitions import all_partitions, change_records
 from .restores import moved_epoch
 
+MIN_GROWN_VOTERS = 3
 SKIPPED_PRODUCER_IDS = 1_000_000
 SKIPPED_PARTITION_EPOCHS = 10_000
 """A recovered quorum skips the producer ids and the epochs that the lost voters may have used."""
@@ -39,6 +41,34 @@ def admit_voter(
     if may_replace and is_dispensable and image.format >= FORMAT_WITH_VOTER_CHANGES:
         return CommandResult([VoterRemoved(voter_id=node.node_id)])
     return CommandResult([])
+
+
+def add_voters(image: Image, sole: ReplicaKey, broker_ids: Set[int]) -> CommandResult:
+    """Let brokers vote beside the sole voter. The records must be one batch of that voter's log."""
+    added = sorted(broker_ids - {sole.node_id})
+    if added and {sole.node_id, *added} == set(image.voter_ids):
+        return CommandResult([])
+    if reason := _why_not_add(image, sole.node_id, added):
+        return CommandResult([], ErrorCode.INVALID_REQUEST, reason)
+    disks = [sole, *(ReplicaKey(each, image.brokers[each].directory_id) for each in added)]
+    upgrade = FormatUpgraded(format=max(image.format, FORMAT_WITH_ADDED_VOTERS))
+    return CommandResult([upgrade, *map(voter_pinned, disks)])
+
+
+def _why_not_add(image: Image, own_id: int, added: list[int]) -> str | None:
+    if len(image.voter_ids) > 1:
+        return f"its cluster already has the voters {list(image.voter_ids)}, which cannot change"
+    if image.voter_ids != (own_id,):
+        return f"node {own_id} is not a voter; use the directory of the only voter"
+    if 1 + len(added) < MIN_GROWN_VOTERS:
+        return "name at least two new voters: it takes three to survive the failure of one"
+    if unknown := [each for each in added if each not in image.brokers]:
+        return (
+            f"node {unknown[0]} is not a broker of its cluster; start that node with --join first"
+        )
+    if old := nodes_without(FORMAT_WITH_ADDED_VOTERS, image, ()) - {own_id}:
+        return f"node {min(old)} last ran a version before 0.6.0; upgrade and start it first"
+    return None
 
 
 def recover_quorum(image: Image, survivor: ReplicaKey) -> list[MetadataRecord]:

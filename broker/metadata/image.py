@@ -49,7 +49,7 @@ ALL_BROKERS = ""
 Credentials = dict[str, UserCredentialChanged]
 """The credentials of a user, by the name of their SCRAM mechanism."""
 
-LATEST_FORMAT = 4
+LATEST_FORMAT = 5
 """The highest storage format that this release reads."""
 MAX_DELETED_TOPICS = 10_000
 """The number of deleted topics that the image remembers."""
@@ -207,6 +207,7 @@ class Image:
                 self._upgrade(record.format)
             case VoterPinned():
                 self.voters[record.voter_id] = record.directory_id
+                self.voter_ids = tuple(sorted({*self.voter_ids, record.voter_id}))
             case VoterRemoved():
                 self.voters.pop(record.voter_id, None)
             case ControllerElected():

@@ -15,5 +15,6 @@ leaderless       reports log ends, so that the longest log can be elected
 faulty_replicas  hands over the partitions whose replicas cannot do their work
 stored_metadata  reads the metadata of a stopped node, for commands
 restore_marker   tells the cluster that a directory comes from a backup
+quorum_growth    gives a cluster with one voter more
 quorum_recovery  continues a cluster that has lost most of its voters
 """

@@ -51,7 +51,7 @@ from .metadata_log import MetadataLog
 from .quorum_state import QuorumState
 from .raft import Raft, State
 from .raft_log import RaftError, RaftLog
-from .records import MetadataRecord, VoterPinned, VoterRemoved, decode_only
+from .records import ClusterCreated, MetadataRecord, VoterPinned, VoterRemoved, decode_only
 from .timeouts import Timeouts
 from .voters import NO_DISK
 
@@ -156,6 +156,11 @@ class RaftDriver:
     def voters(self) -> dict[int, str]:
         """Return the directory id of each voter, or NO_DISK, in the order of their ids."""
         return {} if self._raft is None else dict(sorted(self._raft.voters.items()))
+
+    @property
+    def stored_voter_ids(self) -> set[int]:
+        """Return the voters that the log names, committed or not; call `load` first."""
+        return set(self._raft_log.voters)
 
     def is_voter(self, node: ReplicaKey) -> bool:
         """Return whether `node` is a voter, with the disk that is recorded for it."""
@@ -381,11 +386,13 @@ def _voter_records(batch: Batch) -> Iterable[MetadataRecord]:
     """Return the records of a batch, but decode them only if they may change a voter."""
     if not isinstance(batch.data, bytes):
         return batch.data
-    if b"Voter" not in batch.data:
+    if batch.base_offset and b"Voter" not in batch.data:
         return ()
     try:
         records = iterate(batch.data, read_header(batch.data))
-        found = (decode_only(each.value, VoterPinned, VoterRemoved) for each in records)
+        found = (
+            decode_only(each.value, ClusterCreated, VoterPinned, VoterRemoved) for each in records
+        )
         return [each for each in found if each is not None]
     except (ProtocolError, ValueError) as error:
         message = f"cannot read the metadata batch at offset {batch.base_offset}: {error!r}"

@@ -211,14 +211,6 @@ class MetadataLog:
                 yield header.partition_leader_epoch, list(iterate(view, header))
                 offset = header.next_offset
 
-    def initial_voters(self) -> list[int]:
-        """Return the voters with which the cluster was created; none if the log is empty.
-
-        Raises UnknownRecord if the first batch is invalid.
-        """
-        first = self._read(self.start_offset, self.end_offset, 1)
-        return initial_voters(first[0][1] if first else b"")
-
     def verify(self) -> Generator[int]:
         """Check all files in steps, and yield the bytes of each; raises CorruptLog."""
         from ..log.verification import Verification  # Imported on use, for a fast start.

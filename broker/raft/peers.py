@@ -11,7 +11,7 @@ others do not respond.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping, Set
 from dataclasses import field
 from functools import partial
 from random import Random
@@ -57,6 +57,7 @@ FIND_VOTERS_BACKOFF_S = 0.2
 FIND_CLUSTER_BACKOFF_S = 0.05
 WAIT_FOR_ALL_VOTERS_S = 3.0
 """Time before a majority creates a cluster without the others, which may be loading an old one."""
+_HOW_TO_GROW: Final = "; for more voters, see `minikafka add-voters --help`"
 Result = TypeVar("Result")
 
 
@@ -103,15 +104,20 @@ class QuorumConfig:
         """Return whether the other nodes can elect a controller if this one loses its metadata."""
         return bool(self.join) or len(self.voters) > majority_of(len(self.voters))
 
-    def check_initial_voters(self, initial_voters: Collection[int]) -> None:
-        """Raise ForeignDirectory if other voters than the configured ones created this node's log.
+    def check_voters(self, stored: Set[int], *, has_followed: bool) -> None:
+        """Raise ForeignDirectory unless the configured voters fit those in this node's log.
 
-        The ids of the voters never change. A node that is started with fewer voters, or alone,
-        could otherwise form a majority by itself and write a second history of the cluster.
+        A node that is started with fewer voters, or alone, could otherwise form a majority by
+        itself and write a second history of the cluster. For `has_followed`, see `QuorumState`.
         """
         expected = set(self.voters) or {self.node_id}
-        is_wrong = self.node_id in initial_voters if self.join else set(initial_voters) != expected
-        if not initial_voters or not is_wrong:
+        if self.join:
+            fits = self.node_id not in stored
+        elif len(stored) == 1 and (has_followed or self.node_id not in stored):
+            fits = stored < expected  # It has yet to copy the batch that adds the other voters.
+        else:
+            fits = stored == expected
+        if fits or not stored:
             return
         if self.join:
             how = "with --join"
@@ -119,10 +125,13 @@ class QuorumConfig:
             how = f"with {voter_list(expected)}"
         else:
             how = "standalone"
+        is_partial = has_followed and stored == {self.node_id}
+        hint = _HOW_TO_GROW if len(stored) == 1 < len(expected) else ""
         raise ForeignDirectory(
-            f"this node was started {how}, but its cluster was created with "
-            f"{voter_list(initial_voters)}, which cannot change: start the node with its original "
-            "options (--voters, --join or neither), or with another --data-dir"
+            f"this node was started {how}, but its cluster has "
+            f"{'several voters' if is_partial else voter_list(stored)}: start the node with the "
+            "options for that cluster (--voters, --join or neither), or with another --data-dir"
+            + hint
         )
 
 
@@ -144,6 +153,8 @@ class Peers:
         self._random = random
         self._find_timeout_ms = max(FIND_VOTERS_TIMEOUT_MS, config.timeouts.vote_request_ms)
         self._links: dict[tuple[int, str], Link] = {}
+        self._in_other_quorum: set[int] = set()
+        """The voters that have last responded as members of a cluster with other voters."""
         self._logged_errors: dict[Address, str] = {}
         self._join_links = [self._link(address, lambda _: None) for address in config.join]
 
@@ -230,7 +241,8 @@ class Peers:
 
         A voter with an empty disk calls this first. It returns the disks of the other voters when
         none has a cluster, or when a majority has none and the rest has not responded for
-        WAIT_FOR_ALL_VOTERS_S.
+        WAIT_FOR_ALL_VOTERS_S. It waits while one has a cluster with other voters: this node was
+        probably meant to join that.
         """
         loop = asyncio.get_running_loop()
         others = sorted(set(self.voters) - {self._config.node_id})
@@ -242,7 +254,7 @@ class Peers:
                 if cluster_id and response.cluster_exists:
                     return cluster_id
                 disks.append(ReplicaKey(response.node_id, response.directory_id))
-            if 1 + len(disks) < majority_of(len(self.voters)):
+            if 1 + len(disks) < majority_of(len(self.voters)) or self._in_other_quorum:
                 majority_since_s = loop.time()
             if len(disks) == len(others) or loop.time() > majority_since_s + WAIT_FOR_ALL_VOTERS_S:
                 return disks
@@ -306,11 +318,14 @@ class Peers:
                 "addresses in --voters"
             )
         theirs = sorted(each.voter_id for each in response.voters)
+        self._in_other_quorum.discard(node_id)
         if theirs != sorted(self.voters):
+            if response.cluster_exists:
+                self._in_other_quorum.add(node_id)
             ours = sorted(self.voters)
             return (
                 f"node {node_id} was started with voters {theirs}, this node with {ours}: "
-                "--voters must be the same on every node"
+                f"--voters must be the same on every node{_HOW_TO_GROW if len(theirs) < 2 else ''}"
             )
         if len({response.created_ms, self.created_ms()} - {None}) > 1:
             return (

@@ -70,6 +70,14 @@ class QuorumState:
         """The end of the log in the manifest that the start has found; 0 without one."""
         return self._manifest.end_offset if self._manifest else 0
 
+    @property
+    def has_followed(self) -> bool:
+        """Whether the saved epoch has come from another node, which a sole voter's never does."""
+        saved = self._manifest.vote if self._manifest else self._saved
+        if saved is None or not saved.epoch:
+            return False
+        return saved.candidate is None or saved.candidate.node_id != self._me.node_id
+
     def confirmed(self, in_checkpoints: Confirmed) -> Confirmed:
         """Return the offsets for `MetadataLog.open`: acknowledged records must not be missing."""
         high_watermark = max(in_checkpoints.high_watermark, self.saved_end)

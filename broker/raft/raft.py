@@ -48,8 +48,10 @@ Invariants, in addition to those of the Raft paper:
 
 All other nodes are *observers*: they follow, and do not count for a majority.
 
-Not implemented: other ids of voters, a leader that transfers its role before it stops (the others
-notice after one or two seconds), and leases, which reads with guaranteed current data would need.
+Not implemented: new ids of voters at run time, a leader that transfers its role before it stops
+(the others notice after one or two seconds), and leases, which reads with guaranteed current data
+would need.
+
 Other records than those of `voters` are opaque here. The code that reads them verifies their
 checksums, and takes the node out of the quorum if a record is damaged: without this record the node
 would contradict the others.
@@ -157,8 +159,12 @@ class Raft:
 
     @property
     def is_voter(self) -> bool:
-        """Return whether this node is a voter, with the disk that is recorded for it."""
-        return self.has_vote(self.me) and self._may_lead_with(self.log.end)
+        """Return whether this node is a voter, with the disk that is recorded for it.
+
+        While its log names only the first of several voters, it must not lead: see `voters`.
+        """
+        lacks_voters = 0 < len(self.log.voters) < len(self.voters)
+        return self.has_vote(self.me) and self._may_lead_with(self.log.end) and not lacks_voters
 
     @property
     def progress(self) -> dict[ReplicaKey, FetchProgress]:

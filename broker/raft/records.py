@@ -53,7 +53,7 @@ class ControllerElected(MetadataRecord):
 
 
 class ClusterCreated(MetadataRecord):
-    """The start of a cluster, written by the node `broker_id`. The ids of its voters never change.
+    """The start of a cluster, written by the node `broker_id`.
 
     Earlier releases stored no voters for a node that was started alone.
     """
@@ -69,7 +69,7 @@ class ClusterCreated(MetadataRecord):
 
 
 class VoterPinned(MetadataRecord):
-    """Gives the vote of an id to a disk."""
+    """Gives the vote of an id to a disk. An id that was no voter needs storage format 5."""
 
     voter_id: int
     directory_id: str

@@ -1,8 +1,7 @@
 """Which disks vote, and the records that change this (KIP-853). PURE.
 
-The ids of the voters, and so the size of a majority, never change. A vote belongs to a node
-together with its disk, because a node with another disk does not know what it has voted for and
-acknowledged. The log says which disk that is:
+A vote belongs to a node together with its disk, because a node with another disk does not know what
+it has voted for and acknowledged. The log says which disk that is:
 
     VoterPinned    voter_id, directory_id    this disk votes for the id
     VoterRemoved   voter_id                  no disk votes for the id
@@ -16,14 +15,22 @@ While the log names less than a majority of the disks, no leader could be electe
 disk then votes for the other ids. This is the case when a cluster is created, and after `minikafka
 recover-quorum`.
 
-Difference from Kafka: there, the majority shrinks and grows with the set of voters.
+The ids of the voters, and so the size of a majority, change at most once: `minikafka add-voters`
+appends a batch that pins further ids to the log of a stopped sole voter. Two rules keep the old
+quorum and the new one from both having a leader:
+
+- A node starts as the sole voter only if its whole log, committed or not, names no other voter.
+- A node stands for election only if its log names all configured voters. It then has that batch,
+  and so everything that the sole voter has committed. The other nodes still vote.
+
+Difference from Kafka: there, voters are added and removed one by one while the cluster runs.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from .messages import ReplicaKey
-from .records import VoterPinned, VoterRemoved
+from .records import ClusterCreated, VoterPinned, VoterRemoved
 
 NO_DISK = ""
 """The directory id of a voter whose disk is not pinned."""
@@ -51,6 +58,8 @@ def voter_changes(records: Iterable[Any]) -> Iterator[ReplicaKey]:
     """Yield each voter that the records change, with its new disk or NO_DISK."""
     for record in records:
         match record:
+            case ClusterCreated():
+                yield from (ReplicaKey(each, NO_DISK) for each in record.voter_ids)
             case VoterPinned():
                 yield ReplicaKey(record.voter_id, record.directory_id)
             case VoterRemoved():

@@ -26,7 +26,7 @@ from .cluster_warnings import (
     no_controller,
     nodes_down,
     quorum_if_known,
-    replica_warnings,
+    redundancy_warnings,
     storage_warnings,
 )
 
@@ -86,7 +86,7 @@ def cluster_info(
 def _show(state: _State, of_storage: list[str], with_quorum: bool, output: str) -> None:
     cluster, topics, quorum, down, under_replicated, of_cluster = state
     internal = [each for each in topics if each.is_internal]
-    warnings = of_storage + of_cluster + replica_warnings(cluster, topics)
+    warnings = of_storage + of_cluster + redundancy_warnings(cluster, topics, quorum)
     rows = [
         (each.id, each.host, each.port, each.rack, each.id == cluster.controller_id)
         for each in cluster.brokers

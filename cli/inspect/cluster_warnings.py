@@ -94,10 +94,18 @@ async def storage_warnings(bootstrap: Bootstrap) -> list[str]:
     return [f"node {node_id}: {each}" for node_id in sorted(found) for each in found[node_id]]
 
 
-def replica_warnings(cluster: ClusterDescription, topics: Sequence[TopicInfo]) -> list[str]:
-    """Return a warning if topics have only one replica. Waiting does not end it."""
+def redundancy_warnings(
+    cluster: ClusterDescription, topics: Sequence[TopicInfo], quorum: QuorumInfo | None
+) -> list[str]:
+    """Warn if several brokers have single replicas or a single voter. Waiting does not end that."""
     partitions = ((topic.name, each.replicas) for topic in topics for each in topic.partitions)
-    return single_copy_warnings(partitions, len(cluster.brokers))
+    warnings = single_copy_warnings(partitions, len(cluster.brokers))
+    if quorum is not None and len(quorum.voters) == 1 < len(cluster.brokers):
+        warnings.append(
+            f"node {quorum.voters[0].id} is the only voter, so all {len(cluster.brokers)} brokers "
+            "stop working when it fails; for three voters, see `minikafka add-voters --help`"
+        )
+    return warnings
 
 
 def cluster_warnings(

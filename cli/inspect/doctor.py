@@ -50,7 +50,7 @@ from .cluster_warnings import (
     cluster_warnings,
     nodes_down,
     quorum_if_known,
-    replica_warnings,
+    redundancy_warnings,
     storage_warnings,
 )
 
@@ -338,7 +338,7 @@ async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
     except TimeoutError:
         return [warn(check, NO_CONTROLLER)]
     warnings = [*await storage_warnings(bootstrap), *cluster_warnings(cluster, topics, quorum)]
-    warnings += replica_warnings(cluster, topics)
+    warnings += redundancy_warnings(cluster, topics, quorum)
     warnings += (f"node {each} is down: start it" for each in down.values())
     findings = [warn(check, each) for each in warnings]
     return findings or [ok(check, "every partition has a leader")]

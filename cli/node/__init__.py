@@ -6,6 +6,7 @@ run               runs a command beside a throwaway broker
 registry          runs a Schema Registry
 certificate       writes the files of --secure for a further node
 authority         replaces the authority that signs the certificates
+add_voters        gives a cluster with one voter more
 mark_restored     prepares a restored data directory for its start
 recover_quorum    continues a cluster that has lost most of its voters
 stopped_node      opens a data directory for these commands

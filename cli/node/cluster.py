@@ -32,7 +32,7 @@ from ...broker.log.checkpoints import META_PROPERTIES, CorruptCheckpoint, decode
 from ...broker.log.files import Files, StorageError
 from ...broker.raft.messages import UnknownRecord
 from ...broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
-from ...broker.raft.quorum_state import QUORUM_STATE
+from ...broker.raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
 from ...protocol.primitives import ProtocolError
 from ...testing import cluster_server
 from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
@@ -216,6 +216,8 @@ def check_node_count(data_dir: Path, count: int) -> None:
         return
     except (OSError, ProtocolError, UnknownRecord) as error:
         raise Failure(f"cannot read {path}: {error}") from error
+    if existing == 1 and (data_dir / "node-1" / QUORUM_MANIFEST).exists():
+        return  # `add-voters` has changed the number; the nodes check it.
     if existing and existing != (voter_count(count) or 1):
         raise click.UsageError(
             f"{data_dir} has the data of a cluster with {counted(existing, 'voter')}, and the "

@@ -142,6 +142,27 @@ MUTATIONS = (
         "tests/cli/node/test_mark_restored.py",
     ),
     _mutation(
+        "add-voters: a new voter leads without the batch that adds it",
+        "broker/raft/raft.py",
+        " and not lacks_voters",
+        "",
+        "tests/sim/test_growing.py::test_the_new_voters_wait_for_the_first_one_and_then_any_node_may_fail",
+    ),
+    _mutation(
+        "add-voters: the command saves no vote",
+        "broker/node/quorum_growth.py",
+        "    await stored.state.save_vote(vote, stored.log)\n",
+        "",
+        "tests/sim/test_growing.py::test_after_a_crash_in_the_command_exactly_one_list_of_voters_is_accepted",
+    ),
+    _mutation(
+        "add-voters: empty nodes create a cluster beside the first node",
+        "broker/raft/peers.py",
+        " or self._in_other_quorum:",
+        ":",
+        "tests/sim/test_growing.py::test_empty_nodes_create_no_second_cluster_beside_a_node_with_other_voters",
+    ),
+    _mutation(
         "acknowledge at the append",
         "broker/log/log.py",
         'if self.options.flush_mode == "os" else self.recovery_point',

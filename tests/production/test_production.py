@@ -57,10 +57,10 @@ def mail():
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the page is about Linux")
 
 
-def section(title: str) -> str:
+def section(title: str, page: str = PAGE) -> str:
     """Return the text up to the next heading of the same or a higher level."""
-    heading = re.search(rf"^(##+) {title}\n", PAGE, re.MULTILINE)
-    return re.split(rf"(?m)^#{{2,{len(heading[1])}}} ", PAGE[heading.end() :])[0]
+    heading = re.search(rf"^(##+) {title}\n", page, re.MULTILINE)
+    return re.split(rf"(?m)^#{{2,{len(heading[1])}}} ", page[heading.end() :])[0]
 
 
 def need(program: str) -> str:
@@ -90,17 +90,20 @@ class Machines:
 
     def follow(self, title: str) -> None:
         """Create the files and run the commands of a section."""
-        for file, where, text in BLOCK.findall(section(title)):
+        self.follow_text(section(title))
+
+    def follow_text(self, page: str) -> None:
+        for file, where, text in BLOCK.findall(page):
             for root in self.roots if where == "each machine" else [self.first]:
                 if file:
-                    self._write(root, file, text)
+                    self.write(root, file, text)
                 else:
                     self.run(text, root)
 
     def run(self, commands: str, root: Path | None = None) -> str:
         """Type commands of the page on a machine, and return their output."""
         root = root or self.first
-        if "export" in commands:
+        if "export" in commands and ADMIN in commands:
             block_until((root / ADMIN).exists, self.logs)  # The reader waits for `ready`.
         script = self._local(commands, root)
         path = f"{self._programs}:{root}/usr/local/bin:{os.environ['PATH']}"
@@ -123,7 +126,7 @@ class Machines:
         credentials = "MINIKAFKA_CLIENT_CONFIG=/etc/shop/client.properties"
         self.run(f"{credentials} /opt/shop/.venv/bin/python /opt/shop/program.py")
 
-    def _write(self, root: Path, file: str, text: str) -> None:
+    def write(self, root: Path, file: str, text: str) -> None:
         if file.endswith(".toml"):
             own, common = text.split("\n\n", 1)
             text = re.sub(r"1(?=:|$)", root.name[-1], own, flags=re.MULTILINE) + "\n" + common

@@ -3,7 +3,7 @@
 import pytest
 
 from minikafka.broker.controller.features import STORAGE_FORMAT, upgrade_format
-from minikafka.broker.controller.voters import admit_voter, recover_quorum
+from minikafka.broker.controller.voters import add_voters, admit_voter, recover_quorum
 from minikafka.broker.metadata.image import LATEST_FORMAT, BrokerImage, Image
 from minikafka.broker.metadata.records import FormatUpgraded
 from minikafka.broker.raft.messages import ReplicaKey, UnknownRecord
@@ -72,3 +72,21 @@ def test_a_recovered_quorum_has_one_disk_and_reuses_no_producer_id():
         image.apply(record)
     assert (image.format, image.voters) == (2, {3: "new"})
     assert image.next_producer_id > 100_000
+
+
+@pytest.mark.parametrize(
+    ("voter_ids", "added", "formats"),
+    [
+        ((2,), {2, 3}, {2: 5, 3: 5}),
+        ((1, 2, 4), {2, 3}, {2: 5, 3: 5}),
+        ((1,), {1}, {}),
+        ((1,), {1, 2}, {2: 5, 3: 5}),
+        ((1,), {2, 4}, {2: 5, 3: 5}),
+        ((1,), {2, 3}, {2: 5, 3: 5, 4: 4}),
+    ],
+    ids=["observer", "other voters", "none", "two voters", "unknown broker", "old observer"],
+)
+def test_wrong_voters_are_not_added(voter_ids, added, formats):
+    brokers = {n: BrokerImage(n, n, features={STORAGE_FORMAT: v}) for n, v in formats.items()}
+    result = add_voters(Image(voter_ids=voter_ids, brokers=brokers), ReplicaKey(1, "a"), added)
+    assert (bool(result.error_code), result.records) == (True, [])

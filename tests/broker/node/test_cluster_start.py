@@ -102,12 +102,12 @@ async def test_a_node_of_another_cluster_stops_and_the_cluster_continues(tmp_pat
         (
             3,
             {"voters": ""},
-            "started standalone, but its cluster was created with voters 1, 2, 3, which cannot",
+            "started standalone, but its cluster has voters 1, 2, 3",
         ),
         (3, {"voters": "3"}, "was started with voter 3"),
         (3, {"voters": "1, 3"}, "was started with voters 1, 3"),
         (3, {"join": "127.0.0.1:1"}, "was started with --join"),
-        (4, {"voters": ""}, "created with voters 1, 2, 3"),
+        (4, {"voters": ""}, "has voters 1, 2, 3"),
         (4, {"voters": "4"}, "was started with voter 4"),
     ],
 )
@@ -133,7 +133,7 @@ async def test_a_voter_refuses_a_standalone_nodes_directory(tmp_path, is_killed)
         (tmp_path / "killed").rename(nodes.data_dir(1))
     answer = await refused(nodes.config(1))
     assert "voters 1," in answer
-    assert "voter 1," in answer
+    assert "add-voters" in answer
     assert "started with --join" in await refused(nodes.config(1, join=nodes.control(2)))
 
 

@@ -42,15 +42,18 @@ def test_the_command_in_the_warning_gives_all_topics_three_replicas(minikafka):
         assert warnings() == []
 
         with Broker("--join", control, node_id=2) as second, Broker("--join", control, node_id=3):
-            (warning,) = warnings()
+            warning, one_voter = warnings()
+            assert "add-voters" in one_voter
             assert "__consumer_offsets, clicks, orders" in warning
-            assert warning in minikafka("doctor", "-o", "json", "-b", servers).out
+            findings = minikafka("doctor", "-o", "json", "-b", servers).out
+            assert warning in findings
+            assert one_voter in findings
             assert asyncio.run(problems_in_the_ui(servers)) == [warning]
 
             remedy = [*re.findall("`minikafka (.+)`", warning)[0].split(), "-b", servers]
             assert minikafka(*remedy, "--no-wait").status == 0  # As if it were interrupted.
             assert minikafka(*remedy).status == 0
-            assert warnings() == []
+            assert warnings() == [one_voter]
             topics = admin.describe_topics()
             assert {len(each.in_sync_replicas) for t in topics for each in t.partitions} == {3}
             configs = admin.describe_configs([ConfigResource.topic(each.name) for each in topics])
