@@ -46,6 +46,10 @@ TESTCONTAINERS := @testcontainers/kafka@11.14.0
 PYODIDE_VERSION := 314.0.8
 NODE_PYODIDE := $(HOME)/.cache/minikafka/pyodide-$(PYODIDE_VERSION)
 
+# MySQL's own server, for `make databases`. Debian has only MariaDB.
+MYSQL := $(HOME)/.cache/minikafka/mysql
+MYSQLD ?= $(MYSQL)/bin/mysqld
+
 # Draws the state diagrams of the site.
 MERMAID_VERSION := 12.4.1
 MERMAID := $(HOME)/.cache/minikafka/mermaid-$(MERMAID_VERSION)
@@ -55,9 +59,9 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
+.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn databases scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
-	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs testcontainers pyodide mermaid
+	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs mysql testcontainers pyodide mermaid
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -108,6 +112,10 @@ streams: $(VENV)/.dev kafka ## kill three brokers while Kafka Streams counts wor
 churn: $(VENV)/.dev ## kill and pause members of consumer and share groups, and check their records (ROUNDS=3)
 	MINIKAFKA_CHURN=100000 MINIKAFKA_ROUNDS=$(ROUNDS) $(LONG_RUN) tests/compat/test_churn.py \
 		tests/compat/test_share_churn.py $(ARGS)
+
+databases: $(VENV)/.dev mysql ## test the outbox with each database, driver and pool (one of them: ARGS="-k asyncpg")
+	@$(PROGRAMS) require postgres mariadbd pgbouncer
+	MYSQLD="$(MYSQLD)" $(LONG_RUN) --numprocesses $(JOBS) tests/outbox $(ARGS)
 
 scenarios: $(VENV)/.dev kafka ## play all group scenarios with three clients, on one node, three, and Apache Kafka
 	$(LONG_RUN) tests/kafka/test_group_scenarios.py tests/kafka/test_group_tools.py $(ARGS)
@@ -229,6 +237,10 @@ kafkajs:
 	@ls "$(NODE_CLIENTS)/node_modules/@kafkajs/confluent-schema-registry" > /dev/null 2>&1 \
 		|| { $(PROGRAMS) require npm && $(NPM_INSTALL) --prefix "$(NODE_CLIENTS)" $(KAFKAJS); } \
 		|| echo "kafkajs cannot be fetched: its tests will be skipped"
+
+mysql:
+	@test -x "$(MYSQLD)" || micromamba create --yes --quiet --prefix "$(MYSQL)" --channel conda-forge mysql-server \
+		|| { echo "MySQL cannot be fetched: install micromamba, or name its server with MYSQLD=PATH"; exit 1; }
 
 testcontainers:
 	@ls "$(NODE_TESTCONTAINERS)/node_modules/@testcontainers/kafka" > /dev/null 2>&1 \

@@ -12,7 +12,8 @@ queue          the Queue that finds Django's tasks and runs them
 schedules      declares periodic jobs
 event_loop     the one loop of their async code
 task_modules   the modules that a worker imports
-outbox         stores a job in the transaction, for the relay in tasks/outbox
+outbox         publishes events
+database       inserts a row in the transaction, and runs the statements of tasks/outbox
 models         the table of the outbox
 framework      `django.tasks` or its backport
 workers        finds the queues for a worker

@@ -6,14 +6,22 @@ from typing import Any, Final
 from django.apps import apps
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS
 
+from ..client.options.security_options import SecurityOptions
+from ..tasks.outbox.service import OutboxService
 from .apps import MinikafkaConfig
+from .database import DjangoDatabase
 from .framework import BaseTaskBackend, base
 from .queue import DjangoQueue, own_limits
 from .task_modules import note_definition
 
+_FOR_EVENTS: Final = {"bootstrap_servers", "send_in_tests", *SecurityOptions.__optional_keys__}
+
 _queues: Final[dict[tuple[str, str], tuple[dict[str, Any], DjangoQueue]]] = {}
 """Options and queue, by alias and name. Django makes a backend for each thread or request."""
+_services: Final[dict[tuple[str, str], tuple[dict[str, Any], OutboxService[DjangoDatabase]]]] = {}
+"""Options and service, by the aliases of backend and database."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,11 +66,24 @@ class KafkaBackend(BaseTaskBackend):
         if known is None or known[0] != options:
             try:
                 queue = DjangoQueue(name, self, **options)
+                queue.outbox_service = self.outbox_service(options.get("database"))
             except (TypeError, ValueError) as error:
                 raise ImproperlyConfigured(f"{where}: {error}") from None
             if known is not None:  # A test has changed the settings, and imports no module again.
                 queue.schedules = known[1].schedules
             known = _queues[self.alias, name] = options, queue
+        return known[1]
+
+    def outbox_service(self, database: str | None = None) -> OutboxService[DjangoDatabase]:
+        """Return what sends the events in a database; raises TypeError and ValueError."""
+        database = database or str(self.options.get("database", DEFAULT_DB_ALIAS))
+        options = {name: each for name, each in self.options.items() if name in _FOR_EVENTS}
+        known = _services.get((self.alias, database))
+        if known is None or known[0] != options:
+            # Events go where the jobs of a queue without options of its own would go.
+            plain = DjangoQueue(base.DEFAULT_TASK_QUEUE_NAME, self, database, **options)
+            service = OutboxService(plain.database, lambda: plain.cluster, plain.may_send)
+            known = _services[self.alias, database] = options, service
         return known[1]
 
     def validate_task(self, task: "base.Task[..., Any]") -> None:

@@ -1,97 +1,53 @@
-"""The outbox in Django's database: the statements of the relay (tasks/outbox), and the insert."""
+"""Publishes events in Django's transactions; docs/outbox.md#events describes them.
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+with transaction.atomic():
+    order.save()
+    outbox.publish("orders", b'{"id": 17}', key=b"alice")
+"""
 
-from django.apps import apps
-from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections
-from django.db.models import QuerySet
-from django.db.models.functions import Length
+from asgiref.sync import sync_to_async
+from django.core.exceptions import ImproperlyConfigured
 
-from ..tasks.job import Job
-from ..tasks.outbox.relay import never_held_us
-from ..tasks.outbox.store import TABLE, Entry, remedy_for
+from ..client.producer import Headers
+from .backend import KafkaBackend
+from .framework import task_backends
 
-if TYPE_CHECKING:
-    from .models import OutboxJob
+__all__ = ["apublish", "publish"]
 
 
-class DjangoStore:
-    """The rows of one queue of one backend; `Store` describes the methods."""
+def publish(
+    topic: str,
+    value: bytes | None,
+    key: bytes | None = None,
+    headers: Headers | None = None,
+    *,
+    backend: str = "default",
+) -> str:
+    """Insert an event in the current transaction, and return its id, which is a UUID.
 
-    table = TABLE
+    The record reaches its topic if and only if the transaction commits, at least once. `backend`
+    is the alias in the setting TASKS whose database, cluster and workers it uses.
 
-    def __init__(
-        self, queue: str, backend: str, database: str, may_send: Callable[[], bool]
-    ) -> None:
-        """`backend` and `database` are aliases in the settings TASKS and DATABASES.
+    Raises TypeError unless key, value and the values of headers are bytes or None; ValueError for
+    an invalid topic name, a header `id`, or more than 1 MB; and ImproperlyConfigured.
+    """
+    if not isinstance(found := task_backends[backend], KafkaBackend):
+        raise ImproperlyConfigured(
+            f"events need a KafkaBackend, and TASKS[{backend!r}] is none: name one with backend="
+        )
+    service = found.outbox_service()
+    event = service.new_event(topic, value, key, headers)
+    service.database.add(event.row())
+    return event.id
 
-        While `may_send` returns False, the relay gets no rows.
-        """
-        option = "" if database == DEFAULT_DB_ALIAS else f" --database {database}"
-        self.how_to_create = f"run `manage.py migrate{option}`"
-        self._owner = {"backend": backend, "queue": queue}
-        self._database = database
-        self._may_send = may_send
 
-    def add(self, job: Job, hand_over: Callable[[Sequence[Entry]], None]) -> None:
-        """Insert a job in the current transaction, and name its row in Django's commit hook."""
-        try:
-            row = self._all().create(
-                **self._owner, envelope=job.envelope, held_until_us=never_held_us()
-            )
-        except DatabaseError as error:
-            if remedy := remedy_for(error, self.table, self.how_to_create):
-                raise type(error)(remedy) from error
-            raise
-        connection, entry = connections[self._database], Entry(row.pk, len(job.envelope))
-        if connection.in_atomic_block or connection.get_autocommit():  # Otherwise it has no hook.
-            connection.on_commit(lambda: hand_over([entry]))
-
-    def free(self, now_us: int, limit: int) -> list[Entry]:
-        """Return the rows whose hold has ended."""
-        rows = self._free(now_us).order_by("held_until_us").values_list("pk", Length("envelope"))
-        return [Entry(*row) for row in rows[:limit]]
-
-    def hold(self, keys: Sequence[int], now_us: int, until_us: int) -> dict[int, bytes]:
-        """Hold rows, and read them back."""
-        if not self._free(now_us).filter(pk__in=keys).update(held_until_us=until_us):
-            return {}
-        return dict(self._held(keys, until_us).values_list("pk", "envelope"))
-
-    def extend(self, keys: Sequence[int], held_us: int, until_us: int) -> int:
-        """Change the hold of rows."""
-        return self._held(keys, held_us).update(held_until_us=until_us)
-
-    def delete(self, keys: Sequence[int] | None, held_us: int) -> int:
-        """Delete rows that have this hold."""
-        return self._held(keys, held_us).delete()[0]
-
-    def release(self) -> None:
-        """Return this thread's connection to Django's pool, if there is one."""
-        if connections[self._database].settings_dict["OPTIONS"].get("pool"):
-            self.close()
-
-    def close(self) -> None:
-        """Close this thread's connection."""
-        connections[self._database].close()
-
-    def _free(self, now_us: int) -> "QuerySet[OutboxJob]":
-        if not self._may_send():
-            return self._all().none()
-        return self._committing().filter(**self._owner, held_until_us__lte=now_us)
-
-    def _held(self, keys: Sequence[int] | None, held_us: int) -> "QuerySet[OutboxJob]":
-        rows = self._committing().filter(held_until_us=held_us)
-        return rows.filter(**self._owner) if keys is None else rows.filter(pk__in=keys)
-
-    def _committing(self) -> "QuerySet[OutboxJob]":
-        """Override the setting AUTOCOMMIT for a sweep. A commit hook has autocommit already."""
-        connection = connections[self._database]
-        if not connection.in_atomic_block and not connection.get_autocommit():
-            connection.set_autocommit(True)
-        return self._all()
-
-    def _all(self) -> "QuerySet[OutboxJob]":
-        """Find the model late: Django may load a backend before the applications."""
-        return apps.get_model("minikafka", "OutboxJob").objects.using(self._database)
+async def apublish(
+    topic: str,
+    value: bytes | None,
+    key: bytes | None = None,
+    headers: Headers | None = None,
+    *,
+    backend: str = "default",
+) -> str:
+    """Do the same as `publish` in async code."""
+    return await sync_to_async(publish)(topic, value, key, headers, backend=backend)

@@ -24,12 +24,13 @@ from ..tasks.cluster import Overrides
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
 from ..tasks.lifespan import Lifespan, living
-from ..tasks.outbox.relay import Relay
+from ..tasks.outbox.relay import Relay, never_held_us
+from ..tasks.outbox.store import Entry
 from ..tasks.queue import Queue, UnknownTask
 from ..tasks.task import Task
+from .database import DjangoDatabase
 from .event_loop import shared_loop, using_shared_loop
 from .framework import BaseTaskBackend, base, signals
-from .outbox import DjangoStore
 from .task_modules import warn_if_not_imported
 
 Status = base.TaskResultStatus
@@ -52,15 +53,13 @@ class DjangoQueue(Queue):
         """The options are those of `KafkaBackend`; raises ValueError or TypeError."""
         lifespan = _by_path(lifespan) if isinstance(lifespan, str) else lifespan
         super().__init__(name, lifespan=lifespan, outbox=None, **options)
-        if database not in connections:
-            raise ValueError(f"the setting DATABASES has no {database!r}")
+        self.database = DjangoDatabase(backend.alias, database)
         if isinstance(imports, str):
             raise TypeError(f"imports must be a list of modules, such as {[imports]}")
         self.imports = list(imports)
         self._backend = backend
         self._send_in_tests = send_in_tests
-        self._store = DjangoStore(name, backend.alias, database, self._may_send)
-        self.relay = self._relay = Relay(name, self._store, self._sender)
+        self.relay = self._relay = Relay(name, self.database, self._sender, self.may_send)
 
     def task_for(self, task: "base.Task[..., Any]") -> Task[..., Any]:
         """Return the task that makes the jobs for one of Django; raises ValueError."""
@@ -78,7 +77,9 @@ class DjangoQueue(Queue):
         """Put a job into the outbox; raises as `minikafka.tasks.Task.job` does."""
         job = self.task_for(task).job(*args, **kwargs)
         warn_if_not_imported(task.func.__module__, self.imports)
-        self._store.add(job, self._relay.hand_over)
+        row = {"queue": self.name, "envelope": job.envelope, "held_until_us": never_held_us()}
+        entry = Entry(self.database.add(row), len(job.envelope))
+        self.database.after_commit(lambda: self._relay.hand_over([entry]))
         result = self._result(task, job, attempts=0)
         signals.task_enqueued.send(type(self._backend), task_result=result)
         return result
@@ -113,7 +114,7 @@ class DjangoQueue(Queue):
         """Return the limits of the queue, changed by those in the task's decorator."""
         return self.limits._replace(**own_limits(_declared(task)))
 
-    def _may_send(self) -> bool:
+    def may_send(self) -> bool:
         """Keep the jobs of tests from real workers, as Django does with their mails."""
         if self._send_in_tests or Overrides.for_all is not None or not _is_testing():
             return True

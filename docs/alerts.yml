@@ -97,6 +97,12 @@ groups:
             increase(minikafka_worker_task_failures_total{attempt="5+"}[30m]) > 0
             or (minikafka_worker_task_failures_total{attempt="5+"} unless minikafka_worker_task_failures_total offset 30m)
           )
+      # This rule needs them too. Its second half finds a table that the workers cannot read.
+      - alert: OutboxIsStuck
+        expr: |
+          max by (outbox, queue) (minikafka_worker_outbox_oldest_age_seconds) > 60
+          or max by (outbox) (minikafka_worker_outbox_count_age_seconds) > 60
+        for: 5m
       - alert: LocksExpire
         expr: sum by (group) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
         for: 15m

@@ -26,7 +26,7 @@ from .functions import are_siblings, have_same_source
 from .job import Job
 from .job_record import job_in
 from .lifespan import Lifespan, living, require_lifespan
-from .outbox.relay import SessionOutbox
+from .outbox.session_outbox import Destination, SessionOutbox
 from .schedule import Schedule
 from .sending import Sender, queue_topic, sender_of
 from .task import Task
@@ -132,7 +132,9 @@ class Queue:
         self._own_cluster: QueueCluster | None = None
         self.lifespan = lifespan
         self.outbox = outbox
-        self.relay = None if outbox is None else outbox.attach(name, self._sender)
+        destination = Destination(bootstrap_servers, lambda: self.cluster)
+        self.relay = None if outbox is None else outbox.attach(name, self._sender, destination)
+        self.outbox_service = None if outbox is None else outbox.service
 
     def __repr__(self) -> str:
         return f"Queue({self.name!r})"

@@ -23,7 +23,7 @@ from zoneinfo import ZoneInfo
 from ..client.work.delayed_retries import Limits
 from .functions import Parameters, module_of, name_of, require_runnable
 from .job import Job
-from .outbox.relay import SessionOutbox
+from .outbox.session_outbox import SessionOutbox
 from .schedule import Schedule
 from .timing import timing_of
 

@@ -168,6 +168,8 @@ class QueueWorker(Worker):
             await stack.enter_async_context(self.queue.living())
         if self.queue.relay is not None:
             await stack.enter_async_context(sweeper.sweeping(self.queue.relay))
+        if self.queue.outbox_service is not None:
+            await stack.enter_async_context(self.queue.outbox_service.running(self.queue.name))
 
     async def _close_application(self) -> None:
         deadline_s = asyncio.get_running_loop().time() + CLOSE_APPLICATION_S

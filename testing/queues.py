@@ -26,6 +26,9 @@ from ..client.work.real_time import monotonic_s
 from ..tasks.cluster import Overrides, QueueCluster
 from ..tasks.job import InvalidJob, Job
 from ..tasks.lifespan import living
+from ..tasks.outbox.event_relay import EventRelay
+from ..tasks.outbox.relay import Relay
+from ..tasks.outbox.service import PUBLISHERS
 from ..tasks.queue import Queue
 from ..tasks.scheduler import Scheduler
 from ..tasks.sending import close_senders
@@ -71,6 +74,14 @@ class Queues:
         return sorted(
             jobs.values(), key=lambda job: job.enqueued_at.timestamp() if job.enqueued_at else 0
         )
+
+    def published(self, topic: str) -> list[ConsumerRecord]:
+        """Send the events that the test has committed to any outbox; return a topic's records.
+
+        `run` sends them too. The records of each key are in order.
+        """
+        self._send_events()
+        return self._records(topic)
 
     def dead_letters(self, queue: Queue) -> list[DeadLetter]:
         """Return the jobs that have failed for good, with `error` and `traceback`."""
@@ -134,7 +145,13 @@ class Queues:
         finally:
             await scheduler.close()
 
+    def _send_events(self) -> None:
+        if Overrides.for_all is self._cluster:
+            for service in list(PUBLISHERS.get(self._cluster, ())):
+                _empty(service.new_relay())
+
     def _has_more(self, queue: Queue) -> bool:
+        self._send_events()
         return _empty_outbox(queue) or self._has_due_delayed_job(queue)
 
     def _has_due_delayed_job(self, queue: Queue) -> bool:
@@ -186,9 +203,11 @@ def _empty_outbox(queue: Queue) -> bool:
 
     Django's commit hooks have sent theirs already.
     """
-    if queue.outbox is None or (relay := queue.relay) is None:
-        return False
-    with contextlib.closing(relay.store):
+    return queue.outbox is not None and queue.relay is not None and _empty(queue.relay)
+
+
+def _empty(relay: Relay | EventRelay) -> bool:
+    with contextlib.closing(relay):
         try:
             return any(list(iter(relay.sweep, False)))
         except Exception as error:  # noqa: BLE001 - a test may do without its database

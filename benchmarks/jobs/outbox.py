@@ -1,5 +1,6 @@
 """The senders and workers of the suite `outbox`; both libraries use psycopg and an async task."""
 
+import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from multiprocessing.connection import Connection
@@ -10,6 +11,8 @@ import uvloop
 
 JOBS_AT_ONCE: Final = 10
 LIST_LENGTH: Final = 1000
+EVENT_BYTES: Final = 200
+KEYS: Final = 1000
 
 Function = Callable[[int], Awaitable[None]]
 
@@ -53,6 +56,44 @@ class Minikafka:
             await worker.run()
 
 
+class Events(Minikafka):
+    """Calls the function when a consumer of committed records gets an event."""
+
+    def __init__(self, place: Place, function: Function) -> None:
+        super().__init__(place, function)
+        self._place, self._function = place, function
+
+    def create_tables(self) -> None:
+        from minikafka.sync import Producer
+
+        super().create_tables()
+        with Producer(bootstrap_servers=self._place.bootstrap) as producer:
+            producer.partitions_for(self._place.queue)  # The broker creates the topic.
+
+    def add(self, connection: sa.Connection, number: int) -> None:
+        value, key = (b"%d" % number).ljust(EVENT_BYTES), b"%d" % (number % KEYS)
+        self._outbox.publish(connection, self._place.queue, value, key)
+
+    def add_many(self, connection: sa.Connection, numbers: range) -> None:
+        for number in numbers:
+            self.add(connection, number)
+
+    async def work(self) -> None:
+        await asyncio.gather(super().work(), self._read())
+
+    async def _read(self) -> None:
+        from minikafka import Consumer
+
+        async with Consumer(
+            self._place.queue,
+            bootstrap_servers=self._place.bootstrap,
+            auto_offset_reset="earliest",
+            isolation_level="read_committed",
+        ) as consumer:
+            async for record in consumer:
+                await self._function(int(record.value))
+
+
 class Procrastinate:
     def __init__(self, place: Place, function: Function) -> None:
         import procrastinate
@@ -77,7 +118,7 @@ class Procrastinate:
             await self._app.run_worker_async(concurrency=JOBS_AT_ONCE, delete_jobs="successful")
 
 
-LIBRARIES: Final = {"minikafka": Minikafka, "Procrastinate": Procrastinate}
+LIBRARIES: Final = {"minikafka": Minikafka, "events": Events, "Procrastinate": Procrastinate}
 
 
 async def _nothing(number: int) -> None:

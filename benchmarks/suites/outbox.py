@@ -25,20 +25,21 @@ def _version(library: str) -> str | None:
 
 
 @contextmanager
-def _new_database(cluster: Cluster, backlog: int) -> Generator[Place]:
+def _new_database(cluster: Cluster, kind: str, backlog: int) -> Generator[Place]:
     with postgres.running_postgres(has_fsync=True) as server:
         url = f"postgresql://{postgres.NAME}@127.0.0.1:{server.port}/{postgres.NAME}"
-        place = Place(cluster.target.library, cluster.bootstrap, url, uuid.uuid4().hex[:12])
+        library = kind if kind == "events" else cluster.target.library
+        place = Place(library, cluster.bootstrap, url, uuid.uuid4().hex[:12])
         call(cluster.target.python, outbox.fill, place, backlog)
         yield place
 
 
-def _latency(cluster: Cluster, effort: Effort) -> Rounds:
-    """Commit one job at a time for a worker that is idle."""
+def _latency(kind: str, cluster: Cluster, effort: Effort) -> Rounds:
+    """Commit one job or event at a time for a worker that is idle."""
     python, count = cluster.target.python, 1 + effort.count(5 * JOBS_PER_SECOND)
     while True:
         with (
-            _new_database(cluster, 0) as place,
+            _new_database(cluster, kind, 0) as place,
             child(python, outbox.note_starts, place, count) as worker,
             child(python, outbox.commit_evenly, place, count, JOBS_PER_SECOND) as sender,
         ):
@@ -47,27 +48,37 @@ def _latency(cluster: Cluster, effort: Effort) -> Rounds:
         yield percentiles([(starts_s[n] - commits_s[n]) * 1000 for n in range(1, count)], "ms")
 
 
-def _backlog(rows: int, cluster: Cluster, effort: Effort) -> Rounds:
+def _backlog(kind: str, rows: int, cluster: Cluster, effort: Effort) -> Rounds:
     """Start one worker beside a full table; only one round."""
     python, count = cluster.target.python, effort.count(rows)
     with (
-        _new_database(cluster, count) as place,
+        _new_database(cluster, kind, count) as place,
         child(python, outbox.drain, place, count, DRAIN_LIMIT_S) as worker,
     ):
         rate, peak_bytes = worker.receive(), memory_bytes(worker.pid, is_peak=True)
-    yield {"jobs/s": rate, "peak memory of the worker, MB": peak_bytes / 1e6}
+    yield {f"{kind}/s": rate, "peak memory of the worker, MB": peak_bytes / 1e6}
 
+
+PEER: Final = Target(
+    "Procrastinate", None, partial(_version, "Procrastinate"), library="Procrastinate"
+)
+_of_events: Final = partial(Case, warm_up_s=None, without=[PEER])
 
 SUITE: Final = Suite(
     "outbox",
     [
         replace(FSYNC, name="minikafka", version=partial(_version, "minikafka")),
-        Target("Procrastinate", None, partial(_version, "Procrastinate"), library="Procrastinate"),
+        PEER,
     ],
     [
-        Case("from commit to start", _latency, warm_up_s=None),
+        Case("from commit to start", partial(_latency, "jobs"), warm_up_s=None),
         *(
-            Case(f"{rows:,} rows wait (one round)", partial(_backlog, rows), warm_up_s=None)
+            Case(f"{rows:,} rows wait (one round)", partial(_backlog, "jobs", rows), warm_up_s=None)
+            for rows in (10_000, 100_000)
+        ),
+        _of_events("an event, from commit to consumer", partial(_latency, "events")),
+        *(
+            _of_events(f"{rows:,} events wait (one round)", partial(_backlog, "events", rows))
             for rows in (10_000, 100_000)
         ),
     ],

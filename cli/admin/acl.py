@@ -38,6 +38,7 @@ def add(output: str, bootstrap: command.Bootstrap, **options: Any) -> None:
       minikafka acl add --user mailer --worker --topic mails --group mailer \\
           --dead-letter-topic mails.dead
       minikafka acl add --user ops --operator --queue mail
+      minikafka acl add --user mailer --outbox --topic orders
       minikafka acl add --user ops --operation all --topic test- --prefix
       minikafka acl add --user '*' --deny --operation delete --topic orders
     """

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import click
 
 from ...client.delay.steps import PREFIX, delay_topic_of
-from ...client.queues.names import SCHEDULE_SUFFIX, TASK_PREFIX, QueueNames
+from ...client.queues.names import OUTBOX_PREFIX, SCHEDULE_SUFFIX, TASK_PREFIX, QueueNames
 from ...client.work.dead_letters.resending import LOG_SUFFIX
 from ...client.work.shares.group import default_dead_letter_topic
 from ...protocol.acls import (
@@ -63,6 +63,7 @@ class AclOptions:
     dead_letter_topic: str | None = None
     operator: bool = False
     queue: tuple[str, ...] = ()
+    outbox: bool = False
 
     def acls(self, alternative: str = "") -> list[Acl]:
         """Return the ACLs that the options describe; `alternative` ends an error message."""
@@ -108,7 +109,7 @@ class AclOptions:
 
     @property
     def _has_role(self) -> bool:
-        return self.producer or self.consumer or self.worker or self.operator
+        return self.producer or self.outbox or self._reads
 
     @property
     def _reads(self) -> bool:
@@ -133,11 +134,15 @@ class AclOptions:
     def _check_roles(self) -> None:
         if self._has_role and (self.deny or self.operation):
             raise click.UsageError("--deny and --operation cannot be combined with a role")
-        if self.queue and (self.consumer or not self._has_role):
+        if self.queue and (self.consumer or not (self.producer or self._reads)):
             raise click.UsageError("--queue is for the roles --producer, --worker and --operator")
-        needs_both = self._reads and (not self.queue or self.topic or self.group)
+        needs_both = self._reads and (
+            not self.queue or self.group or (self.topic and not self.outbox)
+        )
         if needs_both and not (self.topic and self.group):
             raise click.UsageError("--consumer, --worker and --operator need --topic and --group")
+        if self.outbox and not self.topic:
+            raise click.UsageError("--outbox needs --topic, for the topics of the events")
         if self.delayed and not self.producer:
             raise click.UsageError("--delayed needs --producer")
         if self.share and not (self.worker or self.operator):
@@ -171,6 +176,7 @@ class AclOptions:
             delayed=self.producer or self.worker,
             share=self.worker or self.operator,
             dead_letter_topic=None,
+            outbox=False,
         )
         for name in self.queue:
             is_prefix = self.prefix or name == WILDCARD
@@ -201,6 +207,12 @@ class AclOptions:
 
     def _of_roles(self, resources: Resources) -> Iterator[tuple[Resources, list[str]]]:
         is_topic = resources.type is ResourceType.TOPIC
+        if self.outbox and is_topic:
+            relays = Resources(ResourceType.TRANSACTIONAL_ID, OUTBOX_PREFIX, PatternType.PREFIXED)
+            yield resources, ["write", "create"]
+            yield relays, ["write"]
+            if self.queue and not self.group:  # The other roles are for the queues.
+                return
         if self.producer and is_topic:
             yield resources, ["write", "create"]
         if self.producer and resources.type is ResourceType.TRANSACTIONAL_ID:
@@ -333,6 +345,7 @@ def role_options(command: Command) -> Command:
         _flag("--delayed", "With --producer: also send delayed jobs."),
         _flag("--consumer", "Role: read the topics as a member of the groups."),
         _flag("--worker", "Role: a consumer that also moves delayed jobs into the topics."),
+        _flag("--outbox", "Role: send the events of an outbox to the topics."),
         _flag("--operator", "Role: show, retry and purge queues, and resend dead letters."),
         _names(
             "--queue",

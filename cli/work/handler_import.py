@@ -1,4 +1,4 @@
-"""Imports the handler of `minikafka worker` by its name, MODULE:FUNCTION or MODULE:QUEUE.
+"""Imports the handler of `minikafka worker` by its name, such as MODULE:FUNCTION or MODULE:QUEUE.
 
 A wrong name is wrong usage, and gets one sentence. Only a module that fails gets a traceback.
 """
@@ -10,19 +10,20 @@ import sys
 import traceback
 from functools import reduce
 from types import ModuleType
-from typing import cast
+from typing import Any, cast
 
 import click
 
 from ...client.work.failure_report import describe
 from ...client.work.handler import Handler, is_generator
+from ...tasks.outbox.service import OutboxService
 from ...tasks.queue import Queue
 from ...tasks.task import Task
 from ..failure import Failure
 
 
-def import_handler(name: str) -> Handler | Queue:
-    """Return the function or queue with this name; the working directory is searched first.
+def import_handler(name: str) -> Handler | Queue | OutboxService[Any]:
+    """Return the function, queue or outbox with this name; the working directory comes first.
 
     Raises click.UsageError for a wrong name, and Failure if the module raises an exception.
     """
@@ -40,6 +41,9 @@ def import_handler(name: str) -> Handler | Queue:
         raise click.UsageError(f"module {module_name} ({where}) has no {path!r}") from error
     if isinstance(found, Task):
         raise click.UsageError(f"{name} is a task: name the variable of its {found.queue!r}")
+    service: Any = inspect.getattr_static(found, "service", None)
+    if type(cast("object", service)) is OutboxService:  # To name `Outbox` would need SQLAlchemy.
+        return service
     return found if isinstance(found, Queue) else _checked(name, found)
 
 

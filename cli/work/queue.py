@@ -399,6 +399,7 @@ async def _keep_showing(progress: ScanProgress) -> None:
 def _search_notes(state: QueueState, jobs: Sequence[FoundJob], has_more: bool) -> Iterator[str]:
     if not jobs:
         yield "found no job; a finished one is only in its worker's log, with --log-level debug"
+        yield "a committed job may still wait in its outbox, until a worker of its queue sends it"
     if has_more:
         yield f"note: these are the first {len(jobs)} jobs: narrow the search, or raise --limit"
     if state.group_type is not None and any(each.state == "waiting" for each in jobs):

@@ -2,6 +2,7 @@
 
     MODULE:FUNCTION -> handler_import -> Worker, with a consumer in --group -> serve
     MODULE:QUEUE    -> handler_import -> serve_queues
+    MODULE:OUTBOX   -> the same, without a Worker
 
 tasks/service runs the workers, and client/work/service has their defaults.
 """
@@ -48,7 +49,7 @@ from ..failure import Failure
 from ..terminal import completion
 from .handler_import import import_handler
 from .other_kind import explaining_other_kind
-from .worker_queues import cluster_options_of, queues_in
+from .worker_queues import cluster_options_of, outboxes_in, queues_in
 
 
 def _count(name: str, text: str, default: int | None = None) -> Callable[[Any], Any]:
@@ -186,7 +187,8 @@ def worker(
     """Run the jobs of queues, or a function for each record.
 
     A queue of minikafka.tasks needs no option: it has its own topic, group and retries. With
-    several queues, each gets the given number of calls at once.
+    several queues, each gets the given number of calls at once. The worker also sends the events
+    of their outboxes. An application without queues names its outbox instead.
 
     A function gets a ConsumerRecord, and may be async. MODULE is imported from the working
     directory or from the environment of minikafka. If the function raises an exception, it is
@@ -199,6 +201,7 @@ def worker(
     Examples:
       minikafka worker app:mail
       minikafka worker app:mail app:reports --threads 20
+      minikafka worker app:outbox
       minikafka worker shop:charge --topic orders --group billing
       minikafka worker mail:send --topic mails --group mailer --share
       minikafka worker images.jobs:resize --topic uploads --group images \\
@@ -227,8 +230,9 @@ def worker(
         with using_cluster(options):
             with importing(options):
                 found = {each: import_handler(each) for each in names}
-            if queues := queues_in(found):
-                command.run(serve_queues(queues, import_handler, options))
+            queues, outboxes = queues_in(found), outboxes_in(found)
+            if queues or outboxes:
+                command.run(serve_queues(queues, import_handler, options, [*outboxes.values()]))
             else:
                 function.run(names[0], cast("Handler", found[names[0]]), options, bootstrap)
 

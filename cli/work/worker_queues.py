@@ -2,12 +2,13 @@
 
 import os
 from collections.abc import Mapping
-from typing import Final
+from typing import Any, Final
 
 import click
 from click.core import ParameterSource
 
 from ...tasks.cluster import ClusterOptions
+from ...tasks.outbox.service import OutboxService
 from ...tasks.queue import Queue
 from ..client_config import VARIABLE
 from ..command import Bootstrap
@@ -27,17 +28,24 @@ _INSTEAD: Final = {
 """The parameters that are only for a function, and the reason."""
 
 
+def outboxes_in(found: Mapping[str, Any]) -> dict[str, OutboxService[Any]]:
+    """Return the outboxes by argument."""
+    return {name: each for name, each in found.items() if isinstance(each, OutboxService)}
+
+
 def queues_in(found: Mapping[str, object]) -> dict[str, Queue]:
     """Return the queues by argument, or none for one function; raises click.UsageError."""
     queues = {name: each for name, each in found.items() if isinstance(each, Queue)}
-    if len(found) > 1 and (functions := found.keys() - queues.keys()):
+    functions = found.keys() - queues.keys() - outboxes_in(found).keys()
+    if len(found) > 1 and functions:
         raise click.UsageError(f"only queues can share a worker, and {min(functions)} is none")
     if len({each.name for each in queues.values()}) < len(queues):
         raise click.UsageError(f"two of {', '.join(queues)} are queues with the same name")
     context = click.get_current_context()
-    for parameter in context.command.params if queues else ():
+    for parameter in () if functions else context.command.params:
         if (name := parameter.name or "") in _INSTEAD and _is_given(name):
-            raise click.UsageError(f"{parameter.opts[0]} is not for a queue: {_INSTEAD[name]}")
+            kind = f"a queue: {_INSTEAD[name]}" if queues else "an outbox: it only sends its events"
+            raise click.UsageError(f"{parameter.opts[0]} is not for {kind}")
     return queues
 
 

@@ -9,6 +9,8 @@ from ..delay import steps
 
 TASK_PREFIX: Final = "minikafka-queue."
 SCHEDULE_SUFFIX: Final = ".schedules"
+OUTBOX_PREFIX: Final = "minikafka-outbox."
+"""Starts the transactional id with which workers send the events of an outbox."""
 MAX_NAME_LENGTH: Final = 150
 _NAME: Final = re.compile(rf"[A-Za-z0-9_-]{{1,{MAX_NAME_LENGTH}}}")
 """Without a dot, so that the resend log of one queue cannot be the dead letter topic of another."""

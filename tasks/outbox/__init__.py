@@ -1,9 +1,21 @@
 """The transactional outbox, apart from any framework. docs/outbox.md describes its behaviour.
 
     enqueue ──> row in the caller's transaction ──commit──> relay ──> topic of the queue
+    publish ──> row in the same table ────────────commit──> relay ──> any topic, in order
 
-store     what the relay needs of a table; Django and SQLAlchemy each implement it
-relay     sends committed rows, and deletes them
-sweeper   the thread in which a worker relays the rows that were left behind
-courier   the thread in which a sender relays its own rows
+database        the table, and what the relay needs of Django or SQLAlchemy to reach it
+session_outbox  what a queue needs of its option `outbox`
+store           the statements for the jobs of a queue
+relay           sends committed jobs, and deletes their rows
+courier         the thread in which a sender relays its own jobs
+event           an event, and its row
+event_store     the statements for events and their lease
+lease           elects the one worker that sends events
+held_back       the keys and topics whose events the cluster refuses
+event_sender    writes events in a transaction of Kafka
+event_relay     sends committed events in order, and deletes their rows
+backlog         counts the waiting rows, and warns of old ones
+reports         logs each problem once a minute
+sweeper         the threads in which a worker does all this
+service         what a worker runs once for an outbox, however many queues share it
 """

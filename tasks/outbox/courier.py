@@ -63,8 +63,8 @@ class Courier:
             try:
                 taken = [inbox.get(timeout=IDLE_S)]
             except Empty:
-                self._relay.store.close()
+                self._relay.close()
                 taken = [inbox.get()]
             taken += [inbox.get() for _ in range(min(inbox.qsize(), BATCH_ROWS - 1))]
             self._relay.hand_over([each for each in taken if each is not None])
-        self._relay.store.close()
+        self._relay.close()

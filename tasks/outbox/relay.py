@@ -1,4 +1,4 @@
-"""Sends the committed rows of an outbox to their queue.
+"""Sends the committed jobs of an outbox to their queue.
 
     hold rows ──> send their jobs, and renew the hold meanwhile ──> delete the rows
 
@@ -18,19 +18,21 @@ import concurrent.futures
 import contextlib
 import logging
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, Protocol
+from functools import partial
+from typing import Any, Final, TypeVar
 
+from ...client.blocking.background_loop import background_loop
 from ...client.work.failure_report import describe
 from ...client.work.real_time import monotonic_s
 from ...protocol.errors import KafkaError
 from ..cluster import now_s
 from ..job import InvalidJob, Job
 from ..sending import Sender
-from .store import Entry, Store, remedy_for
-
-log = logging.getLogger("minikafka.outbox")
+from .database import Database
+from .reports import Reports
+from .store import Entry, Store
 
 HOLD_S: Final = 10
 RENEW_S: Final = 3.0
@@ -42,26 +44,12 @@ PATIENCE_S: Final = 120.0
 """How long a sweep waits for the cluster. A job that has timed out may be stored, and repeats."""
 REST_S: Final = 30
 """After a failure, a sender leaves its rows to the workers, so that requests do not wait."""
-LOG_AGAIN_S: Final = 60.0
+PURGE_EVERY_S: Final = 60.0
+NO_EFFECT: Final = "DELETE has no effect; check the table's triggers and policies"
 
+T = TypeVar("T")
 Senders = Callable[[float | None], Sender]
 """Returns the sender of a queue with this time limit in seconds, or with the queue's own."""
-
-
-class SessionOutbox(Protocol):
-    """The option `outbox` of a queue; it exists so that a queue need not import SQLAlchemy."""
-
-    def attach(self, queue: str, senders: Senders) -> "Relay":
-        """Accept the jobs of a queue, and return their relay."""
-        ...
-
-    def add(self, session: Any, jobs: Iterable[Job]) -> None:
-        """Insert jobs in the transaction of a session."""
-        ...
-
-    async def aadd(self, session: Any, jobs: Iterable[Job]) -> None:
-        """Do the same with an async session."""
-        ...
 
 
 @dataclass(slots=True)
@@ -83,17 +71,25 @@ def never_held_us() -> int:
 
 
 class Relay:
-    """Moves the jobs of one queue from a store to the cluster; any thread may use it."""
+    """Moves the jobs of one queue from the table to the cluster; any thread may use it."""
 
-    def __init__(self, queue: str, store: Store, senders: Senders) -> None:
-        """Nothing connects before the first call."""
-        self.store = store
-        self._queue = queue
+    def __init__(
+        self,
+        queue: str,
+        database: Database,
+        senders: Senders,
+        may_send: Callable[[], bool] = lambda: True,
+    ) -> None:
+        """Nothing connects before the first call. The rows wait while `may_send` returns False."""
+        self.database = database
+        self.store = Store(database, queue)
+        self.report = Reports(f"queue {queue!r}", database)
+        self._may_send = may_send
         self._senders = senders
         self._undeleted: dict[int, _Hold] = {}
         """The rows that are sent, but still look unsent in the table; by the `id` of the hold."""
         self._rest: tuple[Sender | None, float] = (None, 0.0)
-        self._log_at_s: dict[tuple[str, type], float] = {}
+        self._purge_at_s = 0.0
 
     def hand_over(self, entries: Sequence[Entry]) -> None:
         """After a transaction, send those of its rows that are committed.
@@ -103,9 +99,9 @@ class Relay:
         sender = None
         try:
             sender, (failed, until_s) = self._senders(None), self._rest
-            if sender is not failed or now_s() >= until_s:
+            if (sender is not failed or now_s() >= until_s) and self._may_send():
                 self._delete_earlier()
-                for keys in _batches(entries):
+                for keys in batches(entries):
                     self._move(keys, sender, None)
         except Exception as error:  # noqa: BLE001 - drivers raise their own
             self._rest = sender, now_s() + REST_S
@@ -114,29 +110,28 @@ class Relay:
     def sweep(self, stop: threading.Event | None = None) -> bool:
         """Send a batch of the rows that no relay holds; return whether there were any.
 
-        Raises the errors of the database, and KafkaError if the cluster is down. `stop` ends the
-        wait for the cluster, with TimeoutError.
+        Raises the errors of the database, and KafkaError if the cluster is down. A worker passes
+        `stop`, which ends the wait for the cluster with TimeoutError. Its idle sweeps also purge.
         """
+        if not self._may_send():
+            return False
         self._delete_earlier()
-        if keys := next(_batches(self.store.free(after_us(0), BATCH_ROWS)), None):
+        if keys := next(batches(self.store.free(after_us(0), BATCH_ROWS)), None):
             self._move(keys, self._senders(PATIENCE_S), stop)
+        elif stop is not None and monotonic_s() >= self._purge_at_s:
+            self._purge_at_s = monotonic_s() + PURGE_EVERY_S
+            self.purge()
         return bool(keys)
 
     def purge(self) -> None:
         """Delete the rows that are marked as sent; raises the errors of the database."""
-        self.store.delete(None, SENT_US)
+        while entries := self.store.held(SENT_US, BATCH_ROWS):
+            if not self.store.delete([each.key for each in entries], SENT_US):
+                return
 
-    def report(self, result: str, cause: Exception | str, level: int = logging.WARNING) -> None:
-        """Log a problem with its remedy, but each kind only once in LOG_AGAIN_S."""
-        kind, store = (result, type(cause)), self.store
-        if monotonic_s() < self._log_at_s.get(kind, 0.0):
-            return
-        self._log_at_s[kind] = monotonic_s() + LOG_AGAIN_S
-        if isinstance(cause, Exception):
-            remedy = remedy_for(cause, store.table, store.how_to_create)
-            level = logging.ERROR if remedy else level
-            cause = remedy or describe(cause).partition("\n")[0]
-        log.log(level, "queue %r in %s: %s: %s", self._queue, store.table, result, cause)
+    def close(self) -> None:
+        """Close this thread's connection to the database."""
+        self.database.close()
 
     def _move(self, keys: Sequence[int], sender: Sender, stop: threading.Event | None) -> None:
         until_us = after_us(HOLD_S)
@@ -163,18 +158,10 @@ class Relay:
     def _send(
         self, jobs: Mapping[int, Job], hold: _Hold, sender: Sender, stop: threading.Event | None
     ) -> dict[int, BaseException]:
-        sending = asyncio.run_coroutine_threadsafe(_errors_of(sender, jobs), sender.background.loop)
-        try:
-            while not concurrent.futures.wait([sending], RENEW_S).done:
-                self.report("jobs are late", "the cluster is slow or down")
-                self._renew(hold)
-                if stop is not None and stop.is_set():
-                    raise TimeoutError("the worker stops, and the cluster has not responded")
-            return sending.result()
-        finally:
-            sending.cancel()
+        return wait_for_cluster(_errors_of(sender, jobs), partial(self._renew, hold), stop)
 
     def _renew(self, hold: _Hold) -> None:
+        self.report("jobs are late", "the cluster is slow or down")
         with contextlib.suppress(Exception):  # To give up now would repeat the jobs for certain.
             until_us = after_us(HOLD_S)
             self.store.extend(hold.keys, hold.until_us, until_us)
@@ -193,7 +180,7 @@ class Relay:
         self._undeleted.pop(id(hold), None)
 
     def _delete_or_mark(self, hold: _Hold) -> None:
-        cause: Exception | str = "DELETE has no effect; check the table's triggers and policies"
+        cause: Exception | str = NO_EFFECT
         try:
             if self.store.delete(hold.keys, hold.until_us) == len(hold.keys):
                 return
@@ -201,6 +188,21 @@ class Relay:
             cause = error
         if self.store.extend(hold.keys, hold.until_us, SENT_US):
             self.report("the rows of sent jobs stay", cause, logging.ERROR)
+
+
+def wait_for_cluster(
+    step: Coroutine[Any, Any, T], renew: Callable[[], None], stop: threading.Event | None
+) -> T:
+    """Run a step in the background loop, and call `renew` every RENEW_S until it ends."""
+    running = asyncio.run_coroutine_threadsafe(step, background_loop().loop)
+    try:
+        while not concurrent.futures.wait([running], RENEW_S).done:
+            renew()
+            if stop is not None and stop.is_set():
+                raise TimeoutError("the worker stops, and the cluster has not responded")
+        return running.result()
+    finally:
+        running.cancel()
 
 
 async def _errors_of(sender: Sender, jobs: Mapping[int, Job]) -> dict[int, BaseException]:
@@ -228,7 +230,7 @@ def _about(key: int, error: BaseException) -> str:
     return f"row {key}: {describe(error)}"
 
 
-def _batches(entries: Iterable[Entry]) -> Iterator[list[int]]:
+def batches(entries: Iterable[Entry]) -> Iterator[list[int]]:
     """Yield the keys in parts of at most BATCH_ROWS and BATCH_BYTES, or else a single row."""
     keys, total_bytes = list[int](), 0
     for key, size_bytes in entries:

@@ -1,20 +1,9 @@
-"""What the relay needs of the table of an outbox.
-
-id             the key of a row. Keys do not commit in order, so there is no cursor
-queue          the name of the job's queue
-envelope       the job
-held_until_us  microseconds since 1970. Until then, only the relay that has set this value sends
-               the job. A new row has a time long ago
-"""
+"""The statements with which a relay takes the jobs of one queue out of the table."""
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple, Protocol
+from typing import NamedTuple
 
-TABLE: Final = "minikafka_outbox"
-
-_MISSING: Final = ("42P01", "no such table", "doesn't exist")
-_DENIED: Final = ("42501", "readonly database", "command denied")
-"""PostgreSQL's SQLSTATE, and the words of SQLite and MySQL."""
+from .database import POSTGRESQL, TESTED, Database, Execute, listed
 
 
 class Entry(NamedTuple):
@@ -24,44 +13,57 @@ class Entry(NamedTuple):
     size_bytes: int
 
 
-class Store(Protocol):
-    """The rows of one queue. Each thread has its own connection, which commits each statement."""
+class Store:
+    """The rows of one queue; each method is a transaction, and raises the database's errors."""
 
-    table: str
-    how_to_create: str
-    """The remedy if the table is missing."""
+    def __init__(self, database: Database, queue: str) -> None:
+        """Nothing connects before the first call."""
+        self._database = database
+        self._queue = queue
+        self._is_ours = database.is_ours("queue")
 
     def free(self, now_us: int, limit: int) -> list[Entry]:
         """Return the rows whose hold has ended, the earliest first."""
-        ...
+        return self._entries("held_until_us <= :us", now_us, limit)
+
+    def held(self, held_us: int, limit: int) -> list[Entry]:
+        """Return the rows that have this hold."""
+        return self._entries("held_until_us = :us", held_us, limit)
 
     def hold(self, keys: Sequence[int], now_us: int, until_us: int) -> dict[int, bytes]:
         """Hold those of these rows that are free, and return their envelopes by key."""
-        ...
+        values = {"queue": self._queue, "now_us": now_us, "until_us": until_us}
+        is_named, is_free = f"id IN ({listed(keys)})", "held_until_us <= :now_us"
+        hold = f"UPDATE $outbox SET held_until_us = :until_us WHERE {self._is_ours} AND {is_free}"
+        read = f"SELECT id, envelope FROM $outbox WHERE {is_named} AND held_until_us = :until_us"
+
+        def hold_and_read(execute: Execute) -> list[tuple[int, bytes]]:
+            if self._database.vendor == POSTGRESQL:
+                return execute(f"{hold} AND {is_named} RETURNING id, envelope", **values).rows
+            count = self._database.change(execute, hold, keys, **values)
+            return execute(read, **values).rows if count else []
+
+        return dict(self._database.run(hold_and_read))
 
     def extend(self, keys: Sequence[int], held_us: int, until_us: int) -> int:
         """Change the hold of those of these rows that have `held_us`; return their number."""
-        ...
+        update = "UPDATE $outbox SET held_until_us = :until_us"
+        return self._change(update, keys, held_us=held_us, until_us=until_us)
 
-    def delete(self, keys: Sequence[int] | None, held_us: int) -> int:
-        """Delete those of these rows, or of all, that have `held_us`; return their number."""
-        ...
+    def delete(self, keys: Sequence[int], held_us: int) -> int:
+        """Delete those of these rows that have `held_us`; return their number."""
+        return self._change("DELETE FROM $outbox", keys, held_us=held_us)
 
-    def release(self) -> None:
-        """Give this thread's connection back if it belongs to the application's pool."""
-        ...
+    def _change(self, start: str, keys: Sequence[int], **values: int) -> int:
+        statement, database = f"{start} WHERE held_until_us = :held_us", self._database
+        return database.run(lambda execute: database.change(execute, statement, keys, **values))
 
-    def close(self) -> None:
-        """Close this thread's connection; the next statement opens another."""
-        ...
-
-
-def remedy_for(error: Exception, table: str, how_to_create: str) -> str | None:
-    """Return what to do if the table or a permission is missing; None for any other error."""
-    cause = error.__cause__ or error  # Both frameworks wrap the exception of the driver.
-    text = getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None) or str(cause)
-    if any(each in text for each in _MISSING):
-        return f"the table {table} is missing: {how_to_create}"
-    if any(each in text for each in _DENIED):
-        return f"grant the database user SELECT, INSERT, UPDATE and DELETE on {table}"
-    return None
+    def _entries(self, condition: str, us: int, limit: int) -> list[Entry]:
+        vendor = self._database.vendor
+        length = "DATALENGTH" if vendor in ("mssql", "microsoft") else "LENGTH"
+        first = "LIMIT {}" if vendor in TESTED else "OFFSET 0 ROWS FETCH FIRST {} ROWS ONLY"
+        query = (
+            f"SELECT id, {length}(envelope) FROM $outbox WHERE {self._is_ours} AND {condition} "
+            f"ORDER BY held_until_us {first.format(limit)}"
+        )
+        return [Entry(*row) for row in self._database.execute(query, queue=self._queue, us=us).rows]

@@ -1,50 +1,59 @@
-"""The thread in which a worker sends the rows that their senders have left in the outbox."""
+"""The threads in which a worker sends the rows that wait in the outbox."""
 
 import asyncio
 import contextlib
 import threading
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
+from functools import partial
 from typing import Final
 
 from ...client.work.real_time import monotonic_s
+from .database import APPLICATION_LOOP
+from .event_relay import EventRelay
 from .relay import Relay
 
 SWEEP_EVERY_S: Final = 1.0
-PURGE_EVERY_S: Final = 60.0
 STOP_TIMEOUT_S: Final = 3.0
 
 
+def sweeping(relay: Relay) -> contextlib.AbstractAsyncContextManager[None]:
+    """Sweep the jobs of a queue during a block."""
+    return in_threads(partial(keep_sweeping, relay))
+
+
 @contextlib.asynccontextmanager
-async def sweeping(relay: Relay) -> AsyncGenerator[None]:
-    """Sweep during the block. Then let the last batch finish, which would be sent again."""
-    stop = threading.Event()
-    thread = threading.Thread(
-        target=keep_sweeping, args=[relay, stop], name="minikafka sweeper", daemon=True
-    )
-    thread.start()
+async def in_threads(*functions: Callable[[threading.Event], None]) -> AsyncGenerator[None]:
+    """Run functions during the block. Then let their last batch finish, which would repeat."""
+    stop, loop = threading.Event(), asyncio.get_running_loop()
+
+    def run(function: Callable[[threading.Event], None]) -> None:
+        APPLICATION_LOOP.set(loop)
+        function(stop)
+
+    new_thread = partial(threading.Thread, target=run, name="minikafka sweeper", daemon=True)
+    threads = [new_thread(args=[each]) for each in functions]
     try:
+        for thread in threads:
+            thread.start()
         yield
     finally:
         stop.set()
         deadline_s = monotonic_s() + STOP_TIMEOUT_S
-        while thread.is_alive() and monotonic_s() < deadline_s:
+        while any(each.is_alive() for each in threads) and monotonic_s() < deadline_s:
             await asyncio.sleep(0.01)  # Jobs may occupy all threads of `to_thread`.
 
 
-def keep_sweeping(relay: Relay, stop: threading.Event) -> None:
+def keep_sweeping(relay: Relay | EventRelay, stop: threading.Event) -> None:
     """Sweep in this thread until `stop` is set, through any outage."""
-    purge_at_s = 0.0
     while not stop.is_set():
         try:
-            if relay.sweep(stop):
+            has_more = relay.sweep(stop)
+            relay.database.release()
+            if has_more:
                 continue
-            if monotonic_s() >= purge_at_s:
-                purge_at_s = monotonic_s() + PURGE_EVERY_S
-                relay.purge()
-            relay.store.release()
         except Exception as error:  # noqa: BLE001 - drivers raise their own; the rows stay
             relay.report("the worker cannot empty the outbox, and keeps trying", error)
             with contextlib.suppress(Exception):
-                relay.store.close()
+                relay.database.close()
         stop.wait(SWEEP_EVERY_S)
-    relay.store.close()
+    relay.close()

@@ -13,6 +13,7 @@ from ...hosting.durations import Durations
 from ...hosting.exposition import Family, Page, format_labels
 from ...hosting.page_server import PROMETHEUS_TEXT
 from ...transport.http_server import Response
+from ..outbox.backlog import Backlog
 
 PERCENTILES: Final = (50, 99)
 
@@ -40,23 +41,49 @@ SIDE_FAILURES: Final = _family(
 )
 WAIT: Final = _family("wait_seconds", "summary", "time from reading a record to its first call")
 WORK: Final = _family("work_seconds", "summary", "duration of the calls of the handler")
+OUTBOX_ROWS: Final = Family(
+    "minikafka_worker_outbox_rows",
+    "gauge",
+    "jobs or events that wait in an outbox",
+    ("outbox", "queue"),
+)
+OUTBOX_AGE: Final = Family(
+    "minikafka_worker_outbox_oldest_age_seconds",
+    "gauge",
+    "age of the oldest row that waits in an outbox",
+    ("outbox", "queue"),
+)
+OUTBOX_COUNT_AGE: Final = Family(
+    "minikafka_worker_outbox_count_age_seconds",
+    "gauge",
+    "time since the worker could last count the rows of an outbox",
+    ("outbox",),
+)
 
 
-async def page(workers: Mapping[str, Worker], path: str) -> Response:
-    """Return the page at a path; `workers` are by group."""
+async def page(
+    workers: Mapping[str, Worker], backlogs: Mapping[str, Backlog], path: str
+) -> Response:
+    """Return the page at a path; `workers` are by group, and `backlogs` by outbox."""
     match path:
         case "/metrics":
-            return Response(HTTPStatus.OK, await _metrics(workers).encode(), PROMETHEUS_TEXT)
+            body = await _metrics(workers, backlogs).encode()
+            return Response(HTTPStatus.OK, body, PROMETHEUS_TEXT)
         case "/health/live":
             return Response(HTTPStatus.OK, [b"alive\n"])
         case _:
             return Response(HTTPStatus.NOT_FOUND, [b"the pages are /metrics and /health/live\n"])
 
 
-def _metrics(workers: Mapping[str, Worker]) -> Page:
+def _metrics(workers: Mapping[str, Worker], backlogs: Mapping[str, Backlog]) -> Page:
     metrics = Page()
     for group, worker in workers.items():
         _add_worker(metrics, worker, group)
+    for outbox, backlog in backlogs.items():
+        metrics.add(OUTBOX_COUNT_AGE, backlog.age_s, format_labels(outbox=outbox))
+        for queue, waiting in backlog.waiting.items():
+            row = {OUTBOX_ROWS: waiting.rows, OUTBOX_AGE: waiting.age_s}
+            metrics.add_row(row, format_labels(outbox=outbox, queue=queue))
     return metrics
 
 

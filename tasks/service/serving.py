@@ -5,9 +5,10 @@ import contextlib
 import logging
 from collections.abc import AsyncGenerator, Sequence
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ...client.errors import CannotConnect, KafkaError, KafkaTimeout
+from ...client.lifecycle.signals import handling_stop_signals
 from ...client.network.reaching import reach_cluster
 from ...client.work.failure_report import LoggedNote, describe
 from ...client.work.service import default_client_id
@@ -15,6 +16,8 @@ from ...client.worker import Worker
 from ...hosting.installation import how_to_install
 from ...transport.addresses import Address, format_address
 from ..cluster import QueueCluster
+from ..outbox.backlog import Backlog
+from ..outbox.service import OutboxService
 from .options import ServiceFailed
 
 log = logging.getLogger("minikafka.worker")
@@ -27,12 +30,31 @@ class Service(NamedTuple):
     cluster: QueueCluster
     group: str
     description: str
+    outbox: OutboxService[Any] | None = None
 
 
-async def serve(services: Sequence[Service], metrics: Address | None) -> None:
-    """Start the workers, and run them until a signal; raises KafkaError or ServiceFailed."""
+async def serve(
+    services: Sequence[Service],
+    metrics: Address | None,
+    outboxes: Sequence[OutboxService[Any]] = (),
+) -> None:
+    """Run workers and further outboxes until a signal; raises KafkaError or ServiceFailed."""
     workers, client_id = {each.group: each.worker for each in services}, default_client_id()
-    async with _metrics_port(metrics, workers), contextlib.AsyncExitStack() as started:
+    watched = [*outboxes, *(each.outbox for each in services if each.outbox is not None)]
+    backlogs = {each.database.name: each.backlog for each in watched}
+    async with _metrics_port(metrics, workers, backlogs), contextlib.AsyncExitStack() as running:
+        for outbox in outboxes:
+            await reach_cluster(outbox.cluster().servers, outbox.cluster().connector)
+            await running.enter_async_context(outbox.running())
+        if services:
+            await _start(services, client_id)
+            await _run(list(workers.values()), client_id)
+        else:
+            await _wait_for_signal(f"events of {', '.join(backlogs)}", client_id)
+
+
+async def _start(services: Sequence[Service], client_id: str) -> None:
+    async with contextlib.AsyncExitStack() as started:
         for service in services:
             await reach_cluster(service.cluster.servers, service.cluster.connector)
             try:
@@ -41,7 +63,14 @@ async def serve(services: Sequence[Service], metrics: Address | None) -> None:
                 raise CannotConnect(str(error)) from error
             log.info("worker %s started: %s", client_id, service.description)
         started.pop_all()  # `run_until_signal` closes them.
-        await _run(list(workers.values()), client_id)
+
+
+async def _wait_for_signal(description: str, client_id: str) -> None:
+    stop, loop = asyncio.Event(), asyncio.get_running_loop()
+    with handling_stop_signals(lambda _: loop.call_soon_threadsafe(stop.set)):
+        log.info("worker %s started: %s", client_id, description)
+        await stop.wait()
+    log.info("worker %s stopped", client_id)
 
 
 async def _run(workers: list[Worker], client_id: str) -> None:
@@ -66,7 +95,7 @@ async def _run(workers: list[Worker], client_id: str) -> None:
 
 @contextlib.asynccontextmanager
 async def _metrics_port(
-    address: Address | None, workers: dict[str, Worker]
+    address: Address | None, workers: dict[str, Worker], backlogs: dict[str, Backlog]
 ) -> AsyncGenerator[None]:
     """Serve the statistics at this address, if there is one; raises ServiceFailed."""
     if address is None:
@@ -78,7 +107,7 @@ async def _metrics_port(
     except ModuleNotFoundError as error:
         remedy = how_to_install("prometheus-client")
         raise ServiceFailed(f"--metrics needs the package prometheus-client: {remedy}") from error
-    server = PageServer(partial(page, workers))
+    server = PageServer(partial(page, workers, backlogs))
     try:
         bound = await server.serve(*address)
     except OSError as error:

@@ -4,15 +4,16 @@ import contextlib
 import io
 import logging
 import sys
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Generator, Mapping, Sequence
 from functools import partial
-from typing import cast
+from typing import Any, cast
 
 from ...client.options.config_file import group_protocol_in
 from ...client.work.calls import LoadedByChild
 from ...client.work.handler import Handler, may_be_async
 from ...client.work.runners import Concurrency, Processes
-from ..cluster import Overrides
+from ..cluster import Overrides, QueueCluster
+from ..outbox.service import OutboxService
 from ..queue import Queue
 from ..working import QueueWorker, default_concurrency, for_child
 from .logs import logging_around_import
@@ -21,7 +22,7 @@ from .serving import Service, serve
 
 log = logging.getLogger("minikafka.worker")
 
-Loader = Callable[[str], Queue | Handler]
+Loader = Callable[[str], object]
 """Imports a queue or a handler by its name. It is pickled for the children of --processes."""
 
 
@@ -43,16 +44,25 @@ def importing(options: ServiceOptions) -> contextlib.AbstractContextManager[None
     return logging_around_import(options.log_format, options.log_level)
 
 
-async def serve_queues(queues: Mapping[str, Queue], load: Loader, options: ServiceOptions) -> None:
+async def serve_queues(
+    queues: Mapping[str, Queue],
+    load: Loader,
+    options: ServiceOptions,
+    outboxes: Sequence[OutboxService[Any]] = (),
+) -> None:
     """Run a worker for each queue until SIGTERM or Ctrl-C; the keys are their names for `load`.
+
+    This sends the events of their outboxes, and of `outboxes`.
 
     Raises WrongUsage, ServiceFailed, and KafkaError.
     """
     try:
         services = [_service_of(name, queue, load, options) for name, queue in queues.items()]
+        for outbox in outboxes:
+            _check_address("the outbox", outbox.cluster(), options)
     except (TypeError, ValueError) as error:
         raise WrongUsage(str(error)) from error
-    await serve(services, options.metrics)
+    await serve(services, options.metrics, outboxes)
 
 
 def loaded_by_child(handler: Handler, load: Loader, name: str, options: ServiceOptions) -> Handler:
@@ -64,7 +74,7 @@ def _load_in_child(load: Loader, name: str, options: ServiceOptions) -> Handler:
     Overrides.of_command = options.cluster
     with importing(options):
         found = load(name)
-    return for_child(found, found.handle) if isinstance(found, Queue) else found
+    return for_child(found, found.handle) if isinstance(found, Queue) else cast("Handler", found)
 
 
 def _service_of(name: str, queue: Queue, load: Loader, options: ServiceOptions) -> Service:
@@ -85,17 +95,21 @@ def _service_of(name: str, queue: Queue, load: Loader, options: ServiceOptions) 
     _warn_about(queue, concurrency)
     known = f" with the tasks {', '.join(map(repr, sorted(queue.tasks)))}" if queue.tasks else ""
     description = f"queue {queue.name}{known}, {concurrency}"
-    return Service(worker, queue.cluster, queue.names.group, description)
+    return Service(worker, queue.cluster, queue.names.group, description, queue.outbox_service)
 
 
 def _check_fit(queue: Queue, options: ServiceOptions) -> None:
     if queue.share and (options.group_protocol or options.session_timeout_s):
         option = "--group-protocol" if options.group_protocol else "--session-timeout"
         raise WrongUsage(f"{option} needs a consumer group, and {queue!r} has share=True")
-    servers = queue.cluster.servers
+    _check_address(repr(queue), queue.cluster, options)
+
+
+def _check_address(owner: str, cluster: QueueCluster, options: ServiceOptions) -> None:
+    servers = cluster.servers
     address = servers if isinstance(servers, str) else ",".join(servers)
     if options.cluster.servers not in (None, address):
-        raise WrongUsage(f"{queue!r} has its own address, {address}: leave out -b")
+        raise WrongUsage(f"{owner} has its own address, {address}: leave out -b")
 
 
 def _warn_about(queue: Queue, concurrency: Concurrency) -> None:

@@ -1,13 +1,17 @@
 """An outbox for SQLAlchemy 2: a job runs if and only if the transaction that enqueues it commits.
 
-    mail = Queue("mail", outbox=Outbox(engine, Base.metadata))
+    outbox = Outbox(engine, Base.metadata)
+    mail = Queue("mail", outbox=outbox)
 
     confirm.using(session=session).enqueue(order.id)
+    outbox.publish(session, "orders", value, key=customer)
 
 docs/fastapi.md is its guide. It needs the extra `sqlalchemy`.
 
-outbox   the table, and how jobs get into it
-store    the relay's statements, on connections of its own
+outbox    the table, and how jobs and events get into it
+sessions  finds the caller's connection, and refuses one whose rows no relay would see
+database  runs the relay's transactions, in a second pool
+sqlite    guards against the traps of SQLite
 """
 
 from importlib import import_module

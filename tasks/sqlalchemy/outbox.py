@@ -1,35 +1,52 @@
-"""Inserts jobs in the caller's transaction, which it never commits or retries.
+"""Inserts jobs and events in the caller's transaction, which it never commits or retries.
 
-The keys of the new rows stay with the pooled connection. When that returns to the pool, its
+The keys of new jobs stay with the pooled connection. When that returns to the pool, its
 transaction has ended in some way, and the courier tries them. This one event serves sessions and
 connections, async or not. The events named "commit" come before the commit, or without one.
 """
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, cast
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, Unpack, cast
 
 import sqlalchemy as sa
 from sqlalchemy import event
+from sqlalchemy.dialects.mysql import MEDIUMBLOB
 from sqlalchemy.exc import DBAPIError
-from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy.orm import Session
 from sqlalchemy.pool import ConnectionPoolEntry
 
-from ..cluster import Overrides
+from ...client.options.config import parse_servers, suggest_keywords
+from ...client.options.security_options import SecurityOptions
+from ...client.producer import Headers
+from ..cluster import Overrides, QueueCluster, find_cluster
 from ..job import MAX_ENVELOPE_BYTES, Job
 from ..outbox.courier import MAX_WAITING, Courier
+from ..outbox.database import SQLITE, TABLE
 from ..outbox.relay import Relay, Senders, never_held_us
-from ..outbox.store import TABLE, Entry, remedy_for
-from .store import HOW_TO_CREATE, AlchemyStore
+from ..outbox.service import OutboxService
+from ..outbox.session_outbox import Destination
+from ..outbox.store import Entry
+from . import sqlite
+from .database import AlchemyDatabase
+from .sessions import Sessions, async_session, flush
 
 if TYPE_CHECKING:  # The module needs greenlet, which an application without asyncio may lack.
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession
 
 
 class Outbox:
-    """A table for the jobs that the cluster has not confirmed yet; queues can share it."""
+    """A table for the jobs and events that the cluster does not have yet; queues can share it."""
 
+    @suggest_keywords
     def __init__(
-        self, engine: "sa.Engine | AsyncEngine", metadata: sa.MetaData, *, table: str = TABLE
+        self,
+        engine: "sa.Engine | AsyncEngine",
+        metadata: sa.MetaData,
+        *,
+        table: str = TABLE,
+        bootstrap_servers: str | list[str] | None = None,
+        **security: Unpack[SecurityOptions],
     ) -> None:
         """Add the table to `metadata`, where `create_all` and Alembic find it; nothing connects.
 
@@ -37,16 +54,30 @@ class Outbox:
 
         Args:
             table: The name of the table.
+            bootstrap_servers: The cluster of the events, with the options for TLS and SASL as for
+                a `Queue`. By default, events go to the cluster of the outbox's queues. Without
+                queues, the outbox finds its cluster as a queue would.
         """
+        if bootstrap_servers is not None:
+            parse_servers(bootstrap_servers)
         self._engine = _sync_engine_of(engine)
         self.table = _table_in(metadata, table)
         self._insert = self.table.insert()
         self._couriers: dict[str | None, Courier] = {}
+        self._database = AlchemyDatabase(self._engine, self.table)
+        self._sessions = Sessions(self._engine, self.table, self._database)
+        own_cluster = cache(partial(find_cluster, bootstrap_servers, security))
+        self._own = Destination(bootstrap_servers, own_cluster)
+        self._follows_queues = bootstrap_servers is None and not security
+        self._destinations: dict[str, Destination] = {}
+        self.service: OutboxService[Any] = OutboxService(self._database, self._cluster)
         event.listen(self._engine, "checkin", self._transaction_ended)
 
-    def attach(self, queue: str, senders: Senders) -> Relay:
+    def attach(self, queue: str, senders: Senders, destination: Destination | None = None) -> Relay:
         """Accept the jobs of a queue, and return their relay; `Queue` calls this."""
-        relay = Relay(queue, AlchemyStore(self._engine, self.table, queue), senders)
+        if destination is not None and self._follows_queues:
+            self._destinations[queue] = destination
+        relay = Relay(queue, self._database, senders)
         self._couriers[queue] = Courier(relay)
         return relay
 
@@ -54,31 +85,80 @@ class Outbox:
         """Insert jobs from `Task.job` in the transaction of a session or connection.
 
         Several jobs take one statement, and wait for the next sweep of a worker. Raises ValueError
-        for a session of another database or a job of a queue without this outbox, TypeError for an
-        async session, and the errors of SQLAlchemy.
+        for a job of a queue without this outbox, or a set-up in docs/outbox.md#refused-set-ups;
+        TypeError for an async session; and the errors of SQLAlchemy.
         """
         if not (rows := [self._row_of(job) for job in jobs]):
             return
-        connection = self._connection_of(session)
-        try:
-            result = connection.execute(self._insert, rows)
-        except DBAPIError as error:
-            if remedy := remedy_for(error, self.table.fullname, HOW_TO_CREATE):
-                error.add_detail(remedy)
-            raise
+        connection = self._sessions.connection_of(session, "enqueue")
+        result = self._insert_rows(connection, rows)
         if len(rows) == 1 and Overrides.for_all is None:  # The test kit relays in its own thread.
             [row], [key] = rows, cast("tuple[int]", result.inserted_primary_key)
             self._send_afterwards(connection, row["queue"], Entry(key, len(row["envelope"])))
 
     async def aadd(self, session: "AsyncSession | AsyncConnection", jobs: Iterable[Job]) -> None:
         """Do the same as `add` with an async session or connection; TypeError for another."""
-        actual: Any = cast("Any", session)() if hasattr(session, "session_factory") else session
-        if not hasattr(actual, "run_sync"):
-            raise TypeError(
-                f"aenqueue needs an AsyncSession or AsyncConnection, not {type(actual).__name__}: "
-                "with a Session or Connection, call enqueue"
+        await async_session(session, "enqueue").run_sync(self.add, jobs)
+
+    def publish(
+        self,
+        session: Session | sa.Connection,
+        topic: str,
+        value: bytes | None,
+        key: bytes | None = None,
+        headers: Headers | None = None,
+    ) -> str:
+        """Flush a session, insert an event in its transaction, and return the event's id.
+
+        The record reaches its topic if and only if the transaction commits, at least once. Its
+        header `id` has the id, which is a UUID. Events with one key keep their order; see
+        docs/outbox.md#events.
+
+        Raises TypeError unless key, value and the values of headers are bytes or None; ValueError
+        for an invalid topic name, a header `id`, or more than 1 MB; and the errors of `add`.
+        """
+        new = self.service.new_event(topic, value, key, headers)
+        self._destination()
+        connection = self._sessions.connection_of(session, "publish")
+        flush(session)
+        self._insert_rows(connection, [new.row()])
+        return new.id
+
+    async def apublish(
+        self,
+        session: "AsyncSession | AsyncConnection",
+        topic: str,
+        value: bytes | None,
+        key: bytes | None = None,
+        headers: Headers | None = None,
+    ) -> str:
+        """Do the same as `publish` with an async session or connection; TypeError for another."""
+        actual = async_session(session, "publish")
+        return await actual.run_sync(self.publish, topic, value, key, headers)
+
+    def _insert_rows(
+        self, connection: sa.Connection, rows: list[dict[str, Any]]
+    ) -> sa.CursorResult[Any]:
+        options = {"schema_translate_map": {self.table.schema: self._database.schema}}
+        try:
+            return connection.execute(self._insert, rows, execution_options=options)
+        except DBAPIError as error:
+            if remedy := self._database.remedy_for(error):
+                error.add_detail(remedy)
+            raise
+
+    def _cluster(self) -> QueueCluster:
+        return self._destination().cluster()
+
+    def _destination(self) -> Destination:
+        """Return where the events go; raises ValueError if that depends on the worker."""
+        first, *others = self._destinations.values() or [self._own]
+        if any(each.servers != first.servers for each in others):
+            raise ValueError(
+                "the queues of this outbox have different addresses: name the cluster of its "
+                "events, with Outbox(..., bootstrap_servers=...)"
             )
-        await actual.run_sync(self.add, jobs)
+        return first
 
     def _row_of(self, job: Job) -> dict[str, Any]:
         if job.queue not in self._couriers:
@@ -88,32 +168,9 @@ class Outbox:
             )
         return {"queue": job.queue, "envelope": job.envelope, "held_until_us": never_held_us()}
 
-    def _connection_of(self, session: object) -> sa.Connection:
-        """Return the connection, unless the relay would never see the rows that it inserts."""
-        if isinstance(session, Session | scoped_session):
-            session = session.connection(bind_arguments={"clause": self._insert})
-        if not isinstance(session, sa.Connection):
-            raise TypeError(
-                f"enqueue needs a Session or Connection, not {type(session).__name__}: with an "
-                "AsyncSession or AsyncConnection, await aenqueue"
-            )
-        if (theirs := self._place_of(session)) != (ours := self._place_of(self._engine)):
-            raise ValueError(
-                f"the session uses the database {theirs}, but the outbox is in {ours}: use a "
-                "session of the outbox's engine, or a queue with an outbox in that database"
-            )
-        return session
-
-    def _place_of(self, bind: sa.Engine | sa.Connection) -> str:
-        """Say where the table is. Engines may differ in driver and user, and still share it."""
-        url, schema = bind.engine.url, self.table.schema
-        schemas = bind.get_execution_options().get("schema_translate_map")
-        schema = schemas.get(schema, schema) if schemas else schema
-        host, port = url.host or url.query.get("host"), url.port or url.query.get("port")
-        place = f"{bind.dialect.name}://{host or ''}{f':{port}' if port else ''}/{url.database}"
-        return f"{place} (schema {schema})" if schema else place
-
     def _send_afterwards(self, connection: sa.Connection, queue: str, entry: Entry) -> None:
+        if self._database.shares_connections and self._engine.dialect.is_async:
+            return  # Its pool needs the caller's loop, which may end between sending and deleting.
         waiting = connection.info.setdefault(self, [])
         if connection.engine.pool is self._engine.pool and len(waiting) < MAX_WAITING:
             self._couriers[queue].start()
@@ -127,22 +184,20 @@ class Outbox:
 def _sync_engine_of(engine: object) -> sa.Engine:
     if not isinstance(found := getattr(engine, "sync_engine", engine), sa.Engine):
         raise TypeError(f"an outbox needs an Engine or AsyncEngine, not {type(engine).__name__}")
-    if found.dialect.name == "sqlite" and (found.url.database or ":memory:") == ":memory:":
-        raise ValueError(
-            "the relay of an outbox has its own connection, which cannot see a database in memory: "
-            "use a file, as in sqlite:///test.db"
-        )
+    if found.dialect.name == SQLITE:
+        sqlite.prepare(found)
     return found
 
 
 def _table_in(metadata: sa.MetaData, name: str) -> sa.Table:
     key = sa.BigInteger().with_variant(sa.Integer(), "sqlite")  # SQLite counts only an INTEGER up.
+    envelope = sa.LargeBinary(MAX_ENVELOPE_BYTES).with_variant(MEDIUMBLOB(), "mysql", "mariadb")
     return sa.Table(
         name,
         metadata,
         sa.Column("id", key, sa.Identity(), primary_key=True),
         sa.Column("queue", sa.String(150), nullable=False),
-        sa.Column("envelope", sa.LargeBinary(MAX_ENVELOPE_BYTES), nullable=False),
+        sa.Column("envelope", envelope, nullable=False),
         sa.Column("held_until_us", sa.BigInteger(), nullable=False),
         sa.Index(f"{name}_due", "queue", "held_until_us"),
         keep_existing=True,

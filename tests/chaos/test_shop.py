@@ -20,14 +20,13 @@ import pytest
 from minikafka.testing import Broker
 
 from ..postgres import running_postgres
-from ..tutorials.test_shop import GUIDE, SHOP, write_the_guide
+from ..tutorials.test_shop import GUIDE, SHOP, STATES, states_in_events, write_the_guide
 from ..waiting import DEADLINE_S, block_until
 from .test_invoices import Partner, kill
 
 WORKER = "minikafka worker shop:billing shop:mail"
-UNFINISHED = (
-    "SELECT number FROM orders WHERE state <> 'confirmed' UNION SELECT id FROM minikafka_outbox"
-)
+ROWS = "SELECT id FROM minikafka_outbox WHERE queue <> '.relay'"
+UNFINISHED = f"SELECT number FROM orders WHERE state <> 'confirmed' UNION {ROWS}"
 
 
 class Programs:
@@ -107,7 +106,7 @@ def check_the_shop(
         kill_broker()
         wait_for_more()
         kill(web)
-        assert database.rows("SELECT id FROM minikafka_outbox")
+        assert database.rows(ROWS)
         start_broker()
         shop.start("uvicorn shop:app")
         wait_for_more()
@@ -128,6 +127,7 @@ def check_the_shop(
         assert worker.wait(DEADLINE_S) == 0
     assert {number for number, status in statuses.items() if status == 202} <= committed
     assert set(payments.calls) == committed
+    assert states_in_events(servers, len(committed)) == dict.fromkeys(committed, STATES)
     assert "NoResultFound" not in shop.log.read_text()  # as from the job of a rolled-back order
 
 

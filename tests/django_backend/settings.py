@@ -1,20 +1,23 @@
-"""A Django project in this process, with a backend for SQLite and one for PostgreSQL."""
+"""A Django project in this process, with a backend for each kind of database."""
 
 import django
+import pymysql
 from django.conf import settings
 
 BACKEND = "minikafka.django_backend.backend.KafkaBackend"
 
+pymysql.install_as_MySQLdb()
 settings.configure(
     INSTALLED_APPS=["minikafka.django_backend"],
     LOGGING_CONFIG=None,
     DATABASES={
         "default": {"ENGINE": "django.db.backends.sqlite3"},
         "postgres": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"},
+        "mysql": {"ENGINE": "django.db.backends.mysql"},
     },
     TASKS={
         alias: {"BACKEND": BACKEND, "QUEUES": [], "OPTIONS": {"database": alias, "partitions": 1}}
-        for alias in ("default", "postgres")
+        for alias in ("default", "postgres", "mysql")
     },
 )
 django.setup()

@@ -62,6 +62,10 @@ FAILED_JOB = f"{STORE_FIRST}::test_a_failed_job_is_finished_only_when_its_copy_i
 RUNNING_JOB = f"{STORE_FIRST}::test_a_running_job_is_neither_acknowledged_nor_deleted"
 NEW_TOPIC = f"{STORE_FIRST}::test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one"
 RELAY = "tests/outbox/test_relay.py"
+EVENT_ORDER = (
+    "tests/outbox/test_event_order.py"
+    "::test_events_keep_both_promises_through_kills_and_freezes[session-sqlite]"
+)
 SASL = "tests/broker/security/test_authentication.py"
 SHARE_CONSUMER = "tests/client/test_share_consumer_sessions.py"
 TLS = "tests/broker/security/test_tls.py"
@@ -1517,8 +1521,8 @@ MUTATIONS = (
     _mutation(
         "outbox: the commit hook sends a job without reading it back",
         "django_backend/queue.py",
-        "self._store.add(job, self._relay.hand_over)",
-        "self._store.add(job, lambda _: self.enqueue_many([job]))",
+        "self._relay.hand_over([entry])",
+        "self.enqueue_many([job])",
         f"{RELAY}::test_the_jobs_that_run_are_those_whose_data_is_committed[django-sqlite]",
     ),
     _mutation(
@@ -1538,16 +1542,37 @@ MUTATIONS = (
     _mutation(
         "outbox: a hold ends while a slow link carries its jobs",
         "tasks/outbox/relay.py",
-        "self._renew(hold)",
-        "pass",
+        "partial(self._renew, hold)",
+        "partial(self._renew, _Hold([0], 0))",
         f"{RELAY}::test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold[django-sqlite]",
     ),
     _mutation(
         "outbox: a late delete takes a new row with the same key",
-        "tasks/sqlalchemy/store.py",
-        "delete().where(is_named, is_held)",
-        "delete().where(is_named)",
+        "tasks/outbox/store.py",
+        "WHERE held_until_us = :held_us",
+        "WHERE 1 = 1",
         f"{RELAY}::test_a_late_delete_spares_another_job_with_the_same_key[session-sqlite]",
+    ),
+    _mutation(
+        "outbox: events are sent without the transactional id that fences an earlier relay",
+        "tasks/outbox/event_sender.py",
+        "OUTBOX_PREFIX + name",
+        "OUTBOX_PREFIX + str(monotonic_s())",
+        EVENT_ORDER,
+    ),
+    _mutation(
+        "outbox: events are deleted without the lease",
+        "tasks/outbox/event_store.py",
+        "WHERE EXISTS ({lease})",
+        "WHERE 1 = 1",
+        EVENT_ORDER,
+    ),
+    _mutation(
+        "outbox: events are read although the lease was lost while the producer started",
+        "tasks/outbox/event_relay.py",
+        "start())\n            if not self._lease.renew():",
+        "start())\n            if False:",
+        EVENT_ORDER,
     ),
     _mutation(
         "outbox: a worker does not sweep",

@@ -1,85 +1,29 @@
-"""The rules of the relay, for both stores, with real databases and a real broker."""
+"""The rules of the relay, for both frameworks, with real databases and a real broker."""
 
 import itertools
-import logging
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from unittest import mock
 
 import pytest
-import sqlalchemy as sa
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from minikafka import KafkaTimeout, Threads
 from minikafka.client.blocking.background_loop import background_loop
-from minikafka.tasks import Job, QueueWorker
-from minikafka.tasks.outbox import courier, relay, sweeper
+from minikafka.tasks import QueueWorker
+from minikafka.tasks.outbox import relay, sweeper
 from minikafka.tasks.outbox.store import Entry
 from minikafka.tasks.sending import Sender, close_senders
 from minikafka.testing import Queues
 
 from ..django_backend.project import calls
 from ..effort import reduced
-from ..postgres import running_postgres
-from ..waiting import block_until
-from .applications import DATABASE_ERRORS, AlchemyApplication, DjangoApplication, RollBack
-
-DRIVERS = ("postgresql+psycopg", "sqlite", "postgresql+asyncpg", "sqlite+aiosqlite")
-KINDS = [
-    *(f"django-{each}" for each in DRIVERS[:2]),
-    *(f"{kind}-{each}" for kind in ("session", "connection") for each in DRIVERS),
-]
+from ..waiting import block_until, until
+from .applications import DATABASE_ERRORS, RollBack, errors
 
 both_stores = pytest.mark.long_except("*django-postgres*", "*session-*asyncpg*")
-
-
-@pytest.fixture(scope="module")
-def postgres():
-    with running_postgres() as server:
-        url = sa.make_url(f"postgresql+psycopg://postgres@127.0.0.1:{server.port}/postgres")
-        with sa.create_engine(url, poolclass=sa.NullPool).begin() as connection:
-            connection.exec_driver_sql("CREATE USER shop; GRANT ALL ON SCHEMA public TO shop")
-        yield url.set(username="shop")
-
-
-@pytest.fixture(params=KINDS)
-def app(request, tmp_path, shared_broker, monkeypatch):
-    kind, driver = request.param.split("-")
-    url = sa.make_url(f"{driver}:///{tmp_path}/db")
-    if "postgres" in driver:
-        url = request.getfixturevalue("postgres").set(drivername=driver)
-    monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", shared_broker.bootstrap_servers)
-    monkeypatch.setattr(courier, "IDLE_S", 0.2)
-    monkeypatch.setattr(sweeper, "SWEEP_EVERY_S", 0.05)
-    monkeypatch.setattr(relay, "HOLD_S", 3600)
-    calls.clear()
-    with ExitStack() as stack:
-        if kind == "django":
-            app = DjangoApplication(stack, url)
-        else:
-            app = AlchemyApplication(stack, url, has_session=kind == "session")
-        with app.transaction():
-            app.execute("CREATE TABLE orders (number integer)")
-        shared_broker.create_topic(app.queue.names.topic, 1, configs={"max.message.bytes": "50000"})
-        yield app
-        app.queue.relay.store.close()
-        close_senders(app.queue.cluster)
-        for table in "orders", "minikafka_outbox":
-            app.sql(f"DROP TABLE IF EXISTS {table}")
-
-
-@pytest.fixture
-def sent(app, shared_broker):
-    """Return a function for the argument of each record in a queue, with repeats."""
-    return lambda queue=app.queue: sorted(
-        Job.parse(each.value).args[0] for each in shared_broker.records(queue.names.topic)
-    )
-
-
-def errors(caplog) -> list[str]:
-    return [each.getMessage() for each in caplog.records if each.levelno == logging.ERROR]
 
 
 def in_outage():
@@ -93,6 +37,7 @@ def without_database(app, *methods: str):
         yield
 
 
+@pytest.mark.long_except("*postgres*", "*sqlite*")
 def test_a_sender_sends_each_job_to_its_queue_after_the_commit(app, sent):
     other = app.new_queue()
     with app.transaction():
@@ -138,6 +83,7 @@ def play(app, steps, numbers) -> None:
 @pytest.mark.long_except("django-postgres*", "session-*asyncpg", "connection-sqlite")
 def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_broker):
     numbers = itertools.count()
+    refusals = [ValueError] if app.vendor == "sqlite" else []  # of a savepoint without BEGIN
 
     @settings(max_examples=reduced(60), deadline=None, suppress_health_check=list(HealthCheck))
     @given(st.lists(STEPS, min_size=1, max_size=5), DEATHS)
@@ -147,10 +93,10 @@ def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_b
     @example([("savepoint", ["order", ("savepoint", ["error"])])], None)
     def check(steps, death):
         sender = app.dying_after_commit() if death else nullcontext()
-        with suppress(RollBack, Died, *DATABASE_ERRORS), sender, app.transaction():
+        with suppress(RollBack, Died, *refusals, *DATABASE_ERRORS), sender, app.transaction():
             play(app, steps, numbers)
         if death in ("before sending", "before deleting"):
-            dying = relay.Relay(app.queue.name, app.queue.relay.store, app.queue._sender)
+            dying = relay.Relay(app.queue.name, app.queue.relay.database, app.queue._sender)
             step = "_send" if death == "before sending" else "_delete"
             with suppress(Died), mock.patch.object(dying, step, side_effect=Died):
                 dying.sweep()
@@ -171,9 +117,10 @@ def test_any_worker_relays_the_rows_of_its_queue(app):
         async with QueueWorker(app.queue, concurrency=Threads(1)) as worker:
             assert "minikafka sweeper" in [each.name for each in threading.enumerate()]
             await worker.run(until=lambda statistics: statistics.done == 2)
+            await until(lambda: len(app.rows()) == 1)
 
     with app.dying_after_commit(), app.transaction():
-        app.enqueue(0, app.new_queue()), app.enqueue(1), app.enqueue(2)
+        app.enqueue(0, app.new_queue()), app.enqueue(1), app.enqueue(2), app.publish(3)
     background_loop().run(work())
     assert (sorted(calls), len(app.rows())) == ([1, 2], 1)
 
@@ -181,7 +128,7 @@ def test_any_worker_relays_the_rows_of_its_queue(app):
 @both_stores
 def test_several_relays_send_each_job_once(app, sent, monkeypatch):
     def drain(_):
-        with closing(app.queue.relay.store):
+        with closing(app.queue.relay):
             app.drain()
 
     monkeypatch.setattr(relay, "BATCH_ROWS", 5)
@@ -209,7 +156,7 @@ def test_in_an_outage_a_sender_waits_once_and_keeps_its_rows(app, sent):
 @both_stores
 def test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold(app, sent, shared_broker, monkeypatch):
     def sweep():
-        with closing(app.queue.relay.store):
+        with closing(app.queue.relay):
             app.queue.relay.sweep()
 
     monkeypatch.setattr(relay, "RENEW_S", 0.02)
@@ -247,22 +194,12 @@ def test_a_batch_is_limited_in_bytes(app, monkeypatch):
 @both_stores
 @pytest.mark.parametrize("is_silent", [False, True])
 def test_a_row_that_cannot_be_deleted_is_sent_once(app, sent, caplog, is_silent):
-    if not app.is_postgres:
-        action = "IGNORE" if is_silent else "ABORT, 'no'"
-        forbid = f"CREATE TRIGGER keep BEFORE DELETE ON {{}} BEGIN SELECT RAISE({action}); END"
-        allow = "DROP TRIGGER keep"
-    elif is_silent:
-        forbid = "CREATE RULE keep AS ON DELETE TO {} DO INSTEAD NOTHING"
-        allow = "DROP RULE keep ON {}"
-    else:
-        forbid, allow = "REVOKE DELETE ON {} FROM shop", "GRANT DELETE ON {} TO shop"
-    app.sql(forbid.format("minikafka_outbox"))
-    for number in range(3):
-        app.leave(number)
-        app.end_holds()
-        app.drain()
+    with app.without_deletes(is_silent):
+        for number in range(3):
+            app.leave(number)
+            app.end_holds()
+            app.drain()
     assert (sent(), len(app.rows()), len(errors(caplog))) == ([0, 1, 2], 3, 1)
-    app.sql(allow.format("minikafka_outbox"))
     app.leave(3)
     app.queue.relay.purge()
     assert len(app.rows()) == 1
@@ -305,14 +242,16 @@ def test_invalid_and_refused_rows_stay_and_hold_up_no_other(app, sent, caplog):
     assert (sent(), app.rows(), len(errors(caplog))) == (["a", "b"], [*keys[:2], keys[3]], 2)
 
 
-@pytest.mark.long_except("django-*", "session-postgres*")
+@pytest.mark.long_except("django-postgres*", "django-sqlite", "session-postgres*")
 def test_a_missing_table_or_permission_names_its_remedy(app, caplog):
     if app.is_postgres:
         app.sql("REVOKE INSERT ON minikafka_outbox FROM shop")
         with pytest.raises(DATABASE_ERRORS, match="SELECT, INSERT, UPDATE"):
             app.leave(1)
+    else:
+        app.leave(1)
     app.sql("DROP TABLE minikafka_outbox")
-    remedy = app.queue.relay.store.how_to_create
+    remedy = app.queue.relay.database.how_to_create
     with pytest.raises(DATABASE_ERRORS, match=remedy):
         app.leave(1)
     sweeper.keep_sweeping(app.queue.relay, mock.Mock(is_set=iter([False] * 3 + [True]).__next__))

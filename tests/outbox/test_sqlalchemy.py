@@ -70,9 +70,7 @@ def count_down(engine, outbox, queues):
     return count_down
 
 
-@pytest.mark.parametrize("has_returning", [True, False])
-def test_the_kit_sees_committed_jobs_also_those_of_tasks(engine, queues, count_down, has_returning):
-    engine.dialect.update_returning = has_returning
+def test_the_kit_sees_committed_jobs_also_those_of_tasks(engine, queues, count_down):
     with closing(scoped_session(sessionmaker(engine))) as session:
         job = count_down.using(session=session).enqueue(2)
         assert queues.enqueued(count_down.queue) == []
@@ -137,7 +135,8 @@ async def test_no_mistake_sends_a_job_past_the_transaction(engine, outbox, queue
 def test_an_outbox_needs_an_engine_that_the_relay_can_reach(engine):
     with pytest.raises(TypeError, match="str"):
         Outbox("sqlite://", sa.MetaData())
-    with pytest.raises(ValueError, match="memory"):
-        Outbox(sa.create_engine("sqlite://"), sa.MetaData())
+    for url in "sqlite://", "sqlite:///file::memory:?uri=true":
+        with pytest.raises(ValueError, match="memory"):
+            Outbox(sa.create_engine(url, poolclass=sa.StaticPool), sa.MetaData())
     with pytest.raises(TypeError, match="Engine"):
         Queue("mail", outbox=engine)

@@ -40,8 +40,11 @@ MODULES = (
 )
 NAMES = {
     "minikafka.django_backend.backend": "KafkaBackend KafkaBackend.queue KafkaBackend.enqueue",
+    "minikafka.django_backend.outbox": "publish apublish",
     "minikafka.django_backend.schedules": "schedule",
-    "minikafka.tasks.sqlalchemy": "Outbox Outbox.__init__ Outbox.add Outbox.aadd",
+    "minikafka.tasks.sqlalchemy": (
+        "Outbox Outbox.__init__ Outbox.add Outbox.aadd Outbox.publish Outbox.apublish"
+    ),
     "minikafka.history.event": "format_event",
     "minikafka.history.recorder": (
         "HistoryLog HistoryLog.__init__ HistoryLog.recorder Recorder.invoke "

@@ -1,12 +1,15 @@
 """The shop, and the guide to FastAPI; tests/chaos/test_shop.py kills the shop's processes."""
 
 import importlib.util
+import json
 import re
 import subprocess
 import sys
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 
+import confluent_kafka
 import httpx
 import pytest
 
@@ -16,6 +19,7 @@ from ..waiting import DEADLINE_S
 
 ROOT = Path(__file__).parents[2]
 SHOP = ROOT / "tutorials/demos/shop"
+STATES = ["accepted", "charged", "confirmed"]
 GUIDE = (ROOT / "docs/fastapi.md").read_text()
 
 
@@ -23,6 +27,24 @@ def write_the_guide(directory: Path) -> None:
     """Save each program of the guide under the name in its first line."""
     for source, name in re.findall(r"(?s)```py\n(# (\w+\.py)\n.*?)```", GUIDE):
         (directory / name).write_text(source)
+
+
+def states_in_events(servers: str, order_count: int) -> dict[int, list[str]]:
+    """Read the shop's events as another team would, until so many orders are confirmed."""
+    states, ids = dict[int, list[str]](), set[bytes]()
+    config = {
+        "bootstrap.servers": servers,
+        "group.id": "warehouse",
+        "auto.offset.reset": "earliest",
+    }
+    with closing(confluent_kafka.Consumer(config)) as consumer:
+        consumer.subscribe(["orders"])
+        while sum("confirmed" in each for each in states.values()) < order_count:
+            record = consumer.poll(DEADLINE_S)
+            if (event_id := dict(record.headers())["id"]) not in ids:
+                ids.add(event_id)
+                states.setdefault(int(record.key()), []).append(json.loads(record.value())["state"])
+    return states
 
 
 def test_the_tests_of_the_guide_pass(tmp_path: Path):
@@ -55,6 +77,7 @@ async def test_only_an_accepted_order_is_charged_and_confirmed(shop, broker: Bro
         assert capsys.readouterr().out.count("12.50") == 1
         assert (await web.get("/orders/1")).json() == {"state": "confirmed"}
         assert (await web.get("/orders/2")).status_code == 404
+        assert states_in_events(broker.bootstrap_servers, 1) == {1: STATES}
         broker.clock.advance(days=2)
         assert await queues.arun(shop.mail) == (1, 0, 0)
     assert re.search("Report.*12.50", capsys.readouterr().out)

@@ -156,6 +156,21 @@ tests:
         eval_time: 65m
         exp_samples:
           - {labels: '{alertname="JobsKeepFailing", task="welcome", error="OSError"}', value: 1}
+  - name: an outbox that is stuck, one that is busy, and one that cannot be read
+    interval: 1m
+    input_series:
+      - series: 'minikafka_worker_outbox_oldest_age_seconds{outbox="stuck", queue=".events"}'
+        values: 0+60x10
+      - series: 'minikafka_worker_outbox_oldest_age_seconds{outbox="busy", queue="mail"}'
+        values: 5x10
+      - series: 'minikafka_worker_outbox_count_age_seconds{outbox="unread"}'
+        values: 0+60x10
+    promql_expr_test:
+      - expr: 'count by (alertname, outbox) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="OutboxIsStuck", outbox="stuck"}', value: 1}
+          - {labels: '{alertname="OutboxIsStuck", outbox="unread"}', value: 1}
   - name: a single node grows to three after half an hour
     interval: 1m
     input_series:

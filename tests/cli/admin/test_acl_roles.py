@@ -9,10 +9,12 @@ from datetime import timedelta
 
 import confluent_kafka
 import pytest
+import sqlalchemy as sa
 
 from minikafka import ConfigResource, Consumer, ShareConsumer, Worker, sync
 from minikafka.tasks import Queue, QueueWorker, Reject, current_attempt
 from minikafka.tasks.sending import close_senders
+from minikafka.tasks.sqlalchemy import Outbox
 from minikafka.testing import Broker
 
 from ...waiting import DEADLINE_MS, DEADLINE_S, block_until
@@ -226,3 +228,21 @@ def test_the_roles_of_a_task_queue_cover_schedules_and_early_retries(
     assert schedule["next_tick_ms"] == schedule["last_tick_ms"] + 1000
     retries = as_app("queue", "jobs", "chores", "--search", "ZeroDivisionError")
     assert as_app("queue", "retry", "chores")[0]["retries"] == len(retries) > 0
+
+
+def test_one_role_covers_the_events_of_its_topics(secured, grant, minikafka, tmp_path, caplog):
+    engine = sa.create_engine(f"sqlite:///{tmp_path}/db", poolclass=sa.NullPool)
+    login = {"sasl_plain_username": "app", "sasl_plain_password": "secret"}
+    outbox = Outbox(engine, sa.MetaData(), **secured.client_options | login)
+    outbox.table.create(engine)
+    with engine.begin() as connection:
+        ids = [outbox.publish(connection, each, b"1") for each in ("hidden", "mails", "orders")]
+    with closing(outbox.service.new_relay()) as relay:
+        assert (relay.sweep(), "--outbox" in caplog.text) == (False, True)
+        grant("--consumer")
+        roles = "--worker", "--queue=mail", "--outbox", "--topic=orders"
+        assert minikafka("acl", "add", "--user=app", *roles).status == 0
+        block_until(lambda: not relay.sweep())
+    assert [each in caplog.text for each in ids] == [True, True, False]
+    assert {each.headers[0][1].decode() for each in secured.records("orders")} == {ids[2]}
+    assert len(secured.records("mails")) == 1

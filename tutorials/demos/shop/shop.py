@@ -1,5 +1,7 @@
 """A shop that commits each order together with its job; workers charge it and mail a receipt.
 
+Other teams follow the orders in the topic `orders`, which gets an event for each change of state.
+
 Set DATABASE_URL and PAYMENTS_URL, start a broker, and then run:
 
     python shop.py                  # creates the tables
@@ -8,14 +10,15 @@ Set DATABASE_URL and PAYMENTS_URL, start a broker, and then run:
 """
 
 import asyncio
+import json
 import os
 from contextlib import asynccontextmanager
 
 import httpx
 from fastapi import FastAPI, HTTPException
-from sqlalchemy import func, select
+from sqlalchemy import String, func, select
 from sqlalchemy.exc import IntegrityError
-from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from minikafka.tasks import Postpone, Queue, current_job
@@ -35,9 +38,9 @@ class Base(DeclarativeBase):
 class Order(Base):
     __tablename__ = "orders"
 
-    number: Mapped[int] = mapped_column(primary_key=True)
+    number: Mapped[int] = mapped_column(primary_key=True, autoincrement=False)
     cents: Mapped[int]
-    state: Mapped[str] = mapped_column(default="accepted")
+    state: Mapped[str] = mapped_column(String(20))
 
 
 @asynccontextmanager
@@ -54,15 +57,23 @@ mail = Queue("mail", outbox=outbox, lifespan=lifespan)
 app = FastAPI(lifespan=lambda app: lifespan())
 
 
+async def set_state(session: AsyncSession, order: Order, state: str):
+    """The events of one order have the same key, so they arrive in order."""
+    order.state = state
+    event = json.dumps({"number": order.number, "cents": order.cents, "state": state})
+    await outbox.apublish(session, "orders", event.encode(), key=b"%d" % order.number)
+
+
 @app.put("/orders/{number}", status_code=202)
 async def accept(number: int, cents: int):
     """The order and its job are committed together, also while the broker is down."""
     try:
         async with Session.begin() as session:
-            session.add(Order(number=number, cents=cents))
+            session.add(order := Order(number=number, cents=cents))
+            await set_state(session, order, "accepted")
             await charge.using(session=session).aenqueue(number)
             if cents > MAX_CENTS:
-                raise HTTPException(402, "over the limit")  # This rolls the job back too.
+                raise HTTPException(402, "over the limit")  # This rolls job and event back too.
     except IntegrityError:
         raise HTTPException(409, "the order exists") from None
 
@@ -86,7 +97,7 @@ async def charge(number: int):
         if order.state == "accepted":
             reply = await payments.put(f"/charges/{number}", json={"cents": order.cents})
             reply.raise_for_status()  # An exception causes a retry.
-            order.state = "charged"
+            await set_state(session, order, "charged")
             await confirm.using(session=session).aenqueue(number)
 
 
@@ -96,7 +107,7 @@ async def confirm(number: int):
         order = await session.get_one(Order, number, with_for_update=True)
         if order.state == "charged":
             print(f"Receipt for order {number}: {order.cents / 100:.2f} EUR")
-            order.state = "confirmed"
+            await set_state(session, order, "confirmed")
 
 
 @mail.task

@@ -214,7 +214,7 @@ export default {
   timing: "Timing",
   lastTick: "Last tick",
   nextTick: "Next tick",
-  noJobFound: "No job matches. Finished jobs are deleted, so the search does not find them.",
+  noJobFound: "No job matches. The search finds neither finished jobs, which are deleted, nor jobs that still wait in an outbox.",
   waitingMayRun: "A waiting job may also be running or just finished: the cluster does not tell.",
   moreJobs: (shown) => `These are the first ${count(shown, "job")}. Narrow the search to see others.`,
   tickNotSent: (due) => `${due} (no worker has sent it)`,

@@ -209,7 +209,7 @@ export default {
   timing: "주기",
   lastTick: "마지막 실행 시각",
   nextTick: "다음 실행 시각",
-  noJobFound: "일치하는 작업이 없습니다. 끝난 작업은 삭제되므로 검색되지 않습니다.",
+  noJobFound: "일치하는 작업이 없습니다. 끝나서 삭제된 작업과 아직 아웃박스에서 기다리는 작업은 검색되지 않습니다.",
   waitingMayRun: "대기로 표시된 작업은 실행 중이거나 방금 끝났을 수도 있습니다. 클러스터는 이를 구분해 알려 주지 않습니다.",
   moreJobs: (shown) => `처음 ${format(shown)}개만 표시합니다. 다른 작업을 보려면 검색 조건을 좁히세요.`,
   tickNotSent: (due) => `${due} (보낸 워커가 없습니다)`,

@@ -1,0 +1,130 @@
+"""Reaches the outbox through Django's connections, for the insert and for the relay."""
+
+import re
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Final, TypeVar
+
+from django.apps import apps
+from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections, transaction
+from django.db.backends.base.base import BaseDatabaseWrapper
+
+from ..tasks.outbox.database import MYSQL, TABLE, Database, Execute, Result, first_value
+
+_PARAMETER: Final = re.compile(r"(?<=[ (]):(\w+)")
+_FIRST_SCHEMA: Final = """
+    SELECT schemaname
+    FROM pg_tables, pg_settings,
+        unnest(string_to_array(reset_val, ',')) WITH ORDINALITY AS path (entry, place)
+    WHERE name = 'search_path' AND tablename = :name
+        AND schemaname = replace(btrim(entry, ' "'), '$user', session_user)
+    ORDER BY place
+"""
+"""Searches the path that the connection had before any SET."""
+
+T = TypeVar("T")
+
+
+class DjangoDatabase(Database):
+    """The rows of one backend."""
+
+    table = TABLE
+
+    def __init__(self, backend: str, alias: str) -> None:
+        """The arguments are aliases in the settings TASKS and DATABASES; raises ValueError."""
+        if alias not in connections:
+            raise ValueError(f"the setting DATABASES has no {alias!r}")
+        option = "" if alias == DEFAULT_DB_ALIAS else f" --database {alias}"
+        self.how_to_create = f"run `manage.py migrate{option}`"
+        self.name = self.backend = backend
+        self.vendor = connections[alias].vendor
+        self._alias = alias
+        self._database_name: object = None
+
+    def add(self, row: Mapping[str, Any]) -> int:
+        """Insert a row in the current transaction, and return its key."""
+        connection = self._connection()
+        try:
+            connection.validate_no_broken_transaction()
+            with connection.cursor() as cursor, connection.wrap_database_errors:
+                # The driver's cursor keeps this one lookup out of `assertNumQueries`.
+                self.find_schema(partial(_execute, cursor.cursor))
+                return self._insert(cursor, row)
+        except DatabaseError as error:
+            if remedy := self.remedy_for(error):
+                raise type(error)(remedy) from error
+            raise
+
+    def after_commit(self, function: Callable[[], None]) -> None:
+        """Use Django's commit hook; a transaction without `atomic` has none."""
+        connection = self._connection()
+        if connection.in_atomic_block or connection.get_autocommit():
+            connection.on_commit(function)
+
+    def release(self) -> None:
+        """Return this thread's connection to Django's pool, if there is one."""
+        if self.shares_connections:
+            self.close()
+
+    def close(self) -> None:
+        """Close this thread's connection, unless a TestCase needs it."""
+        if not (connection := self._connection()).in_atomic_block:
+            connection.close()
+
+    def _insert(self, cursor: Any, row: Mapping[str, Any]) -> int:
+        if self.schema is None:  # Django may load a backend before its models.
+            rows = apps.get_model("minikafka", "OutboxJob").objects.using(self._alias)
+            return rows.create(backend=self.backend, **row).pk
+        insert = self.insert(*row) + ("" if self.vendor == MYSQL else " RETURNING id")
+        with transaction.mark_for_rollback_on_error(self._alias):  # A model cannot name a schema.
+            result = self._execute(partial(_execute, cursor), insert, **row)
+        return first_value(result) if result.rows else cursor.lastrowid
+
+    def _transact(self, work: Callable[[Execute], T]) -> T:
+        connection = self._connection()
+        with connection.cursor() as cursor:
+            execute = partial(_execute, cursor)
+            # On MySQL, the isolation level also applies in autocommit, and each row is a statement.
+            if connection.in_atomic_block or (connection.get_autocommit() and self.vendor != MYSQL):
+                return work(execute)
+            if connection.get_autocommit():
+                with transaction.atomic(self._alias):
+                    self._prepare(execute)
+                    return work(execute)
+            connection.commit()  # A receiver of `connection_created` may have begun a transaction.
+            try:
+                self._prepare(execute)
+                result = work(execute)
+            except BaseException:
+                connection.rollback()
+                raise
+            connection.commit()
+            return result
+
+    def _connection(self) -> BaseDatabaseWrapper:
+        """Follow the settings, which a test runner changes."""
+        connection = connections[self._alias]
+        if (name := connection.settings_dict["NAME"]) != self._database_name:
+            self.schema, self._database_name = None, name
+        self.shares_connections = bool(connection.settings_dict["OPTIONS"].get("pool"))
+        return connection
+
+    def _quoted(self, name: str) -> str:
+        return connections[self._alias].ops.quote_name(name)
+
+    def _default_schema(self, execute: Execute) -> str | None:
+        if self.vendor == MYSQL:
+            return connections[self._alias].settings_dict["NAME"] or None
+        return first_value(execute(_FIRST_SCHEMA, name=self.table))
+
+
+def _execute(cursor: Any, statement: str, /, **values: object) -> Result:
+    parameters = [values[name] for name in _PARAMETER.findall(statement)]
+    cursor.execute(_PARAMETER.sub("%s", statement.replace("%", "%%")), parameters)
+    if not cursor.description:
+        return Result([], cursor.rowcount)
+    return Result([[*map(_loaded, row)] for row in cursor.fetchall()], 0)
+
+
+def _loaded(value: Any) -> object:
+    return value.read() if hasattr(value, "read") else value  # Oracle returns a BLOB as a file.

@@ -1,0 +1,100 @@
+"""Counts the rows that wait in an outbox, and warns of old ones.
+
+It looks at the table, and not at the relays. So it also notices a relay that hangs, and the rows of
+a queue that has no worker.
+"""
+
+import contextlib
+import threading
+from typing import Final, NamedTuple
+
+from ...client.work.real_time import monotonic_s
+from ..cluster import now_s
+from ..job import Job
+from .database import Database, Execute, first_value
+from .event import EVENTS, Event
+from .event_store import LEASE
+from .relay import SENT_US
+from .reports import Reports
+
+COUNT_EVERY_S: Final = 5.0
+OLD_S: Final = 60.0
+
+
+class Waiting(NamedTuple):
+    """The rows of one queue, or those of the events."""
+
+    rows: int = 0
+    oldest_key: int | None = None
+    since_s: float = 0.0
+
+    @property
+    def age_s(self) -> float:
+        """The age of the oldest row; 0 without rows."""
+        return max(now_s() - self.since_s, 0.0) if self.rows else 0.0
+
+
+class Backlog:
+    """The last count of an outbox, which any thread may read."""
+
+    def __init__(self, database: Database) -> None:
+        """Nothing connects before `count`."""
+        self._database = database
+        self._report = Reports("rows", database)
+        self._counted_s = monotonic_s()
+        self.waiting = {EVENTS: Waiting()}
+        """By the column `queue`."""
+
+    @property
+    def age_s(self) -> float:
+        """The time since the last count that has succeeded."""
+        return monotonic_s() - self._counted_s
+
+    def keep_counting(self, stop: threading.Event) -> None:
+        """Count in this thread until `stop` is set, without keeping a connection."""
+        while not stop.is_set():
+            try:
+                self.count()
+            except Exception as error:  # noqa: BLE001 - drivers raise their own
+                self._report("the worker cannot count them", error)
+            stop.wait(COUNT_EVERY_S)
+
+    def count(self) -> None:
+        """Update `waiting`, and warn of old rows; raises the errors of the database."""
+        try:
+            found = self._database.run(self._read)
+        finally:
+            self._database.close()
+        self.waiting, self._counted_s = (
+            dict.fromkeys(self.waiting, Waiting()) | found,
+            monotonic_s(),
+        )
+        for queue, each in found.items():
+            if each.age_s >= OLD_S:
+                what = "events" if queue == EVENTS else f"jobs of queue {queue!r}"
+                self._report(
+                    f"{what} are stuck in the outbox",
+                    f"row {each.oldest_key}, the oldest of {each.rows}, has waited for "
+                    f"{each.age_s:.0f} s; check that a worker runs for them, and read its log",
+                )
+
+    def _read(self, execute: Execute) -> dict[str, Waiting]:
+        query = (
+            f"SELECT queue, COUNT(*), MIN(id) FROM $outbox WHERE {self._database.is_ours()} "
+            f"AND queue <> '{LEASE}' AND held_until_us <> {SENT_US} GROUP BY queue"
+        )
+        return {
+            queue: Waiting(rows, key, self._since_s(execute, queue, key))
+            for queue, rows, key in execute(query).rows
+        }
+
+    def _since_s(self, execute: Execute, queue: str, key: int) -> float:
+        """Return the time in a row; for an invalid row, the time at which it was first counted."""
+        envelope = first_value(execute("SELECT envelope FROM $outbox WHERE id = :id", id=key))
+        with contextlib.suppress(TypeError, ValueError):
+            if queue == EVENTS:
+                return Event.parse(envelope).published_ms / 1000
+            if enqueued_at := Job.parse(envelope).enqueued_at:
+                return enqueued_at.timestamp()
+        before = self.waiting.get(queue, Waiting())
+        return before.since_s if before.oldest_key == key else now_s()

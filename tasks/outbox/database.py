@@ -1,0 +1,239 @@
+"""The table of an outbox, and what the relay needs of a framework to reach it.
+
+    id             the key of a row. Keys do not commit in order, so there is no cursor
+    backend        only with Django: the alias in the setting TASKS
+    queue          the name of a job's queue. Names with a dot are for events, see event_store
+    envelope       the job
+    held_until_us  microseconds since 1970. Until then, only the relay that has set this value sends
+                   the job. A new row has a time long ago
+
+The relay runs short, ordinary transactions, and changes no setting that outlasts one of them. Each
+statement is safe on its own too, because the application may have chosen autocommit.
+
+An application with tenants changes the schema of its connections, and each schema may have such a
+table. So all statements name the schema in which a new connection finds the table.
+"""
+
+import asyncio
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
+from contextlib import closing
+from contextvars import ContextVar
+from functools import partial
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
+
+TABLE: Final = "minikafka_outbox"
+POSTGRESQL: Final = "postgresql"
+MYSQL: Final = "mysql"
+"""Also stands for MariaDB."""
+SQLITE: Final = "sqlite"
+TESTED: Final = (POSTGRESQL, MYSQL, SQLITE)
+
+FROZEN_MS: Final = 10_000
+"""After this time, PostgreSQL ends the transaction of a frozen relay, and frees its locks."""
+LOOKUP_S: Final = 5.0
+"""How long an insert waits for a new connection to find the table; the pool may be exhausted."""
+
+_MISSING: Final = ("42P01", "42S02", "no such table", "doesn't exist")
+_DENIED: Final = ("42501", "readonly database", "command denied")
+"""The SQLSTATE, and the words of SQLite and MySQL."""
+
+APPLICATION_LOOP: Final = ContextVar[asyncio.AbstractEventLoop | None]("loop", default=None)
+"""In a thread of the relay, the event loop in which the application has opened its clients."""
+
+T = TypeVar("T")
+
+
+class Result(NamedTuple):
+    """What a statement has returned, and the number of rows that it has changed."""
+
+    rows: list[Any]
+    changed: int
+
+
+class Execute(Protocol):
+    """Runs a statement, in which `:name` stands for a value."""
+
+    def __call__(self, statement: str, /, **values: object) -> Result: ...
+
+
+class Database(ABC):
+    """The way to one outbox. Each thread has a connection of its own."""
+
+    name: str
+    """Tells the outboxes of an application apart, in logs and metrics."""
+    vendor: str
+    table: str
+    how_to_create: str
+    """The remedy if the table is missing."""
+    backend: str | None = None
+    schema: str | None = None
+    """None until a connection has found the table, and in databases without schemas."""
+    shares_connections: bool = False
+    """Whether the relay gets connections that the application has used before."""
+
+    def run(self, work: Callable[[Execute], T]) -> T:
+        """Run a transaction, whose statements call the table `$outbox`; raises database errors."""
+
+        def with_table(execute: Execute) -> T:
+            if self._lacks_schema:
+                self.schema = self._certain_schema(execute) or self._current_schema(execute)
+            return work(partial(self._execute, execute))
+
+        return self._transact(with_table)
+
+    def execute(self, statement: str, /, **values: object) -> Result:
+        """Run one statement as a transaction."""
+        return self.run(lambda execute: execute(statement, **values))
+
+    def find_schema(self, execute: Execute) -> None:
+        """Set `schema` before an insert, through the caller's connection if that is enough.
+
+        Raises ValueError if only the caller sees the table, and TimeoutError after LOOKUP_S.
+        """
+        if self._lacks_schema and (schema := self._certain_schema(execute)):
+            self.schema = schema
+        if self._lacks_schema:
+            self.run_as_relay(lambda _: None)
+        if self._lacks_schema and (theirs := self._current_schema(execute)):
+            raise ValueError(
+                f"the table {self.table} is in the schema {theirs}, where the relay's connections "
+                "do not look: create it in the default schema, which serves all tenants"
+            )
+
+    def run_as_relay(self, work: Callable[[Execute], T]) -> T:
+        """Run a transaction on a new connection, outside the caller's thread and context."""
+        result, loop = Future[T](), self._loop_of_caller()
+
+        def run() -> None:
+            APPLICATION_LOOP.set(loop)
+            try:
+                with closing(self):
+                    value = self.run(work)
+                result.set_result(value)
+            except Exception as error:  # noqa: BLE001 - the caller raises it
+                result.set_exception(error)
+
+        result.set_running_or_notify_cancel()
+        threading.Thread(target=run, name="minikafka lookup", daemon=True).start()
+        try:
+            return self._wait(result)
+        except TimeoutError:
+            raise TimeoutError(
+                f"the outbox got no second connection within {LOOKUP_S:g} s, which it needs once "
+                f"to find the table {self.table}: repeat the transaction"
+            ) from None
+
+    def remedy_for(self, error: Exception) -> str | None:
+        """Return what to do if the table or a permission is missing; None for any other error."""
+        if _says(error, _MISSING):
+            return f"the table {self.table} is missing: {self.how_to_create}"
+        if is_denied(error):
+            return f"grant the database user SELECT, INSERT, UPDATE and DELETE on {self.table}"
+        return None
+
+    def is_ours(self, *columns: str) -> str:
+        """Return the condition that the backend and these columns have the given values."""
+        names = self._with_backend(columns)
+        tests = [f"{each} = :{each}" for each in names]
+        if self.vendor == MYSQL:  # Its default collation ignores case.
+            tests += [f"CAST({each} AS BINARY) = CAST(:{each} AS BINARY)" for each in names]
+        return " AND ".join(tests) or "1 = 1"
+
+    def insert(self, *columns: str) -> str:
+        """Return the statement that inserts a row with the backend and these columns."""
+        names = self._with_backend(columns)
+        return f"INSERT INTO $outbox ({', '.join(names)}) VALUES (:{', :'.join(names)})"
+
+    def change(self, execute: Execute, statement: str, keys: Iterable[int], **values: Any) -> int:
+        """Limit an UPDATE or DELETE to rows, run it, and return how many it has changed.
+
+        For `id IN (...)`, MySQL may scan other rows, and wait for their transactions. So it gets
+        one statement for each row, in ascending order.
+        """
+        if self.vendor != MYSQL:
+            return execute(f"{statement} AND id IN ({listed(keys)})", **values).changed
+        statement = f"{statement} AND id = :id"
+        return sum(execute(statement, id=key, **values).changed for key in sorted(keys))
+
+    @abstractmethod
+    def release(self) -> None:
+        """Give this thread's connection back if it belongs to the application's pool."""
+
+    @abstractmethod
+    def close(self) -> None:
+        """Close this thread's connection; the next transaction opens another."""
+
+    @abstractmethod
+    def _transact(self, work: Callable[[Execute], T]) -> T:
+        """Call `work` in a transaction that starts with `_prepare`, or in autocommit."""
+
+    @abstractmethod
+    def _quoted(self, name: str) -> str: ...
+
+    @abstractmethod
+    def _default_schema(self, execute: Execute) -> str | None:
+        """Return the schema of the table for a connection whose settings are unchanged."""
+
+    def _loop_of_caller(self) -> asyncio.AbstractEventLoop | None:
+        return None
+
+    def _wait(self, result: Future[T]) -> T:
+        return result.result(LOOKUP_S)
+
+    def _prepare(self, execute: Execute) -> None:
+        """A lower level shows uncommitted rows; a higher one blocks or aborts the application."""
+        if self.vendor in (POSTGRESQL, MYSQL):
+            execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+        if self.vendor == POSTGRESQL:
+            execute(f"SET LOCAL idle_in_transaction_session_timeout = {FROZEN_MS}")
+
+    def _execute(self, execute: Execute, statement: str, /, **values: object) -> Result:
+        table = ".".join(self._quoted(each) for each in (self.schema, self.table) if each)
+        return execute(statement.replace("$outbox", table), backend=self.backend, **values)
+
+    def _with_backend(self, columns: Iterable[str]) -> list[str]:
+        return [*columns] if self.backend is None else [*columns, "backend"]
+
+    @property
+    def _lacks_schema(self) -> bool:
+        return self.schema is None and self.vendor in (POSTGRESQL, MYSQL)
+
+    def _certain_schema(self, execute: Execute) -> str | None:
+        """Return the default, unless a listener may give all new connections another schema."""
+        default = self._default_schema(execute)
+        is_certain = self.shares_connections or default == self._current_schema(execute)
+        return default if is_certain else None
+
+    def _current_schema(self, execute: Execute) -> str | None:
+        if self.vendor == MYSQL:
+            return first_value(execute("SELECT DATABASE()"))
+        query = (
+            "SELECT schemaname FROM pg_tables WHERE tablename = :name "
+            "AND schemaname = ANY(current_schemas(false)) "
+            "ORDER BY array_position(current_schemas(false), schemaname)"
+        )
+        return first_value(execute(query, name=self.table))
+
+
+def listed(numbers: Iterable[int]) -> str:
+    """Return integers as a list in SQL."""
+    return ", ".join(f"{each:d}" for each in numbers)
+
+
+def first_value(result: Result) -> Any:
+    """Return the first column of the first row, or None."""
+    return result.rows[0][0] if result.rows else None
+
+
+def is_denied(error: BaseException) -> bool:
+    """Return whether the user of the database lacks a permission."""
+    return _says(error, _DENIED)
+
+
+def _says(error: BaseException, words: Iterable[str]) -> bool:
+    cause = error.__cause__ or error  # Both frameworks wrap the exception of the driver.
+    state = getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None)
+    return any(each in str(cause) if " " in each else each == state for each in words)

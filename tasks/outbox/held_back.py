@@ -1,0 +1,57 @@
+"""The keys and topics whose events have to wait, because the cluster refuses the first one. PURE.
+
+Leaving out all events of a key never changes its order. So this state needs no storage: another
+relay finds the refused events again.
+"""
+
+from typing import Final, NamedTuple
+
+KEY_BITS: Final = 32
+RETRY_S: Final = 10.0
+MAX_KEYS: Final = 1000
+"""With more refused keys in one topic, the whole topic waits, which keeps the queries short."""
+
+
+class Lanes(NamedTuple):
+    """The events whose lane, shifted right by some bits, has a value."""
+
+    shift: int
+    value: int
+
+    @classmethod
+    def of_key(cls, lane: int) -> "Lanes":
+        """Return the events with the same topic and key."""
+        return cls(0, lane)
+
+    @classmethod
+    def of_topic(cls, lane: int) -> "Lanes":
+        """Return the events with the same topic."""
+        return cls(KEY_BITS, lane >> KEY_BITS)
+
+
+class HeldBack:
+    """What a relay leaves out of its batches, and when it tries each again."""
+
+    def __init__(self) -> None:
+        """At first, nothing waits."""
+        self._retry_at_s: dict[Lanes, float] = {}
+
+    @property
+    def all(self) -> list[Lanes]:
+        """The keys and topics that wait."""
+        return list(self._retry_at_s)
+
+    def add(self, lane: int, is_whole_topic: bool, now_s: float) -> None:
+        """Let the key of an event wait, or its topic."""
+        topic = Lanes.of_topic(lane)
+        keys = sum(not shift and Lanes.of_topic(value) == topic for shift, value in self.all)
+        lanes = topic if is_whole_topic or keys >= MAX_KEYS else Lanes.of_key(lane)
+        self._retry_at_s[lanes] = now_s + RETRY_S
+
+    def take_due(self, now_s: float) -> Lanes | None:
+        """Remove and return the key or topic that has waited longest, if its time has come."""
+        first = next(iter(self._retry_at_s), None)
+        if first is None or self._retry_at_s[first] > now_s:
+            return None
+        del self._retry_at_s[first]
+        return first

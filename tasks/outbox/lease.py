@@ -1,0 +1,49 @@
+"""Elects the one relay that sends the events of an outbox.
+
+Clocks only decide when another relay takes over. If it does so too early, events repeat, but they
+keep their order: event_relay explains why.
+"""
+
+from typing import Final
+
+from ...client.work.real_time import monotonic_s
+from .event_store import EventStore
+from .relay import after_us
+
+LEASE_S: Final = 10
+
+
+class Lease:
+    """One relay's view of the lease; the methods raise the errors of the database."""
+
+    def __init__(self, store: EventStore) -> None:
+        """At first, this relay does not have the lease."""
+        self._store = store
+        self.name = ""
+        """The random name of the outbox."""
+        self.held_us = 0
+        """The value that this relay has written last, or 0 if it has lost the lease since."""
+        self._seen_us, self._seen_s = 0, 0.0
+
+    def take(self) -> bool:
+        """Take the lease if it has ended; return whether this relay has it now."""
+        self.name, held_us = self._store.lease()
+        if held_us != self._seen_us:
+            self._seen_us, self._seen_s = held_us, monotonic_s()
+        is_abandoned = monotonic_s() - self._seen_s >= LEASE_S  # The holder's clock was ahead.
+        return (held_us <= after_us(0) or is_abandoned) and self._move(held_us)
+
+    def renew(self) -> bool:
+        """Extend the lease; return False if another relay has had it in between."""
+        return self.held_us != 0 and self._move(self.held_us)
+
+    def release(self) -> None:
+        """Let another relay take over at once."""
+        held_us, self.held_us = self.held_us, 0
+        if held_us:
+            self._store.move_lease(held_us, 0)
+
+    def _move(self, held_us: int) -> bool:
+        until_us = max(after_us(LEASE_S), held_us + 1)
+        self.held_us = until_us if self._store.move_lease(held_us, until_us) else 0
+        return self.held_us != 0

@@ -1,0 +1,79 @@
+"""What a worker runs once for an outbox, however many queues share it: events, and the count."""
+
+import asyncio
+import contextlib
+from collections import Counter
+from collections.abc import AsyncGenerator, Callable
+from functools import partial
+from typing import Any, Final, Generic, TypeVar
+from weakref import WeakKeyDictionary
+
+from ...client.producer import Headers
+from ..cluster import Overrides, QueueCluster
+from .backlog import Backlog, Waiting
+from .database import TESTED, Database
+from .event import Event
+from .event_relay import EventRelay
+from .sweeper import in_threads, keep_sweeping
+
+PUBLISHERS: Final = WeakKeyDictionary[QueueCluster, set["OutboxService[Any]"]]()
+"""For each cluster of the test kit, the outboxes in which its test has published."""
+
+D = TypeVar("D", bound=Database)
+
+
+class OutboxService(Generic[D]):
+    """The events and the backlog of one outbox."""
+
+    def __init__(
+        self,
+        database: D,
+        cluster: Callable[[], QueueCluster],
+        may_send: Callable[[], bool] = lambda: True,
+    ) -> None:
+        """`cluster` finds the cluster of the events. They wait while `may_send` returns False."""
+        self.database = database
+        self.backlog = Backlog(database)
+        self._cluster = cluster
+        self._may_send = may_send
+        self._users = Counter[asyncio.AbstractEventLoop]()
+        self._threads: dict[asyncio.AbstractEventLoop, contextlib.AsyncExitStack] = {}
+
+    def cluster(self) -> QueueCluster:
+        """Return the cluster of the events; raises ValueError."""
+        return Overrides.for_all or self._cluster()
+
+    def new_event(
+        self, topic: str, value: bytes | None, key: bytes | None, headers: Headers | None
+    ) -> Event:
+        """Return an event for the caller to insert; raises TypeError and ValueError."""
+        if (vendor := self.database.vendor) not in TESTED:
+            raise ValueError(f"events need PostgreSQL, MariaDB, MySQL or SQLite, not {vendor}")
+        if Overrides.for_all is not None:
+            PUBLISHERS.setdefault(Overrides.for_all, set()).add(self)
+        return Event.create(topic, value, key, headers)
+
+    def new_relay(self) -> EventRelay:
+        """Return a relay for the events, which its thread has to close."""
+        return EventRelay(self.database, self.cluster, self._may_send)
+
+    @contextlib.asynccontextmanager
+    async def running(self, *queues: str) -> AsyncGenerator[None]:
+        """Send events and count rows for as long as any worker of this loop is in such a block.
+
+        The metrics list these queues also while they have no rows.
+        """
+        self.backlog.waiting = dict.fromkeys(queues, Waiting()) | self.backlog.waiting
+        loop = asyncio.get_running_loop()
+        self._users[loop] += 1
+        try:
+            if loop not in self._threads:
+                stack = self._threads[loop] = contextlib.AsyncExitStack()
+                sweep = partial(keep_sweeping, self.new_relay())
+                await stack.enter_async_context(in_threads(sweep, self.backlog.keep_counting))
+            yield
+        finally:
+            self._users[loop] -= 1
+            if not self._users[loop]:
+                del self._users[loop]
+                await self._threads.pop(loop).aclose()

@@ -1,0 +1,182 @@
+"""Runs the relay's transactions in a second pool of the application's engine.
+
+Each thread connects as the engine does, but outside its pool. So the relay takes no connection away
+from requests and jobs, never commits their work, and leaves no connection for a forked child to
+take. A `creator` may still draw on a pool that both share, so no setting outlasts a transaction.
+
+The connection of an async driver belongs to one event loop; here, that is the background loop. An
+`async_creator` may need the application's loop, so a worker uses that one instead.
+"""
+
+import asyncio
+import contextlib
+import os
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+from functools import partial
+from pathlib import PurePath
+from typing import Any, Final, TypeVar, cast
+
+import sqlalchemy as sa
+from sqlalchemy.util import await_only, greenlet_spawn
+from sqlalchemy.util.concurrency import in_greenlet
+
+from ...client.blocking.background_loop import background_loop
+from ..outbox.database import (
+    APPLICATION_LOOP,
+    LOOKUP_S,
+    MYSQL,
+    SQLITE,
+    Database,
+    Execute,
+    Result,
+    first_value,
+    is_denied,
+)
+from . import sqlite
+
+T = TypeVar("T")
+
+_in_use: Final = set[sa.Connection]()
+"""Keeps the garbage collector of a forked child from rolling back on its parent's socket."""
+
+
+class AlchemyDatabase(Database):
+    """The table of an `Outbox`."""
+
+    how_to_create = "create it with `metadata.create_all` or a migration of Alembic"
+
+    def __init__(self, engine: sa.Engine, table: sa.Table) -> None:
+        """Nothing connects before the first transaction."""
+        self.table, self.schema = table.name, schema_in(engine, table)
+        parts = PurePath(engine.url.database or "").name, self.schema, self.table
+        self.name = ".".join(filter(None, parts))
+        self.vendor = MYSQL if engine.dialect.name == "mariadb" else engine.dialect.name
+        creator = cast("Any", engine.pool)._creator
+        self._has_creator = getattr(creator, "__module__", None) != sa.create_engine.__module__
+        self.shares_connections = self._has_creator and isinstance(engine.pool, sa.NullPool)
+        self._may_have_one_connection = self._has_creator and not self.shares_connections
+        self._needs_listeners = False
+        self._engine = engine
+        self._engines: dict[tuple[int, int], sa.Engine] = {}
+        """By process and thread. A child keeps those of its parent, but does not use them."""
+
+    def check_creator(self) -> None:
+        """Raise ValueError if the relay would get the connection of the application."""
+        if not self._may_have_one_connection:
+            return
+        first, second = (cast("Any", self._engine.pool)._invoke_creator(None) for _ in range(2))
+        of_driver = self._engine.dialect.get_driver_connection
+        if of_driver(first) is of_driver(second):
+            raise ValueError(
+                "the engine's creator always returns the same connection, on which the relay would "
+                "commit your transactions: let it open a new one, and use StaticPool to keep that"
+            )
+        first.close()
+        second.close()
+        self._may_have_one_connection = False
+
+    def release(self) -> None:
+        """Do nothing: each transaction has returned its connection."""
+
+    def close(self) -> None:
+        """Close this thread's pool."""
+        if (engine := self._engines.pop(_this_thread(), None)) is not None:
+            self._call(engine.pool.dispose)
+
+    def _transact(self, work: Callable[[Execute], T]) -> T:
+        """Do without the listeners of transactions if possible, because they may need a request."""
+        try:
+            return self._in_own_pool(work, self._needs_listeners)
+        except Exception as error:
+            listeners = self._engine.dispatch.begin or self._engine.dispatch.engine_connect
+            if self._needs_listeners or not (listeners and is_denied(error)):
+                raise
+            with contextlib.suppress(Exception):  # They may set the role that has the permission.
+                result = self._in_own_pool(work, calls_listeners=True)
+                self._needs_listeners = True
+                return result
+            raise
+
+    def _in_own_pool(self, work: Callable[[Execute], T], calls_listeners: bool) -> T:
+        if (engine := self._engines.get(_this_thread())) is None:
+            pool, dialect, url = (
+                self._engine.pool.recreate(),
+                self._engine.dialect,
+                self._engine.url,
+            )
+            engine = sa.Engine(pool, dialect, url, query_cache_size=50, hide_parameters=True)
+            self._engines[_this_thread()] = engine
+        try:
+            return self._call(partial(self._connect_and_run, engine, work, calls_listeners))
+        except Exception:
+            self.close()
+            raise
+
+    def _connect_and_run(
+        self, engine: sa.Engine, work: Callable[[Execute], T], calls_listeners: bool
+    ) -> T:
+        self.check_creator()
+        with contextlib.ExitStack() as stack:
+            connection = engine.connect()
+            _in_use.add(connection)
+            stack.callback(_in_use.discard, connection)
+            stack.enter_context(connection)
+            self._begin(connection, calls_listeners)
+            result = work(partial(execute_on, connection))
+            connection.commit()
+            return result
+
+    def _begin(self, connection: sa.Connection, calls_listeners: bool) -> None:
+        if calls_listeners:
+            self._engine.dispatch.engine_connect(connection)
+        connection.connection.commit()  # A listener may have left a transaction open.
+        if getattr(connection.connection, "autocommit", None) is not True:
+            self._prepare(partial(execute_on, connection))
+        if calls_listeners:
+            self._engine.dispatch.begin(connection)
+
+    def _call(self, function: Callable[[], T]) -> T:
+        with sqlite.without_forks() if self.vendor == SQLITE else contextlib.nullcontext():
+            if not self._engine.dialect.is_async:
+                return function()
+            if self._has_creator and (loop := APPLICATION_LOOP.get()) is not None:
+                return asyncio.run_coroutine_threadsafe(greenlet_spawn(function), loop).result()
+            return background_loop().run(greenlet_spawn(function))
+
+    def _quoted(self, name: str) -> str:
+        return self._engine.dialect.identifier_preparer.quote(name)
+
+    def _default_schema(self, execute: Execute) -> str | None:
+        schema = getattr(self._engine.dialect, "default_schema_name", None)
+        if schema is None or self.vendor == MYSQL:
+            return schema
+        query = "SELECT schemaname FROM pg_tables WHERE schemaname = :schema AND tablename = :name"
+        return first_value(execute(query, schema=schema, name=self.table))
+
+    def _loop_of_caller(self) -> asyncio.AbstractEventLoop | None:
+        with contextlib.suppress(RuntimeError, ImportError, ValueError):  # no loop, or no greenlet
+            return asyncio.get_running_loop() if in_greenlet() else None
+        return None
+
+    def _wait(self, result: Future[T]) -> T:
+        if self._loop_of_caller() is None:
+            return super()._wait(result)
+        return await_only(asyncio.wait_for(asyncio.wrap_future(result), LOOKUP_S))
+
+
+def execute_on(connection: sa.Connection, statement: str, /, **values: object) -> Result:
+    """Run a statement, as `Execute` does."""
+    result = connection.execute(sa.text(statement), values)
+    return Result([*result.all()], 0) if result.returns_rows else Result([], result.rowcount)
+
+
+def schema_in(bind: sa.Engine | sa.Connection, table: sa.Table) -> str | None:
+    """Return the schema that SQLAlchemy names in statements for a table."""
+    schemas = bind.get_execution_options().get("schema_translate_map")
+    return schemas.get(table.schema, table.schema) if schemas else table.schema
+
+
+def _this_thread() -> tuple[int, int]:
+    return os.getpid(), threading.get_ident()

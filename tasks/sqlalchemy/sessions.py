@@ -1,0 +1,125 @@
+"""Finds the connection of the caller's transaction, and refuses one whose rows no relay sees."""
+
+import contextlib
+from collections.abc import Mapping
+from functools import partial
+from typing import Any, Final
+from weakref import WeakSet
+
+import sqlalchemy as sa
+from sqlalchemy.exc import UnboundExecutionError
+from sqlalchemy.orm import Session
+
+from ..outbox.database import MYSQL, POSTGRESQL, Execute
+from . import sqlite
+from .database import AlchemyDatabase, execute_on, schema_in
+
+_IDENTITY: Final = {
+    POSTGRESQL: "SELECT current_database(), CAST(date_part('epoch', pg_postmaster_start_time()) "
+    "AS text)",
+    MYSQL: "SELECT DATABASE(), @@hostname, @@port",
+}
+"""What tells databases apart if a `creator` or `connect_args` has their address."""
+
+Bind = sa.Engine | sa.Connection
+
+
+class Sessions:
+    """Checks the sessions and connections that are passed to one outbox."""
+
+    def __init__(self, engine: sa.Engine, table: sa.Table, database: AlchemyDatabase) -> None:
+        """The arguments are those of the outbox."""
+        self._engine, self._table, self._database = engine, table, database
+        self._insert = table.insert()
+        self._same_database = WeakSet[sa.Pool]()
+
+    def connection_of(self, session: object, call: str) -> sa.Connection:
+        """Return the connection for an insert; raises TypeError and ValueError."""
+        if isinstance(session := _unscoped(session), Session):
+            session = session.connection(bind_arguments={"bind": self._bind_of(session)})
+        if not isinstance(session, sa.Connection):
+            raise TypeError(
+                f"{call} needs a Session or Connection, not {type(session).__name__}: with an "
+                f"AsyncSession or AsyncConnection, await a{call}"
+            )
+        _require_same(self._place_of(session), self._place_of(self._engine))
+        if session.dialect.is_async or not self._engine.dialect.is_async:
+            self._database.check_creator()
+        self._check_unnamed(session)
+        sqlite.check_transaction(session)
+        self._database.find_schema(partial(execute_on, session))
+        return session
+
+    def _bind_of(self, session: Session) -> Bind:
+        """With `binds`, a session knows no engine for the table: take that of its database."""
+        ours, default = self._place_of(self._engine), None
+        with contextlib.suppress(UnboundExecutionError):
+            if self._place_of(default := session.get_bind(None, clause=self._insert)) == ours:
+                return default
+        found = {each for each in _binds_of(session).values() if self._place_of(each) == ours}
+        if len(found) == 1:
+            return found.pop()
+        if self._engine in found:
+            return self._engine
+        if default is None:
+            raise ValueError(
+                f"the session does not say which engine it uses for the database {ours}: add "
+                "`outbox.table: engine` to its binds"
+            )
+        return default
+
+    def _place_of(self, bind: Bind) -> str:
+        """Say where the table is. Engines may differ in driver and user, and still share it."""
+        url, schema = bind.engine.url, schema_in(bind, self._table)
+        host, port = url.host or url.query.get("host"), url.port or url.query.get("port")
+        place = f"{bind.dialect.name}://{host or ''}{f':{port}' if port else ''}/{url.database}"
+        return f"{place} (schema {schema})" if schema else place
+
+    def _check_unnamed(self, connection: sa.Connection) -> None:
+        """Ask the servers once if two engines have a URL without a database."""
+        pool, query = connection.engine.pool, _IDENTITY.get(self._database.vendor)
+        is_known = pool is self._engine.pool or pool in self._same_database
+        if is_known or self._engine.url.database or query is None:
+            return
+
+        def identity(execute: Execute) -> str:
+            return str(tuple(execute(query).rows[0]))
+
+        ours = self._database.run_as_relay(identity)
+        _require_same(identity(partial(execute_on, connection)), ours)
+        self._same_database.add(pool)
+
+
+def async_session(session: Any, call: str) -> Any:
+    """Return an object with `run_sync`; raises TypeError."""
+    actual = _unscoped(session)
+    if not hasattr(actual, "run_sync"):
+        raise TypeError(
+            f"a{call} needs an AsyncSession or AsyncConnection, not {type(actual).__name__}: "
+            f"with a Session or Connection, call {call}"
+        )
+    return actual
+
+
+def flush(session: Any) -> None:
+    """Let the ORM lock its rows before an event gets its place in the order."""
+    actual = _unscoped(session)
+    if not getattr(actual, "_flushing", True):  # A listener of the flush may publish too.
+        actual.flush()
+
+
+def _unscoped(session: Any) -> Any:
+    return session() if hasattr(session, "session_factory") else session
+
+
+def _binds_of(session: Session) -> Mapping[object, Bind]:
+    """The attribute is public from SQLAlchemy 2.1 on."""
+    return getattr(session, "_Session__binds", None) or getattr(session, "binds", {})
+
+
+def _require_same(theirs: str, ours: str) -> None:
+    if theirs != ours:
+        raise ValueError(
+            f"the session uses the database {theirs}, but the outbox is in {ours}: use a "
+            "session of the outbox's engine, or a queue with an outbox in that database"
+        )
