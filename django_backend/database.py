@@ -12,15 +12,6 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from ..tasks.outbox.database import MYSQL, TABLE, Database, Execute, Result, first_value
 
 _PARAMETER: Final = re.compile(r"(?<=[ (]):(\w+)")
-_FIRST_SCHEMA: Final = """
-    SELECT schemaname
-    FROM pg_tables, pg_settings,
-        unnest(string_to_array(reset_val, ',')) WITH ORDINALITY AS path (entry, place)
-    WHERE name = 'search_path' AND tablename = :name
-        AND schemaname = replace(btrim(entry, ' "'), '$user', session_user)
-    ORDER BY place
-"""
-"""Searches the path that the connection had before any SET."""
 
 T = TypeVar("T")
 
@@ -36,7 +27,8 @@ class DjangoDatabase(Database):
             raise ValueError(f"the setting DATABASES has no {alias!r}")
         option = "" if alias == DEFAULT_DB_ALIAS else f" --database {alias}"
         self.how_to_create = f"run `manage.py migrate{option}`"
-        self.name = self.backend = backend
+        self.backend = backend
+        self.name = backend if alias == DEFAULT_DB_ALIAS else f"{backend}.{alias}"
         self.vendor = connections[alias].vendor
         self._alias = alias
         self._database_name: object = None
@@ -61,9 +53,13 @@ class DjangoDatabase(Database):
         if connection.in_atomic_block or connection.get_autocommit():
             connection.on_commit(function)
 
+    def is_in_test_case(self) -> bool:
+        """A TestCase runs in `atomic`."""
+        return self._connection().in_atomic_block
+
     def release(self) -> None:
         """Return this thread's connection to Django's pool, if there is one."""
-        if self.shares_connections:
+        if self._connection().settings_dict["OPTIONS"].get("pool"):
             self.close()
 
     def close(self) -> None:
@@ -106,16 +102,26 @@ class DjangoDatabase(Database):
         connection = connections[self._alias]
         if (name := connection.settings_dict["NAME"]) != self._database_name:
             self.schema, self._database_name = None, name
-        self.shares_connections = bool(connection.settings_dict["OPTIONS"].get("pool"))
         return connection
 
     def _quoted(self, name: str) -> str:
         return connections[self._alias].ops.quote_name(name)
 
-    def _default_schema(self, execute: Execute) -> str | None:
-        if self.vendor == MYSQL:
-            return connections[self._alias].settings_dict["NAME"] or None
-        return first_value(execute(_FIRST_SCHEMA, name=self.table))
+    def _default_schema(self) -> str | None:
+        return self._connection().settings_dict["NAME"] if self.vendor == MYSQL else "public"
+
+    def _look_up(self) -> None:
+        """Connect past the pool, whose connections may still have the schema of a tenant."""
+        usual = self._connection()
+        options = {**usual.settings_dict["OPTIONS"]}
+        options.pop("pool", None)
+        new = type(usual)({**usual.settings_dict, "OPTIONS": options}, self._alias)
+        connections[self._alias] = new  # Receivers of `connection_created` may look here.
+        try:
+            self.schema = self._transact(self._current_schema)
+        finally:
+            connections[self._alias] = usual
+            new.close()
 
 
 def _execute(cursor: Any, statement: str, /, **values: object) -> Result:

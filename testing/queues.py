@@ -12,6 +12,7 @@ that they see its database transaction, and a debugger can stop in them.
 import asyncio
 import contextlib
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Final, Self
 
 from ..client.blocking.background_loop import background_loop
@@ -146,9 +147,14 @@ class Queues:
             await scheduler.close()
 
     def _send_events(self) -> None:
-        if Overrides.for_all is self._cluster:
-            for service in list(PUBLISHERS.get(self._cluster, ())):
+        if Overrides.for_all is not self._cluster:
+            return
+        for service in list(PUBLISHERS.get(self._cluster, ())):
+            if service.database.is_in_test_case():
                 _empty(service.new_relay())
+                continue
+            with ThreadPoolExecutor(1) as thread:  # Django's connection here belongs to the test.
+                thread.submit(_empty, service.new_relay()).result()
 
     def _has_more(self, queue: Queue) -> bool:
         self._send_events()

@@ -51,24 +51,23 @@ class Backlog:
         return monotonic_s() - self._counted_s
 
     def keep_counting(self, stop: threading.Event) -> None:
-        """Count in this thread until `stop` is set, without keeping a connection."""
+        """Count in this thread until `stop` is set."""
         while not stop.is_set():
             try:
                 self.count()
             except Exception as error:  # noqa: BLE001 - drivers raise their own
                 self._report("the worker cannot count them", error)
+                with contextlib.suppress(Exception):
+                    self._database.close()
             stop.wait(COUNT_EVERY_S)
+        self._database.close()
 
     def count(self) -> None:
         """Update `waiting`, and warn of old rows; raises the errors of the database."""
-        try:
-            found = self._database.run(self._read)
-        finally:
-            self._database.close()
-        self.waiting, self._counted_s = (
-            dict.fromkeys(self.waiting, Waiting()) | found,
-            monotonic_s(),
-        )
+        found = self._database.run(self._read)
+        self._database.release()
+        self.waiting = dict.fromkeys(self.waiting, Waiting()) | found
+        self._counted_s = monotonic_s()
         for queue, each in found.items():
             if each.age_s >= OLD_S:
                 what = "events" if queue == EVENTS else f"jobs of queue {queue!r}"

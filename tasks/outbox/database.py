@@ -71,18 +71,12 @@ class Database(ABC):
     backend: str | None = None
     schema: str | None = None
     """None until a connection has found the table, and in databases without schemas."""
-    shares_connections: bool = False
-    """Whether the relay gets connections that the application has used before."""
 
     def run(self, work: Callable[[Execute], T]) -> T:
         """Run a transaction, whose statements call the table `$outbox`; raises database errors."""
-
-        def with_table(execute: Execute) -> T:
-            if self._lacks_schema:
-                self.schema = self._certain_schema(execute) or self._current_schema(execute)
-            return work(partial(self._execute, execute))
-
-        return self._transact(with_table)
+        if self._lacks_schema:
+            self._look_up()
+        return self._transact(lambda execute: work(partial(self._execute, execute)))
 
     def execute(self, statement: str, /, **values: object) -> Result:
         """Run one statement as a transaction."""
@@ -93,25 +87,28 @@ class Database(ABC):
 
         Raises ValueError if only the caller sees the table, and TimeoutError after LOOKUP_S.
         """
-        if self._lacks_schema and (schema := self._certain_schema(execute)):
-            self.schema = schema
-        if self._lacks_schema:
-            self.run_as_relay(lambda _: None)
-        if self._lacks_schema and (theirs := self._current_schema(execute)):
+        if not self._lacks_schema:
+            return
+        theirs = self._current_schema(execute)
+        if theirs == self._default_schema() and self._schemas_with_table(execute) == [theirs]:
+            self.schema = theirs
+            return
+        self.call_as_relay(self._look_up)
+        if self.schema is None and theirs is not None:
             raise ValueError(
                 f"the table {self.table} is in the schema {theirs}, where the relay's connections "
                 "do not look: create it in the default schema, which serves all tenants"
             )
 
-    def run_as_relay(self, work: Callable[[Execute], T]) -> T:
-        """Run a transaction on a new connection, outside the caller's thread and context."""
+    def call_as_relay(self, function: Callable[[], T]) -> T:
+        """Call a function outside the caller's thread and context, with a connection of its own."""
         result, loop = Future[T](), self._loop_of_caller()
 
         def run() -> None:
             APPLICATION_LOOP.set(loop)
             try:
                 with closing(self):
-                    value = self.run(work)
+                    value = function()
                 result.set_result(value)
             except Exception as error:  # noqa: BLE001 - the caller raises it
                 result.set_exception(error)
@@ -158,6 +155,10 @@ class Database(ABC):
         statement = f"{statement} AND id = :id"
         return sum(execute(statement, id=key, **values).changed for key in sorted(keys))
 
+    def is_in_test_case(self) -> bool:
+        """In a test, return whether its rows are in a transaction that only this thread sees."""
+        return False
+
     @abstractmethod
     def release(self) -> None:
         """Give this thread's connection back if it belongs to the application's pool."""
@@ -174,8 +175,12 @@ class Database(ABC):
     def _quoted(self, name: str) -> str: ...
 
     @abstractmethod
-    def _default_schema(self, execute: Execute) -> str | None:
-        """Return the schema of the table for a connection whose settings are unchanged."""
+    def _default_schema(self) -> str | None:
+        """Return the schema that a new connection most likely has."""
+
+    @abstractmethod
+    def _look_up(self) -> None:
+        """Set `schema` to that in which a new connection finds the table."""
 
     def _loop_of_caller(self) -> asyncio.AbstractEventLoop | None:
         return None
@@ -183,7 +188,7 @@ class Database(ABC):
     def _wait(self, result: Future[T]) -> T:
         return result.result(LOOKUP_S)
 
-    def _prepare(self, execute: Execute) -> None:
+    def _prepare(self, execute: Callable[[str], object]) -> None:
         """A lower level shows uncommitted rows; a higher one blocks or aborts the application."""
         if self.vendor in (POSTGRESQL, MYSQL):
             execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
@@ -201,11 +206,11 @@ class Database(ABC):
     def _lacks_schema(self) -> bool:
         return self.schema is None and self.vendor in (POSTGRESQL, MYSQL)
 
-    def _certain_schema(self, execute: Execute) -> str | None:
-        """Return the default, unless a listener may give all new connections another schema."""
-        default = self._default_schema(execute)
-        is_certain = self.shares_connections or default == self._current_schema(execute)
-        return default if is_certain else None
+    def _schemas_with_table(self, execute: Execute) -> list[str]:
+        query = "SELECT schemaname FROM pg_tables WHERE tablename = :name"
+        if self.vendor == MYSQL:
+            query = "SELECT table_schema FROM information_schema.tables WHERE table_name = :name"
+        return [schema for (schema,) in execute(query, name=self.table).rows]
 
     def _current_schema(self, execute: Execute) -> str | None:
         if self.vendor == MYSQL:

@@ -71,6 +71,8 @@ class EventRelay:
         if self.database.vendor not in TESTED or not self._may_send():
             return False
         self._stop = stop
+        if self._held_back.all:  # A successor would have to find the refused events again.
+            self._lease.renew()
         try:
             if (lanes := self._held_back.take_due(monotonic_s())) is not None:
                 self._move(1, lanes)

@@ -58,7 +58,10 @@ class EventStore:
 
     def read(self, keys: Sequence[int]) -> list[Row]:
         """Return these rows in order."""
-        query = f"SELECT id, held_until_us, envelope FROM $outbox WHERE id IN ({listed(keys)})"
+        query = (
+            "SELECT id, held_until_us, envelope FROM $outbox "
+            f"WHERE id IN ({listed(keys)}) AND queue LIKE '.%'"  # A job may have reused a key.
+        )
         return sorted(Row(*row) for row in self._database.execute(query).rows)
 
     def delete(self, rows: Sequence[Row], held_us: int) -> int:

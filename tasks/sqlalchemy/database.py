@@ -31,7 +31,6 @@ from ..outbox.database import (
     Database,
     Execute,
     Result,
-    first_value,
     is_denied,
 )
 from . import sqlite
@@ -51,11 +50,13 @@ class AlchemyDatabase(Database):
         """Nothing connects before the first transaction."""
         self.table, self.schema = table.name, schema_in(engine, table)
         parts = PurePath(engine.url.database or "").name, self.schema, self.table
-        self.name = ".".join(filter(None, parts))
+        server = ":".join(str(each) for each in (engine.url.host, engine.url.port) if each)
+        self.name = f"{server}/{'.'.join(filter(None, parts))}".removeprefix("/")
         self.vendor = MYSQL if engine.dialect.name == "mariadb" else engine.dialect.name
         creator = cast("Any", engine.pool)._creator
         self._has_creator = getattr(creator, "__module__", None) != sa.create_engine.__module__
         self.shares_connections = self._has_creator and isinstance(engine.pool, sa.NullPool)
+        """Whether the relay may get connections that the application has used before."""
         self._may_have_one_connection = self._has_creator and not self.shares_connections
         self._needs_listeners = False
         self._engine = engine
@@ -86,7 +87,7 @@ class AlchemyDatabase(Database):
             self._call(engine.pool.dispose)
 
     def _transact(self, work: Callable[[Execute], T]) -> T:
-        """Do without the listeners of transactions if possible, because they may need a request."""
+        """Do without the listeners of transactions if possible, as they may need a web request."""
         try:
             return self._in_own_pool(work, self._needs_listeners)
         except Exception as error:
@@ -131,9 +132,15 @@ class AlchemyDatabase(Database):
     def _begin(self, connection: sa.Connection, calls_listeners: bool) -> None:
         if calls_listeners:
             self._engine.dispatch.engine_connect(connection)
-        connection.connection.commit()  # A listener may have left a transaction open.
-        if getattr(connection.connection, "autocommit", None) is not True:
-            self._prepare(partial(execute_on, connection))
+        driver = connection.connection  # Listeners on the class `Engine` must not come first.
+        try:
+            driver.commit()  # A listener of the pool may have left a transaction open.
+            if getattr(driver, "autocommit", None) is not True:
+                with contextlib.closing(driver.cursor()) as cursor:
+                    self._prepare(cursor.execute)
+        except Exception:
+            connection.invalidate()
+            raise
         if calls_listeners:
             self._engine.dispatch.begin(connection)
 
@@ -148,12 +155,26 @@ class AlchemyDatabase(Database):
     def _quoted(self, name: str) -> str:
         return self._engine.dialect.identifier_preparer.quote(name)
 
-    def _default_schema(self, execute: Execute) -> str | None:
-        schema = getattr(self._engine.dialect, "default_schema_name", None)
-        if schema is None or self.vendor == MYSQL:
-            return schema
-        query = "SELECT schemaname FROM pg_tables WHERE schemaname = :schema AND tablename = :name"
-        return first_value(execute(query, schema=schema, name=self.table))
+    def _default_schema(self) -> str | None:
+        return getattr(self._engine.dialect, "default_schema_name", None)
+
+    def _look_up(self) -> None:
+        find = self._schema_in_shared_pool if self.shares_connections else self._current_schema
+        self.schema = self._transact(find)
+
+    def _schema_in_shared_pool(self, execute: Execute) -> str | None:
+        """Such a pool has no new connections: this one may still have the schema of a tenant."""
+        current, default = self._current_schema(execute), self._default_schema()
+        if current == default or default not in self._schemas_with_table(execute):
+            return current
+        events = self._engine.pool.dispatch
+        modules = [getattr(each, "__module__", "") for each in (*events.connect, *events.checkout)]
+        if current and not all(each.startswith("sqlalchemy.") for each in modules):
+            raise ValueError(
+                f"both {default} and {current} have a table {self.table}, and a listener or a "
+                "tenant may have chosen the latter: name one, with MetaData(schema=...)"
+            )
+        return default
 
     def _loop_of_caller(self) -> asyncio.AbstractEventLoop | None:
         with contextlib.suppress(RuntimeError, ImportError, ValueError):  # no loop, or no greenlet

@@ -85,7 +85,7 @@ class Sessions:
         def identity(execute: Execute) -> str:
             return str(tuple(execute(query).rows[0]))
 
-        ours = self._database.run_as_relay(identity)
+        ours = self._database.call_as_relay(partial(self._database.run, identity))
         _require_same(identity(partial(execute_on, connection)), ours)
         self._same_database.add(pool)
 
@@ -121,5 +121,6 @@ def _require_same(theirs: str, ours: str) -> None:
     if theirs != ours:
         raise ValueError(
             f"the session uses the database {theirs}, but the outbox is in {ours}: use a "
-            "session of the outbox's engine, or a queue with an outbox in that database"
+            "session of the outbox's engine, or a queue with an outbox in that database. For "
+            "tenants, give the outbox a MetaData(schema=...) that is not translated"
         )

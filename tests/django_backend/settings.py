@@ -1,12 +1,15 @@
 """A Django project in this process, with a backend for each kind of database."""
 
+from importlib.util import find_spec
+
 import django
 import pymysql
 from django.conf import settings
 
 BACKEND = "minikafka.django_backend.backend.KafkaBackend"
 
-pymysql.install_as_MySQLdb()
+if not find_spec("MySQLdb"):  # To install mysqlclient takes a compiler.
+    pymysql.install_as_MySQLdb()
 settings.configure(
     INSTALLED_APPS=["minikafka.django_backend"],
     LOGGING_CONFIG=None,

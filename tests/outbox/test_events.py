@@ -10,12 +10,14 @@ from unittest import mock
 import pytest
 import sqlalchemy as sa
 import time_machine
+from django.db import transaction
 from hypothesis import given
 from hypothesis import strategies as st
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from minikafka import ConfigResource, KafkaTimeout, sync
 from minikafka.client.network import network
+from minikafka.django_backend.models import OutboxJob
 from minikafka.tasks import Queue
 from minikafka.tasks.outbox import backlog as backlogs
 from minikafka.tasks.outbox import database, held_back, lease
@@ -67,6 +69,20 @@ def test_a_record_has_the_bytes_the_id_and_the_partition_of_a_producer(app, shar
         for each in records:
             assert [*each.headers] == [("id", str(uuid.UUID(ids[each.key])).encode()), ("a", None)]
             assert producer.send(topic, b"", each.key).result().partition == each.partition
+
+
+@with_cases("django-sqlite")
+def test_the_kit_sees_the_events_of_a_test_case_and_commits_nothing(app, shared_broker):
+    with Queues(shared_broker) as queues:
+        with app.transaction():
+            app.publish(1)
+            assert len(queues.published(app.topic)) == 1
+        transaction.set_autocommit(False)
+        app.publish(2)
+        assert len(queues.published(app.topic)) == 1
+        transaction.rollback()
+        transaction.set_autocommit(True)
+    assert not OutboxJob._default_manager.exists()  # `dumpdata` leaves out the lease.
 
 
 @given(BYTES, BYTES, st.lists(st.tuples(st.text(min_size=3), BYTES)))

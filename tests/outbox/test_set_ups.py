@@ -9,12 +9,15 @@ import uuid
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
+from unittest import mock
 
 import psycopg_pool
 import pytest
 import sqlalchemy as sa
 from alembic.autogenerate import compare_metadata
 from alembic.migration import MigrationContext
+from django.db import connections
+from django.db.backends.signals import connection_created
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session
 
@@ -135,8 +138,52 @@ def test_a_table_that_only_a_tenant_sees_is_refused(app):
 @with_cases(f"session-{PSYCOPG}-tenant")
 def test_a_schema_that_a_listener_gives_to_all_connections_keeps_its_outbox(app, sent):
     sa.event.listen(app.engine, "connect", lambda each, _: each.execute("SET search_path = acme"))
-    app.leave(1)
+    with app.dying_after_commit(), app.transaction():
+        app.execute("SET search_path = public")
+        app.enqueue(1)
     assert app.rows() == []
+    app.drain()
+    assert sent() == [1]
+
+
+@with_cases(f"django-{PSYCOPG}-tenant")
+@pytest.mark.parametrize("has_receiver", [False, True])
+def test_the_pool_of_django_does_not_hide_the_schema_of_a_new_connection(app, has_receiver):
+    def enter(connection, **_):
+        if has_receiver:
+            connection.cursor().execute("SET search_path = acme")
+
+    app.disconnect()
+    connection_created.connect(enter)
+    with mock.patch.dict(connections.settings["postgres"], OPTIONS={"pool": {"min_size": 1}}):
+        try:
+            app.leave(), app.leave(1)
+        finally:
+            connection_created.disconnect(enter)
+            app.disconnect(), connections["postgres"].close_pool()
+    assert len(app.rows()) == (not has_receiver)
+
+
+@with_cases(f"session-{PSYCOPG}-tenant")
+def test_an_external_pool_that_keeps_a_tenant_misleads_no_relay(app):
+    with psycopg_pool.ConnectionPool(app.conninfo, min_size=1, close_returns=True) as pool:
+        engine = sa.create_engine(f"{PSYCOPG}://", poolclass=sa.NullPool, creator=pool.getconn)
+        with engine.begin() as connection:
+            connection.exec_driver_sql("SET search_path = acme")
+        plain, listening = (Outbox(engine, sa.MetaData()).service for _ in range(2))
+        plain.backlog.count()
+        assert plain.database.schema == "public"
+        sa.event.listen(engine, "connect", lambda *_: None)
+        with pytest.raises(ValueError, match="acme"):
+            listening.backlog.count()
+
+
+@with_cases(f"session-{PSYCOPG}-serializable")
+def test_a_listener_of_all_engines_may_query_at_the_start_of_a_transaction(app, sent, request):
+    listener = sa.Engine, "begin", lambda each: each.exec_driver_sql("SELECT 1")
+    sa.event.listen(*listener)
+    request.addfinalizer(lambda: sa.event.remove(*listener))
+    app.leave(1)
     app.drain()
     assert sent() == [1]
 
