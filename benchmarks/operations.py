@@ -100,8 +100,8 @@ def has_loaded(cluster: Cluster) -> bool:
 
 
 def stop_all(cluster: Cluster, signal_number: int = signal.SIGTERM) -> None:
-    """Stop one node after the other."""
-    for node_id in reversed(cluster.nodes):
+    """Stop the running nodes, one after the other."""
+    for node_id in filter(cluster.pid_of, reversed(cluster.nodes)):
         cluster.stop(node_id, signal_number)
 
 
@@ -173,26 +173,21 @@ def copy_topic(cluster: Cluster) -> None:
         run(cluster, f"topic copy {topic} --to {second.bootstrap}")
 
 
-def expire_ids(cluster: Cluster) -> None:
-    """Restart the node with a retention that all groups and transactional ids have exceeded."""
+def expire(cluster: Cluster) -> None:
+    """Start the node, and wait until all classic groups and transactional ids have expired."""
 
     def has_no_ids(cluster: Cluster) -> bool:
         requests = ListGroupsRequest(types_filter=["classic"]), ListTransactionsRequest()
         return has_loaded(cluster) and _ask_undecoded(cluster, *requests) < 100
 
-    cluster.options[1] |= {
-        "offsets.retention.minutes": "1",
-        "offsets.retention.check.interval.ms": "1000",
-        "transactional.id.expiration.ms": "60000",
-        "transaction.remove.expired.transaction.cleanup.interval.ms": "1000",
-    }
-    stop_all(cluster)
     start_all(cluster)
     wait_for(has_no_ids, cluster)
 
 
-def make_room(cluster: Cluster) -> None:
-    """Apply the remedies for a full disk; the last deletes the topic that all groups have read."""
+def free(cluster: Cluster) -> None:
+    """Start the node, and apply the remedies for a full disk."""
+    start_all(cluster)
+    wait_for(has_loaded, cluster)
     run(cluster, f"topic alter {EVENTS} -c retention.bytes=1000000")
     with AdminClient(bootstrap_servers=cluster.bootstrap) as admin:
         admin.delete_records({TopicPartition(ABORTS, 0): -1})
@@ -229,11 +224,15 @@ def _join(cluster: Cluster) -> None:
 
 
 def add_and_remove_broker(cluster: Cluster) -> None:
-    """Move the partitions of node 3 to a fourth broker, and back."""
+    """Move a partition from node 3 to a fourth broker, and back."""
     _join(cluster)
     try:
         cluster.start()
-        run(cluster, "topic reassign --all --brokers 1,2,4", "topic reassign --all --brokers 1,2,3")
+        run(
+            cluster,
+            f"topic reassign {ABORTS} --brokers 1,2,4",
+            "topic reassign --all --brokers 1,2,3",
+        )
     finally:
         cluster.stop(4, signal.SIGTERM)
         del cluster.nodes[4]

@@ -1,8 +1,8 @@
-"""Gives a new cluster the history of a year, for tests and benchmarks.
+"""Gives a new node the history of a year, for tests and benchmarks.
 
-To send so many requests would take an hour. So `age` appends their batches to the files of nodes
-that were killed, and the next start recovers them. The nodes must have the internal topics and
-those of TOPICS, with one partition each, and no records.
+To send so many requests would take too long. So `age` appends their batches to the files of a node
+that was killed, and its next start recovers them. The node must have the internal topics, those of
+TOPICS with one partition each, and no records.
 
 Apache Kafka reads the same files, except for the metadata log: it gets neither deleted topics nor
 leader changes.
@@ -11,7 +11,6 @@ leader changes.
 from base64 import urlsafe_b64decode
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
-from shutil import copyfile
 from struct import pack
 from typing import NamedTuple
 
@@ -65,28 +64,28 @@ class History(NamedTuple):
         return History(*(max(1, round(each * factor)) for each in self))
 
 
-def age(data_dirs: Sequence[Path], history: History, now_ms: int) -> None:
-    """Write a history into the directories of the nodes 1, 2, ..., which all have each replica."""
-    topic_id = _topic_id(data_dirs[0] / f"{EVENTS}-0")
-    _append(data_dirs, f"{EVENTS}-0", _events(history, now_ms))
-    _append(data_dirs, f"{ABORTS}-0", aborted_transactions(history.aborts, 0, now_ms))
+def age(data_dir: Path, history: History, now_ms: int) -> None:
+    """Write a history into the directory of a single node with the id 1."""
+    topic_id = _topic_id(data_dir / f"{EVENTS}-0")
+    _append(data_dir, f"{EVENTS}-0", _events(history, now_ms))
+    _append(data_dir, f"{ABORTS}-0", aborted_transactions(history.aborts, 0, now_ms))
     for topic, writes in {
         OFFSETS_TOPIC: [*_groups(history, now_ms), *_share_groups(history, topic_id, now_ms)],
         SHARE_STATE_TOPIC: _share_states(history, topic_id, now_ms),
         TRANSACTIONS_TOPIC: _transactional_ids(history, now_ms),
     }.items():
-        shards: list[list[Entries]] = [[] for _ in data_dirs[0].glob(f"{topic}-*")]
+        shards: list[list[Entries]] = [[] for _ in data_dir.glob(f"{topic}-*")]
         for key, entries in writes:
             shards[partition_of(key, len(shards))].append(entries)
         for index, shard in enumerate(shards):
-            _append(data_dirs, f"{topic}-{index}", _batches(shard, 0, 0, now_ms))
+            _append(data_dir, f"{topic}-{index}", _batches(shard, 0, 0, now_ms))
     if history.deleted_topics or history.leader_changes:
-        changes = _metadata_changes(history, topic_id, len(data_dirs))
-        *_, last = iterate_batches(_segments(data_dirs, METADATA_DIRECTORY)[0].read_bytes())
+        changes = _metadata_changes(history, topic_id)
+        *_, last = iterate_batches((data_dir / METADATA_DIRECTORY / FIRST_SEGMENT).read_bytes())
         end = read_header(last)
         values = ([(None, encode(record)) for record in change] for change in changes)
         batches = _batches(values, end.next_offset, end.partition_leader_epoch, now_ms)
-        _append(data_dirs, METADATA_DIRECTORY, batches)
+        _append(data_dir, METADATA_DIRECTORY, batches)
 
 
 def aborted_transactions(count: int, first_offset: int, now_ms: int) -> Iterator[bytearray]:
@@ -105,18 +104,9 @@ def _topic_id(directory: Path) -> bytes:
     return urlsafe_b64decode((directory / "partition.metadata").read_text().split()[-1] + "==")
 
 
-def _segments(data_dirs: Sequence[Path], log_name: str) -> list[Path]:
-    """Return the file of each replica, the longest first."""
-    paths = [each / log_name / FIRST_SEGMENT for each in data_dirs]
-    return sorted(paths, key=lambda path: -path.stat().st_size if path.exists() else 0)
-
-
-def _append(data_dirs: Sequence[Path], log_name: str, batches: Iterable[bytearray]) -> None:
-    longest, *others = _segments(data_dirs, log_name)
-    with longest.open("ab") as file:
+def _append(data_dir: Path, log_name: str, batches: Iterable[bytearray]) -> None:
+    with (data_dir / log_name / FIRST_SEGMENT).open("ab") as file:
         file.writelines(batches)
-    for each in others:
-        copyfile(longest, each)
 
 
 def _batches(
@@ -185,10 +175,7 @@ def _transactional_ids(history: History, now_ms: int) -> Iterator[tuple[str, Ent
         yield name, [(encode_key(name), encode_transaction(last))]
 
 
-def _metadata_changes(
-    history: History, events_id: bytes, nodes: int
-) -> Iterator[list[MetadataRecord]]:
-    replicas = tuple(range(1, nodes + 1))
+def _metadata_changes(history: History, events_id: bytes) -> Iterator[list[MetadataRecord]]:
     for epoch in range(1, history.leader_changes + 1):
         yield [
             metadata.PartitionChanged(
@@ -202,8 +189,8 @@ def _metadata_changes(
             metadata.PartitionCreated(
                 topic_id=topic_id,
                 index=0,
-                replicas=replicas,
-                isr=replicas,
+                replicas=(1,),
+                isr=(1,),
                 leader=1,
                 leader_epoch=0,
                 partition_epoch=0,

@@ -49,7 +49,6 @@ SUITES: Final = (
     burst.THREE_NODES,
     following.SUITE,
     registry.SUITE,
-    aged.ONE_NODE,
-    aged.THREE_NODES,
+    aged.SUITE,
     repair.SUITE,
 )

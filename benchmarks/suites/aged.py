@@ -1,13 +1,13 @@
-"""Nodes with the history of a year (`tests/aged.py`), beside young ones."""
+"""A node with the history of a year (`tests/aged.py`) beside a young one; both grow to three."""
 
 import shutil
 import signal
 import time
-from collections.abc import Callable, Generator
-from contextlib import closing, contextmanager, nullcontext
+from collections.abc import Callable, Mapping
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, TypeAlias
 
 from minikafka import TopicPartition
 from minikafka.broker.coordinator.registry import INTERNAL_TOPICS
@@ -23,7 +23,7 @@ from ..cluster import Cluster
 from ..operations import has_loaded, start_all, stop_all, takes_records, wait_for
 from ..process import paused
 from ..suite import Case, Effort, Figures, Rounds, Suite
-from ..targets import KAFKA, MINIKAFKA, Setup
+from ..targets import KAFKA, MINIKAFKA, Setup, Target
 from ..watcher import health_checks, watching
 
 AGED: Final = replace(MINIKAFKA, name="aged")
@@ -38,6 +38,14 @@ OPTIONS: Final = {
     "transaction.state.log.num.partitions": "8",
     "share.coordinator.state.topic.num.partitions": "8",
 }
+SHORT_RETENTION: Final = {
+    "offsets.retention.minutes": "1",
+    "offsets.retention.check.interval.ms": "1000",
+    "transactional.id.expiration.ms": "60000",
+    "transaction.remove.expired.transaction.cleanup.interval.ms": "1000",
+}
+
+Operation: TypeAlias = Callable[[Cluster], object]
 
 
 def _history(cluster: Cluster, effort: Effort) -> History:
@@ -51,24 +59,18 @@ def _age(cluster: Cluster, effort: Effort) -> None:
     history = _history(cluster, effort)
     with cluster.connect() as connection:
         for topic in TOPICS:
-            connection.create_topic(topic, 1, len(cluster.nodes))
+            connection.create_topic(topic, 1)
     wait_for(_has_internal_topics, cluster)
     stop_all(cluster, signal.SIGKILL)
-    directories = [node.data_dir for node in cluster.nodes.values()]
-    age(directories, history, int(time.time() * 1000) - HOUR_MS)
+    age(cluster.nodes[1].data_dir, history, int(time.time() * 1000) - HOUR_MS)
     start_all(cluster)
     with AdminClient(bootstrap_servers=cluster.bootstrap) as admin:
         admin.delete_records({TopicPartition(EVENTS, 0): int(history.batches * DELETED_SHARE)})
-
-    def has_all_groups(cluster: Cluster) -> bool:
-        count = 0
-        for node in cluster.nodes.values():
-            with closing(wire.Connection(node.address)) as connection:
-                count += len(connection.ask(ListGroupsRequest(), ListGroupsResponse).groups)
-        return count == 2 * history.ids
-
     wait_for(has_loaded, cluster)
-    wait_for(has_all_groups, cluster)
+    with cluster.connect() as connection:
+        count = len(connection.ask(ListGroupsRequest(), ListGroupsResponse).groups)
+    if count != 2 * history.ids:
+        raise wire.BrokerError(f"{count} of {2 * history.ids} groups are listed")
 
 
 def _has_internal_topics(cluster: Cluster) -> bool:
@@ -78,24 +80,12 @@ def _has_internal_topics(cluster: Cluster) -> bool:
             request = FindCoordinatorRequest(coordinator_keys=[key], key_type=each.key_type)
             connection.ask(request, FindCoordinatorResponse)
     return all(
-        len([*node.data_dir.glob(f"{topic}-*/partition.metadata")]) == int(count)
-        for node in cluster.nodes.values()
+        len([*cluster.nodes[1].data_dir.glob(f"{topic}-*/partition.metadata")]) == int(count)
         for topic, count in zip(INTERNAL_TOPICS, OPTIONS.values(), strict=True)
     )
 
 
-@contextmanager
-def _copy_of(cluster: Cluster) -> Generator[Cluster]:
-    """Run a copy of a single node, for an operation that would end its age. The node stops."""
-    if cluster.pids:
-        stop_all(cluster)
-    with closing(Cluster(cluster.target, cluster.setup)) as copy:
-        shutil.copytree(cluster.nodes[1].data_dir, copy.nodes[1].data_dir)
-        start_all(copy)
-        yield copy
-
-
-def _watched(cluster: Cluster, operation: Callable[[Cluster], object]) -> Figures:
+def _watched(cluster: Cluster, operation: Operation) -> Figures:
     """The waits include the loading of coordinators after the operation; its duration does not."""
     with watching(cluster) as figures:
         began_s = time.perf_counter()
@@ -105,24 +95,38 @@ def _watched(cluster: Cluster, operation: Callable[[Cluster], object]) -> Figure
     return figures
 
 
-def _case(
-    name: str,
-    operation: Callable[[Cluster], object],
-    *,
-    on_kafka: bool = False,
-    on_copy: bool = False,
-    repeats: bool = False,
-) -> Case:
-    def measure(cluster: Cluster, effort: Effort) -> Rounds:
-        for _ in range(effort.rounds if repeats else 1):
-            if not (on_copy or cluster.pids):
-                start_all(cluster)
-                wait_for(has_loaded, cluster)
-            with _copy_of(cluster) if on_copy else nullcontext(cluster) as measured:
-                figures = _watched(measured, operation)
-            yield figures
+def _once(operation: Operation, cluster: Cluster, effort: Effort) -> Rounds:
+    yield _watched(cluster, operation)
 
-    return Case(name, measure, None, without=[] if on_kafka else [KAFKA])
+
+def _on_copy(
+    operation: Operation, options: Mapping[str, str], cluster: Cluster, effort: Effort
+) -> Rounds:
+    """The operation would end the node's age. The node itself stays down until it grows."""
+    stop_all(cluster)
+    with closing(Cluster(cluster.target, cluster.setup)) as copy:
+        shutil.copytree(cluster.nodes[1].data_dir, copy.nodes[1].data_dir)
+        copy.options[1] |= options
+        figures = _watched(copy, operation)
+    yield figures
+
+
+def _grow_if_single(cluster: Cluster) -> None:
+    if len(cluster.nodes) == 1:
+        operations.grow(cluster)
+        wait_for(has_loaded, cluster)
+
+
+def _on_three(operation: Operation, cluster: Cluster, effort: Effort, *, rounds: int = 1) -> Rounds:
+    _grow_if_single(cluster)
+    for _ in range(rounds):
+        yield _watched(cluster, operation)
+
+
+def _case(name: str, measure: Callable[[Cluster, Effort], Rounds], *beside: Target) -> Case:
+    return Case(
+        name, measure, None, without=[each for each in (YOUNG, KAFKA) if each not in beside]
+    )
 
 
 def _start(signal_number: int, cluster: Cluster, effort: Effort) -> Rounds:
@@ -191,7 +195,7 @@ def _describe_groups(cluster: Cluster, effort: Effort) -> Rounds:
 
 
 def _delete_groups(cluster: Cluster, effort: Effort) -> Rounds:
-    count = _history(cluster, effort).scaled(0.1).ids
+    count = _history(cluster, effort).scaled(0.05).ids
     yield _watched(cluster, partial(operations.delete_share_groups, count=count))
 
 
@@ -209,45 +213,38 @@ def _delete_unflushed(cluster: Cluster, effort: Effort) -> Rounds:
 
 
 def _rotate_secrets(cluster: Cluster, effort: Effort) -> Rounds:
+    _grow_if_single(cluster)
     stop_all(cluster)
     with watching(cluster, health_checks) as figures:
         operations.rotate_secrets(cluster)
     yield figures
 
 
-ONE_NODE: Final = Suite(
+SUITE: Final = Suite(
     "aged",
     [AGED, YOUNG, KAFKA],
     [
-        Case("start", partial(_start, signal.SIGTERM), None),
-        Case("start after `kill -9`", partial(_start, signal.SIGKILL), None),
-        Case("broker CPU of raw fetches, by batch size", _fetch, None, without=[YOUNG]),
-        Case("list and describe all groups", _describe_groups, None),
-        _case("commands for monitoring", operations.monitor),
-        _case("read the metrics", operations.scrape),
-        _case("save and restore records", operations.copy_records),
-        _case("copy a topic to another cluster", operations.copy_topic),
-        Case("delete 2 GB that were just written", _delete_unflushed, None, without=[YOUNG]),
-        Case("delete 2,000 share groups", _delete_groups, None, without=[YOUNG, KAFKA]),
-        _case("restart, and all ids expire", operations.expire_ids, on_copy=True),
-        _case("grow to three voters", operations.grow, on_copy=True),
-        _case("delete the topic of all groups", operations.make_room, on_kafka=True),
+        _case("start", partial(_start, signal.SIGTERM), YOUNG, KAFKA),
+        _case("start after `kill -9`", partial(_start, signal.SIGKILL), YOUNG, KAFKA),
+        _case("broker CPU of raw fetches, by batch size", _fetch, KAFKA),
+        _case("list and describe all groups", _describe_groups, YOUNG, KAFKA),
+        _case("commands for monitoring", partial(_once, operations.monitor), YOUNG),
+        _case("read the metrics", partial(_once, operations.scrape), YOUNG),
+        _case("save and restore records", partial(_once, operations.copy_records)),
+        _case("copy a topic to another cluster", partial(_once, operations.copy_topic)),
+        _case("delete 2 GB that were just written", _delete_unflushed, KAFKA),
+        _case("delete 1,000 share groups", _delete_groups),
+        _case("start, and expire all ids", partial(_on_copy, operations.expire, SHORT_RETENTION)),
+        _case("start, and delete the topic of all groups", partial(_on_copy, operations.free, {})),
+        _case("grow to three voters", partial(_once, operations.grow), YOUNG),
+        _case("leader change", partial(_on_three, operations.change_leader, rounds=3), YOUNG),
+        _case("rolling restart", partial(_on_three, operations.restart_in_turn), YOUNG),
+        _case("add and remove a broker", partial(_on_three, operations.add_and_remove_broker)),
+        _case("replace a disk", partial(_on_three, operations.replace_disk)),
+        _case("back up and restore", partial(_on_three, operations.back_up_and_restore)),
+        _case("recover from a lost majority", partial(_on_three, operations.recover_quorum)),
+        _case("secure, and rotate secrets", _rotate_secrets),
     ],
     Setup(has_metrics=True, options=OPTIONS),
-    prepare=_age,
-)
-THREE_NODES: Final = Suite(
-    "aged-cluster",
-    [AGED, YOUNG],
-    [
-        _case("leader change", operations.change_leader, repeats=True),
-        _case("rolling restart", operations.restart_in_turn),
-        _case("add and remove a broker", operations.add_and_remove_broker),
-        _case("replace a disk", operations.replace_disk),
-        _case("back up and restore", operations.back_up_and_restore),
-        _case("recover from a lost majority", operations.recover_quorum),
-        Case("secure, and rotate secrets", _rotate_secrets, None, without=[YOUNG]),
-    ],
-    Setup(3, has_metrics=True, options=OPTIONS),
     prepare=_age,
 )

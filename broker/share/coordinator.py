@@ -165,7 +165,8 @@ class ShareCoordinator(Coordinator[ShareShard]):
             return after
         if after is not before:
             write = shard.begin_write(key, after)
-            if error := await outcome(partial(shard.append, *write)):
+            error: ErrorCode = await outcome(partial(shard.append, *write))
+            if error:
                 return error
         return ErrorCode.NONE if after is None else after.state
 

@@ -153,7 +153,7 @@ async def aged_node(directory, ids):
         for each in INTERNAL_TOPICS.values():
             await node.call(FindCoordinatorRequest(coordinator_keys=["a"], key_type=each.key_type))
         killed = as_after_kill(directory / str(ids))
-    age([killed], History(ids, 2, 2, 2, ids), clock.now)
+    age(killed, History(ids, 2, 2, 2, ids), clock.now)
     async with serving(killed, clock=clock, **OPTIONS) as node:
         aged = Aged(node, clock, ids)
         await aged.settle()
