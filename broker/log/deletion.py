@@ -50,18 +50,22 @@ def remove_in_background(files: Files, directories: Sequence[str]) -> None:
         files.in_background(remove)
 
 
-def delete_file(files: Files, path: str, deleted_path: str) -> None:
+def delete_file(files: Files, path: str, deleted_path: str, *, is_durable: bool = False) -> None:
     """Delete a file if it exists: rename it to `deleted_path` now, and remove it in a thread.
 
-    Until the directory is flushed, a crash may bring it back.
+    Until the directory is flushed, a crash may bring it back. With `is_durable` that happens
+    here, before the removal begins: a flush would have to wait for its end.
     """
-    if not files.exists(path):
-        return
+    is_renamed = files.exists(path)
     try:
-        files.rename(path, deleted_path)
+        if is_renamed:
+            files.rename(path, deleted_path)
     except DiskFull:
+        is_renamed = False
         files.unlink(path)
-    else:
+    if is_durable:
+        files.fsync_directory(os.path.dirname(path))
+    if is_renamed:
         files.in_background(lambda: files.unlink(deleted_path))
 
 

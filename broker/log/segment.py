@@ -922,9 +922,9 @@ class Segment:
         """Remove the segment's files. File slices that were returned earlier stay readable."""
         self.holes = ()
         self.rest()
-        delete_file(self._files, self.path("log"), self._path("log", DELETED_ENDING))
-        if self._files.exists(self.path("txnindex")):
-            # If a power failure brought the records back without it, none would count as aborted.
-            self._files.fsync_directory(self._directory)
+        # If a power failure brought the records back without it, none would count as aborted.
+        has_index = self._files.exists(self.path("txnindex"))
+        deleted_path = self._path("log", DELETED_ENDING)
+        delete_file(self._files, self.path("log"), deleted_path, is_durable=has_index)
         for path in filter(self._files.exists, map(self.path, INDEX_SUFFIXES)):
             self._files.unlink(path)

@@ -17,7 +17,6 @@ import re
 from collections.abc import Generator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import NamedTuple
 
 from ..log.files import (
     TEMPORARY_ENDING,
@@ -32,20 +31,12 @@ from ..log.log import Log
 from ..log.recovery import free_path
 from ..log.segment import Segment
 from . import following
-from .partition import Partition
+from .partition import EndCopy, Partition
 
 CUT_ENDING = ".cut"
 COPY_BYTES = 4 << 20
 """How much one step copies and flushes."""
 _STALE_NAME = re.compile(r"\d{20}\.stale(\d+)((\.\d+)?\.cut)+", re.ASCII)
-
-
-class EndCopy(NamedTuple):
-    """A temporary file that gets the end of a segment."""
-
-    origin: tuple[Segment, int, int]
-    """The segment, the position of the first byte, and the number of truncations of the log."""
-    file: File
 
 
 def prepare_truncation(files: Files, partition: Partition, offset: int) -> bool:

@@ -21,7 +21,7 @@ call is one step, which no other request can interrupt.
 """
 
 from collections.abc import Callable, Collection, Mapping
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from ...protocol.batch import (
     BatchHeader,
@@ -30,11 +30,11 @@ from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ...protocol.primitives import NO_EPOCH, ZERO_UUID
 from ..config.topic import TopicConfig
-from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.files import CorruptLog, File, StorageError, StorageFailed
 from ..log.log import FlushMode, Log, LogOptions
 from ..log.recovery import Checksums, Confirmed, first_unconfirmed
 from ..log.scan import Gaps
-from ..log.segment import FileSlice
+from ..log.segment import FileSlice, Segment
 from ..log.topic_partition import TopicPartition
 from .counters import PartitionCounters
 from .epochs import LeaderEpochs
@@ -44,7 +44,6 @@ from .purgatory import Watcher
 
 if TYPE_CHECKING:
     from ..metadata.image import BrokerImage, PartitionImage
-    from .aside import EndCopy
     from .snapshots import Replay
 
 
@@ -84,6 +83,14 @@ class AppendResult:
         self.error_code = error_code
         self.error_message = message
         self.base_offset = self.next_offset = self.log_append_time_ms = -1
+
+
+class EndCopy(NamedTuple):
+    """A temporary file that gets the end of a segment before a truncation; see `aside.py`."""
+
+    origin: tuple[Segment, int, int]
+    """The segment, the position of the first byte, and the number of truncations of the log."""
+    file: File
 
 
 class ReplicaStorage(Protocol):
