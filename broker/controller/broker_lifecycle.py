@@ -66,7 +66,7 @@ from .brokers import (
     register_broker,
 )
 from .clocks import Clocks
-from .command import CommandResult
+from .command import CommandResult, LongCommand, Steps
 from .controller import Command, Controller
 from .elections import balance, elect_longest_logs
 from .faults import remove_faulty
@@ -138,12 +138,12 @@ class BrokerLifecycle:
         # This process has locked the data directory, so no other process of this broker is running.
         is_own = request.broker_id == self._node_id and connection is None
 
-        def command(image: Image) -> CommandResult:
+        def command(image: Image) -> Steps[CommandResult]:
             if not is_own and (refused := self._refuse_registration(request)) is not None:
                 return refused
             config, offset = self._live.config, self._controller.end_offset
             state = BrokerState.UNFENCED if is_own else BrokerState.FENCED
-            return register_broker(image, config, request, offset, state)
+            return (yield from register_broker(image, config, request, offset, state))
 
         if request.restored_epoch:
             skip = partial(skip_leader_epochs, first_epoch=request.restored_epoch)
@@ -287,7 +287,7 @@ class BrokerLifecycle:
 
         return await self._execute(command, lambda _: self._done())
 
-    async def _execute(self, command: Command, response: Callable[[Any], Any]) -> Any:
+    async def _execute(self, command: Command | LongCommand, response: Callable[[Any], Any]) -> Any:
         """Execute a command; return `response` of the result's value, or Refused after an error."""
         result = await self._controller.submit(command)
         if result.error_code:

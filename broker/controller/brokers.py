@@ -46,10 +46,9 @@ from ..metadata.image import BrokerImage, Image, PartitionImage
 from ..metadata.records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
-from .command import CommandResult
+from .command import PARTITION_WORK, CommandResult, Steps
 from .partitions import (
     PartitionRules,
-    all_partitions,
     change_records,
     rules_of,
     update_partition,
@@ -250,7 +249,7 @@ def register_broker(
     registration: RegisterBroker,
     epoch: int,
     state: BrokerState,
-) -> CommandResult:
+) -> Steps[CommandResult]:
     """Register a broker that starts; `value` of the result is the broker's epoch.
 
     `epoch` must be the end of the metadata log. A process that registers again because the response
@@ -295,7 +294,7 @@ def register_broker(
         directory_id=registration.directory_id or None,
         has_crashed=registration.has_crashed or None,
     )
-    changes = _partition_records(image, config, broker_id, *updates)
+    changes = yield from _partition_records(image, config, broker_id, *updates)
     return CommandResult([record, *changes], value=epoch, is_divisible=True)
 
 
@@ -306,7 +305,7 @@ def change_broker_state(
     epoch: int,
     state: BrokerState,
     reason: str = "",
-) -> CommandResult:
+) -> Steps[CommandResult]:
     """Fence or unfence a broker, or let it hand over its partitions before it stops.
 
     `reason` is for the log, as in StateChange.
@@ -323,7 +322,7 @@ def change_broker_state(
         return _without_broker(broker_id, before, rules)
 
     record = BrokerChanged(broker_id=broker_id, epoch=epoch, standing=state, reason=reason or None)
-    changes = _partition_records(image, config, broker_id, updated)
+    changes = yield from _partition_records(image, config, broker_id, updated)
     return CommandResult([record, *changes], is_divisible=True)
 
 
@@ -345,7 +344,7 @@ def complete_registration(image: Image, beat: Heartbeat) -> CommandResult:
     return CommandResult([record])
 
 
-def unregister_broker(image: Image, config: BrokerConfig, broker_id: int) -> CommandResult:
+def unregister_broker(image: Image, config: BrokerConfig, broker_id: int) -> Steps[CommandResult]:
     """Remove a broker from the metadata for good (KIP-746)."""
     if broker_id not in image.brokers:
         message = f"broker {broker_id} is not registered"
@@ -354,7 +353,9 @@ def unregister_broker(image: Image, config: BrokerConfig, broker_id: int) -> Com
         message = f"broker {broker_id} is the only node of its cluster and cannot be unregistered"
         return CommandResult([], ErrorCode.INVALID_REQUEST, message)
     record = BrokerUnregistered(broker_id=broker_id)
-    changes = _partition_records(image, config, broker_id, partial(_without_broker, broker_id))
+    changes = yield from _partition_records(
+        image, config, broker_id, partial(_without_broker, broker_id)
+    )
     return CommandResult([record, *changes], is_divisible=True)
 
 
@@ -368,7 +369,8 @@ def check_broker_epoch(image: Image, broker_id: int, epoch: int) -> ErrorCode:
 
 def leads_partitions(image: Image, broker_id: int) -> bool:
     """Return whether a broker leads any partition."""
-    return any(partition.leader == broker_id for _, partition in all_partitions(image))
+    partitions = (each for topic in image.topics.values() for each in topic.partitions.values())
+    return any(each.leader == broker_id for each in partitions)
 
 
 def _can_expire(session: _Session) -> bool:
@@ -392,14 +394,16 @@ def _next_state(session: _Session, beat: Heartbeat, *, leads: bool) -> BrokerSta
 
 def _partition_records(
     image: Image, config: BrokerConfig, broker_id: int, *updates: PartitionUpdate
-) -> list[MetadataRecord]:
+) -> Steps[list[MetadataRecord]]:
     """Return the records of the changes that `updates` make to the partitions on this broker."""
     records: list[MetadataRecord] = []
     for _, topic in sorted(image.topics.items()):
+        yield 1
         held = [each for _, each in sorted(topic.partitions.items()) if broker_id in each.replicas]
         if held:
             rules = rules_of(image, config, topic)
             for partition in held:
+                yield PARTITION_WORK
                 for update in updates:
                     before, partition = partition, update(partition, rules)
                     records += change_records(topic, before, partition)

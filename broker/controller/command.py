@@ -2,17 +2,24 @@
 
 A command is a function that takes the image of the cluster and returns the records to commit. It
 changes nothing itself: the records change the image after they are committed. Random values are
-arguments.
+arguments. A command that may concern many partitions is a generator, so that the controller can
+serve clients between its steps. The image stays the same until the command ends.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypeAlias, TypeVar
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
 from ..metadata.image import Image
 from ..raft.records import ClusterCreated, MetadataRecord
+
+PARTITION_WORK = 4
+"""To decide on a partition takes as long as this many entries of `runtime.steps`."""
+T = TypeVar("T")
+Steps: TypeAlias = Generator[int, None, T]
+"""The `Work` of `runtime.steps`, which pure modules cannot import."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,3 +60,4 @@ def create_cluster(cluster_id: str, broker_id: int, voters: Iterable[int]) -> Co
 
 Command = Callable[[Image], CommandResult]
 """Returns the records that change the given image of the cluster."""
+LongCommand = Callable[[Image], Steps[CommandResult]]

@@ -53,7 +53,8 @@ from ..raft.quorum_state import QuorumState
 from ..raft.records import ControllerElected, MetadataRecord, decode_only
 from ..raft.voters import NO_DISK, voter_pinned
 from ..runtime.process import WallClock
-from .command import Command, CommandResult, create_cluster
+from ..runtime.steps import take_step
+from .command import Command, CommandResult, LongCommand, create_cluster
 from .log_ends import LogEnds
 from .replica_limits import ReplicaLimits
 from .voters import admit_voter
@@ -62,8 +63,8 @@ if TYPE_CHECKING:
     from ..repair.metadata import MetadataRepair
 
 MAX_QUEUED_COMMANDS = 10_000
-MAX_CHANGES_PER_BATCH = 5000
-"""Maximum number of records in each batch of a command that is too large for one."""
+MAX_CHANGES_PER_BATCH = 2000
+"""Maximum number of records in each batch of a divisible command; a batch is applied at once."""
 RECORDS_READ_AT_ONCE = 1000
 """Number of records that `find_deleted_topics` reads before other tasks run."""
 PREPARE_BATCH_SIZE = 16
@@ -137,7 +138,7 @@ class Controller:
         self._applied_offset = 0
         self._applied_epoch = -1
         self._peers: Peers | None = None
-        self._queue: deque[tuple[Command, asyncio.Future[CommandResult]]] = deque()
+        self._queue: deque[tuple[Command | LongCommand, asyncio.Future[CommandResult]]] = deque()
         self._executing: asyncio.Task[None] | None = None
         self._applying: asyncio.Task[None] | None = None
         self._joining: asyncio.Task[None] | None = None
@@ -316,7 +317,7 @@ class Controller:
                     pass
         return deleted
 
-    async def submit(self, command: Command) -> CommandResult:
+    async def submit(self, command: Command | LongCommand) -> CommandResult:
         """Execute a command and commit its records.
 
         Returns the result after the listeners have the records. The result has an error and no
@@ -541,18 +542,32 @@ class Controller:
         finally:
             self._executing = None
 
-    async def _execute(self, command: Command) -> CommandResult:
+    async def _decide(self, command: Command | LongCommand) -> CommandResult:
+        """Run a command. Between its steps, only another controller could change the image."""
+        work, epoch = command(self.image), self.epoch
+        if isinstance(work, CommandResult):
+            return work
+        try:
+            while self.is_active and self.epoch == epoch:
+                take_step(work)
+                await asyncio.sleep(0)
+        except StopIteration as end:
+            return end.value
+        return self._refuse()
+
+    async def _execute(self, command: Command | LongCommand) -> CommandResult:
         quorum = self.quorum
         await self._wait_for(lambda: self.is_active or not quorum.is_leader)
         if not self.is_active:
             return self._refuse()
-        result = command(self.image)
+        result = await self._decide(command)
         if self.amend is not None:
             result = self.amend(result)
         result = self.replica_limits.check(self.image, result)
         if not result.records:
             return result
-        if is_too_large(result.records):
+        is_long = result.is_divisible and len(result.records) > MAX_CHANGES_PER_BATCH
+        if is_long or is_too_large(result.records):
             if not result.is_divisible:
                 message = (
                     f"the request makes {len(result.records)} metadata changes, which is too many "

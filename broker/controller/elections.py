@@ -12,7 +12,6 @@ their log (`elect_longest_logs`).
 
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import replace
-from itertools import islice
 
 from ...protocol.control import LogEnd
 from ...protocol.errors import ErrorCode
@@ -21,7 +20,7 @@ from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from ..raft.records import MetadataRecord
-from .command import CommandResult
+from .command import PARTITION_WORK, CommandResult, Steps
 from .log_ends import LogEnds
 from .partitions import Election, all_partitions, change_records, rules_of, update_partition
 
@@ -35,7 +34,7 @@ def elect_leaders(
     partitions: Iterable[TopicPartition] | None,
     election: Election,
     log_ends: LogEnds,
-) -> CommandResult:
+) -> Steps[CommandResult]:
     """Hold PREFERRED or UNCLEAN elections; `value` has an ErrorCode for each partition.
 
     If `partitions` is None, this applies to all partitions, and `value` omits those that need no
@@ -46,6 +45,7 @@ def elect_leaders(
     for name, index in (
         _all_partition_names(image) if partitions is None else dict.fromkeys(partitions)
     ):
+        yield PARTITION_WORK
         topic = image.topics.get(name)
         before = topic.partitions.get(index) if topic else None
         if topic is None or before is None:
@@ -67,7 +67,7 @@ def elect_longest_logs(
     log_ends: LogEnds,
     *,
     has_waited: bool = False,
-) -> CommandResult:
+) -> Steps[CommandResult]:
     """Elect leaders for the partitions in a report, if the ends of their logs are known now.
 
     An eligible replica that has crashed cannot know whether its disk has lost the last records. It
@@ -75,6 +75,7 @@ def elect_longest_logs(
     """
     records: list[MetadataRecord] = []
     for topic_id, index in dict.fromkeys((each.topic_id, each.partition) for each in reported):
+        yield PARTITION_WORK
         topic = image.topic_by_id(topic_id)
         before = topic.partitions.get(index) if topic else None
         if topic is not None and before is not None and before.leader == NO_NODE:
@@ -120,22 +121,21 @@ def _elect_complete(
 
 def balance(
     image: Image, config: BrokerConfig, log_ends: LogEnds, full_brokers: Set[int] = frozenset()
-) -> CommandResult:
+) -> Steps[CommandResult]:
     """Elect the preferred leaders that are available, and any leader for partitions without one.
 
     The latter is for topics that allowed unclean elections only after they had lost their leader.
     No leadership returns to a broker whose disk is full.
     """
-    changes = (
-        record
-        for topic, before in all_partitions(image)
-        if before.leader != before.replicas[0]
-        if before.leader == NO_NODE or before.replicas[0] not in full_brokers
-        for record in _election_records(
-            image, config, topic, before, _election_type(before), log_ends
-        )
-    )
-    return CommandResult(list(islice(changes, MAX_ELECTIONS)))
+    records: list[MetadataRecord] = []
+    for topic, before in all_partitions(image):
+        yield PARTITION_WORK
+        preferred, election = before.replicas[0], _election_type(before)
+        if before.leader == NO_NODE or preferred not in (before.leader, *full_brokers):
+            records += _election_records(image, config, topic, before, election, log_ends)
+        if len(records) == MAX_ELECTIONS:
+            break
+    return CommandResult(records)
 
 
 _NO_CANDIDATE: Mapping[Election, ErrorCode] = {

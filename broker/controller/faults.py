@@ -21,19 +21,20 @@ from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .brokers import check_broker_epoch
-from .command import CommandResult
+from .command import PARTITION_WORK, CommandResult, Steps
 from .partitions import PartitionRules, change_records, rules_of, update_partition
 
 
 def remove_faulty(
     image: Image, config: BrokerConfig, report: ReportFaults, full_brokers: Set[int]
-) -> CommandResult:
+) -> Steps[CommandResult]:
     """Take the reported replicas out of service, as far as others can replace them."""
     error_code = check_broker_epoch(image, report.broker_id, report.broker_epoch)
     if error_code:
         return CommandResult([], error_code)
     records: list[MetadataRecord] = []
     for (topic_id, index), fault in {each[:2]: each for each in report.replicas}.items():
+        yield PARTITION_WORK
         topic = image.topic_by_id(topic_id)
         before = topic.partitions.get(index) if topic else None
         if topic is not None and before is not None and report.broker_id in before.replicas:

@@ -39,14 +39,16 @@ from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .brokers import check_broker_epoch
-from .command import CommandResult
+from .command import PARTITION_WORK, CommandResult, Steps
 from .partitions import change_records, rules_of, update_partition
 
 ANY_EPOCH = -1
 """Stands for the epoch of a broker in a new ISR if it is not checked."""
 
 
-def alter_partition(image: Image, config: BrokerConfig, request: AlterPartition) -> CommandResult:
+def alter_partition(
+    image: Image, config: BrokerConfig, request: AlterPartition
+) -> Steps[CommandResult]:
     """Change the ISRs of partitions; `value` is the response, AlteredPartitions."""
     error_code = check_broker_epoch(image, request.broker_id, request.broker_epoch)
     if error_code:
@@ -55,6 +57,7 @@ def alter_partition(image: Image, config: BrokerConfig, request: AlterPartition)
     responses: list[AlteredPartition] = []
     seen: set[tuple[bytes, int]] = set()
     for proposal in request.partitions:
+        yield PARTITION_WORK
         key = (proposal.topic_id, proposal.index)
         topic = image.topic_by_id(proposal.topic_id)
         error_code = _check(image, topic, request.broker_id, proposal)

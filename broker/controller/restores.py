@@ -11,14 +11,14 @@ from ..metadata.image import Image
 from ..metadata.records import ProducerIdsReserved
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
-from .command import CommandResult
+from .command import PARTITION_WORK, CommandResult, Steps
 from .partitions import all_partitions, change_records
 
 MAX_FIRST_EPOCH = 2_100_000_000
 """Leaves room for elections within the 31 bits of an epoch."""
 
 
-def skip_leader_epochs(image: Image, first_epoch: int) -> CommandResult:
+def skip_leader_epochs(image: Image, first_epoch: int) -> Steps[CommandResult]:
     """Raise the image's `first_leader_epoch`, and the epoch of each partition by as much."""
     skipped = first_epoch - image.first_leader_epoch
     if skipped <= 0:
@@ -33,6 +33,7 @@ def skip_leader_epochs(image: Image, first_epoch: int) -> CommandResult:
         )
     ]
     for topic, before in all_partitions(image):
+        yield PARTITION_WORK
         epoch = moved_epoch(before.leader_epoch, image, first_epoch)
         after = replace(before, leader_epoch=epoch, partition_epoch=before.partition_epoch + 1)
         records += change_records(topic, before, after)

@@ -40,7 +40,7 @@ from ..config.broker import BrokerConfig
 from ..config.options import ConfigError
 from ..controller.brokers import register_broker
 from ..controller.cluster_log import RULES, ClusterLog
-from ..controller.command import Command
+from ..controller.command import LongCommand
 from ..controller.controller import Controller
 from ..controller.features import SUPPORTED_FEATURES
 from ..controller.producer_ids import ProducerIds
@@ -571,7 +571,7 @@ class Parts:
             )
         )
 
-    async def _commit(self, command: Command) -> None:
+    async def _commit(self, command: LongCommand) -> None:
         decision = await self.controller.submit(command)
         if decision.error_code:
             raise StorageError(decision.message)

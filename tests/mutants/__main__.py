@@ -35,6 +35,7 @@ COPIED = (
     "pyproject.toml",
     "protocol",
     "transport",
+    "registry",
     "hosting",
     "broker",
     "client",

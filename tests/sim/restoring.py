@@ -13,7 +13,7 @@ from collections.abc import Generator
 from contextlib import closing, contextmanager, nullcontext, suppress
 from itertools import count
 from random import Random
-from typing import TYPE_CHECKING
+from typing import Any
 
 from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer
 from minikafka.broker.log import checkpoints
@@ -26,9 +26,6 @@ from .crash import Way, crash
 from .disk import SimulatedDisk
 from .files import SimulatedFiles
 from .machine import Machine
-
-if TYPE_CHECKING:
-    from .world import World
 
 OLD_TOPIC, NEW_TOPIC = "in-the-backup", "after-the-backup"
 RESTORE_S = 10.0
@@ -44,9 +41,9 @@ def stored_metadata(machine: Machine) -> Generator[StoredMetadata]:
 
 
 class Restores:
-    """Backs up a healthy cluster and restores it; `is_marked` says whether by the manual."""
+    """Backs up a healthy `World` and restores it; `is_marked` says whether by the manual."""
 
-    def __init__(self, world: "World", random: Random, *, is_marked: bool) -> None:
+    def __init__(self, world: Any, random: Random, *, is_marked: bool) -> None:
         self._world, self._random, self._is_marked = world, random, is_marked
         self._producers: list[tuple[Producer, str | None]] = []
         self._values = (b"%d" % number for number in count())

@@ -71,7 +71,7 @@ async def check_without(world: Scenario, machine: Machine) -> None:
 
 @pytest.mark.long_except("3")
 @pytest.mark.parametrize("nodes", [3, 4])
-def test_the_new_voters_wait_for_the_first_one_and_then_any_node_may_fail(nodes):
+def test_new_voters_wait_for_the_first_and_then_any_may_fail(nodes):
     async def story(world):
         await prepare(world)
         first, *new = world.machines[:3]
@@ -89,7 +89,7 @@ def test_the_new_voters_wait_for_the_first_one_and_then_any_node_may_fail(nodes)
     Scenario(nodes, observers=nodes - 1, segment_bytes=700).play(story)
 
 
-def test_after_a_crash_in_the_command_exactly_one_list_of_voters_is_accepted():
+def test_a_crash_leaves_exactly_one_valid_list_of_voters():
     async def story(world):
         await prepare(world)
         world.loop.after_turn = lambda _: None  # Each state begins a history of its own.
@@ -137,7 +137,7 @@ def test_a_new_disk_of_the_first_node_does_not_take_its_partial_log_for_the_whol
     Scenario(3, observers=2).play(story)
 
 
-def test_empty_nodes_create_no_second_cluster_beside_a_node_with_other_voters():
+def test_empty_nodes_create_no_cluster_beside_the_first_node():
     async def story(world):
         _, *others = world.machines
         for each in others:

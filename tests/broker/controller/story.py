@@ -31,7 +31,7 @@ from minikafka.broker.controller.brokers import (
     register_broker,
     unregister_broker,
 )
-from minikafka.broker.controller.command import CommandResult
+from minikafka.broker.controller.command import CommandResult, Steps
 from minikafka.broker.controller.elections import elect_leaders, elect_longest_logs
 from minikafka.broker.controller.faults import remove_faulty
 from minikafka.broker.controller.isr import alter_partition
@@ -67,6 +67,15 @@ SETUPS: dict[str, tuple[tuple[int, ...], int, bool]] = {
 }
 """Replicas, min.insync.replicas and unclean.leader.election.enable, by the head of a table."""
 COLUMNS = (16, 7, 16, 8, 6, 5, 4)
+
+
+def result_of(steps: Steps[CommandResult]) -> CommandResult:
+    """Run all steps of a command."""
+    try:
+        while True:
+            next(steps)
+    except StopIteration as end:
+        return end.value
 
 
 class Story:
@@ -113,19 +122,23 @@ class Story:
         self.next_epoch += 1
         registration = RegisterBroker(broker_id, f"i{epoch}", "h", 1, "h", 2, is_lossless)
         registration = replace(registration, directory_id=f"d{self.disks.get(broker_id)}")
-        return self.commit(register_broker(self.image, self.config, registration, epoch, state))
+        return self.commit(
+            result_of(register_broker(self.image, self.config, registration, epoch, state))
+        )
 
     def stand(self, broker_id: int, state: BrokerState) -> CommandResult:
         """A broker is what it is from now on."""
         epoch = self.image.brokers[broker_id].epoch
-        return self.commit(change_broker_state(self.image, self.config, broker_id, epoch, state))
+        return self.commit(
+            result_of(change_broker_state(self.image, self.config, broker_id, epoch, state))
+        )
 
     def report(self, broker_id: int, last_epoch: int = -1, end_offset: int = 0) -> None:
         """A broker reports the end of its log."""
         topic_id, leader_epoch = self.image.topics["orders"].topic_id, self.partition.leader_epoch
         ends = (LogEnd(topic_id, 0, leader_epoch, last_epoch, end_offset),)
         self.log_ends.add(ReportLogEnds(broker_id, self.image.brokers[broker_id].epoch, ends))
-        self.commit(elect_longest_logs(self.image, self.config, ends, self.log_ends))
+        self.commit(result_of(elect_longest_logs(self.image, self.config, ends, self.log_ends)))
 
     def report_fault(self, broker_id: int, *, is_damaged: bool) -> None:
         """A broker reports that its replica is damaged, or else has no room."""
@@ -133,7 +146,7 @@ class Story:
         replica = FaultyReplica(self.image.topics["orders"].topic_id, 0, is_damaged)
         epoch, is_full = self.image.brokers[broker_id].epoch, broker_id in self.full_brokers
         report = ReportFaults(broker_id, epoch, is_full, (replica,))
-        self.commit(remove_faulty(self.image, self.config, report, self.full_brokers))
+        self.commit(result_of(remove_faulty(self.image, self.config, report, self.full_brokers)))
 
     def isr(self, *members: int) -> PartitionIsr:
         """An ISR that the leader wants, knowing all that there is to know."""
@@ -153,7 +166,7 @@ class Story:
         sender = self.partition.leader if broker_id is None else broker_id
         epoch = self.image.brokers[sender].epoch
         question = AlterPartition(sender, epoch, (wanted,))
-        decision = self.commit(alter_partition(self.image, self.config, question))
+        decision = self.commit(result_of(alter_partition(self.image, self.config, question)))
         (answer,) = decision.value.partitions
         return answer.error
 
@@ -174,12 +187,14 @@ class Story:
         elif verb in ("damaged", "full"):
             self.report_fault(numbers[0], is_damaged=verb == "damaged")
         elif verb == "unregister":
-            self.commit(unregister_broker(self.image, self.config, numbers[0]))
+            self.commit(result_of(unregister_broker(self.image, self.config, numbers[0])))
         elif verb == "isr":
             return self.alter(self.isr(*numbers))
         elif verb == "elect":
             election = Election(words[0])
-            decision = elect_leaders(self.image, self.config, [ORDERS], election, self.log_ends)
+            decision = result_of(
+                elect_leaders(self.image, self.config, [ORDERS], election, self.log_ends)
+            )
             return self.commit(decision).value[ORDERS].name
         elif verb in ("move", "cancel"):
             targets = {ORDERS: numbers if verb == "move" else None}

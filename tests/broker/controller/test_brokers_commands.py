@@ -16,13 +16,13 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
 
-from .story import Story
+from .story import Story, result_of
 
 
 def test_a_repeated_registration_changes_nothing() -> None:
     story = Story()
     again = RegisterBroker(2, story.image.brokers[2].incarnation, "h", 1, "h", 2, is_lossless=False)
-    decision = register_broker(story.image, story.config, again, 99, BrokerState.FENCED)
+    decision = result_of(register_broker(story.image, story.config, again, 99, BrokerState.FENCED))
     assert (decision.records, decision.value) == ([], 2)
 
 
@@ -31,7 +31,9 @@ def test_a_registration_without_an_incarnation_is_always_new() -> None:
     nameless = RegisterBroker(1, "", "", 0, "", 0, is_lossless=True)
     for epoch in (99, 100):
         decision = story.commit(
-            register_broker(story.image, story.config, nameless, epoch, BrokerState.UNFENCED)
+            result_of(
+                register_broker(story.image, story.config, nameless, epoch, BrokerState.UNFENCED)
+            )
         )
         assert (len(decision.records), decision.value) == (1, epoch)
 
@@ -47,7 +49,9 @@ def test_a_registration_without_an_incarnation_is_always_new() -> None:
 def test_a_broker_is_identified_by_its_epoch(broker_id: int, epoch: int, error: ErrorCode) -> None:
     story = Story()
     assert check_broker_epoch(story.image, broker_id, epoch) is error
-    decision = change_broker_state(story.image, story.config, broker_id, epoch, BrokerState.FENCED)
+    decision = result_of(
+        change_broker_state(story.image, story.config, broker_id, epoch, BrokerState.FENCED)
+    )
     assert decision.error_code is error
     assert bool(decision.records) == (error is ErrorCode.NONE)
 
@@ -59,7 +63,7 @@ def test_the_current_standing_is_not_committed_again() -> None:
 
 def test_an_unknown_broker_cannot_be_unregistered() -> None:
     story = Story()
-    decision = unregister_broker(story.image, story.config, 9)
+    decision = result_of(unregister_broker(story.image, story.config, 9))
     assert decision.error_code is ErrorCode.BROKER_ID_NOT_REGISTERED
     assert decision.message
 
@@ -78,7 +82,9 @@ def test_a_copy_from_before_the_last_registration_is_not_eligible() -> None:
         story.play(event)
     assert story.partition.elr == (2,)
     copy = RegisterBroker(2, "copy", "h", 1, "h", 2, is_lossless=True, previous_epoch=old_epoch)
-    story.commit(register_broker(story.image, story.config, copy, 99, BrokerState.FENCED))
+    story.commit(
+        result_of(register_broker(story.image, story.config, copy, 99, BrokerState.FENCED))
+    )
     assert story.partition.elr == ()
 
 
@@ -88,5 +94,7 @@ def test_a_clean_shutdown_of_the_first_release_stays_eligible() -> None:
     for event in ("isr 1 2", "fence 2"):
         story.play(event)
     again = RegisterBroker(2, "again", "h", 1, "h", 2, is_lossless=True, previous_epoch=90)
-    story.commit(register_broker(story.image, story.config, again, 99, BrokerState.FENCED))
+    story.commit(
+        result_of(register_broker(story.image, story.config, again, 99, BrokerState.FENCED))
+    )
     assert story.partition.elr == (2,)

@@ -12,7 +12,7 @@ from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.errors import ErrorCode
 
-from .story import Story
+from .story import Story, result_of
 
 
 def two_topics() -> Story:
@@ -29,7 +29,9 @@ def two_topics() -> Story:
 
 def test_an_election_for_all_partitions_reports_only_the_necessary_ones() -> None:
     story = two_topics()
-    decision = elect_leaders(story.image, story.config, None, Election.PREFERRED, story.log_ends)
+    decision = result_of(
+        elect_leaders(story.image, story.config, None, Election.PREFERRED, story.log_ends)
+    )
     assert decision.value == {("orders", 0): ErrorCode.NONE}
     story.commit(decision)
     assert story.partition.leader == 1
@@ -38,7 +40,9 @@ def test_an_election_for_all_partitions_reports_only_the_necessary_ones() -> Non
 def test_each_partition_that_is_named_has_an_outcome() -> None:
     story = two_topics()
     named = [("news", 0), ("orders", 0), ("orders", 7), ("none", 0), ("orders", 0)]
-    decision = elect_leaders(story.image, story.config, named, Election.PREFERRED, story.log_ends)
+    decision = result_of(
+        elect_leaders(story.image, story.config, named, Election.PREFERRED, story.log_ends)
+    )
     assert decision.value == {
         ("news", 0): ErrorCode.ELECTION_NOT_NEEDED,
         ("orders", 0): ErrorCode.NONE,
@@ -50,16 +54,19 @@ def test_each_partition_that_is_named_has_an_outcome() -> None:
 
 def test_the_balance_restores_the_preferred_leaders() -> None:
     story = two_topics()
-    assert len(story.commit(balance(story.image, story.config, story.log_ends)).records) == 1
+    assert (
+        len(story.commit(result_of(balance(story.image, story.config, story.log_ends))).records)
+        == 1
+    )
     assert story.partition.leader == 1
-    assert balance(story.image, story.config, story.log_ends).records == []
+    assert result_of(balance(story.image, story.config, story.log_ends)).records == []
 
 
 def test_the_balance_elects_only_in_sync_replicas() -> None:
     story = Story()
     for line in ("fence 1", "unfence 1"):
         story.play(line)
-    assert balance(story.image, story.config, story.log_ends).records == []
+    assert result_of(balance(story.image, story.config, story.log_ends)).records == []
 
 
 def test_one_balance_moves_a_bounded_number(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -68,14 +75,18 @@ def test_one_balance_moves_a_bounded_number(monkeypatch: pytest.MonkeyPatch) -> 
     topic = NewTopic("many", -1, -1, dict.fromkeys(range(5), (1, 2)))
     story.commit(create_topic(story.image, story.config, topic, Random(2)))
     story.play("move 2 3 1")
-    story.commit(elect_leaders(story.image, story.config, None, Election.PREFERRED, story.log_ends))
+    story.commit(
+        result_of(
+            elect_leaders(story.image, story.config, None, Election.PREFERRED, story.log_ends)
+        )
+    )
     for name in ("many", "orders"):
         for index, partition in story.image.topics[name].partitions.items():
             change = {"topic_id": story.image.topics[name].topic_id, "index": index}
             record = PartitionChanged(**change, leader=partition.replicas[1])
             story.image.apply(record)
     moved = [
-        len(story.commit(balance(story.image, story.config, story.log_ends)).records)
+        len(story.commit(result_of(balance(story.image, story.config, story.log_ends))).records)
         for _ in range(4)
     ]
     assert moved == [2, 2, 2, 0]
@@ -86,7 +97,7 @@ def test_the_balance_elects_uncleanly_where_that_was_allowed_too_late() -> None:
     for line in ("isr 1", "fence 1", "fence 2", "crash 3", "unfence 3"):
         story.play(line)
     assert story.partition.leader == NO_NODE
-    assert balance(story.image, story.config, story.log_ends).records == []
+    assert result_of(balance(story.image, story.config, story.log_ends)).records == []
     story.image.topics["orders"].configs["unclean.leader.election.enable"] = "true"
-    story.commit(balance(story.image, story.config, story.log_ends))
+    story.commit(result_of(balance(story.image, story.config, story.log_ends)))
     assert story.partition.leader == 3

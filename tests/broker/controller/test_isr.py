@@ -9,7 +9,7 @@ from minikafka.broker.controller.isr import ANY_EPOCH, alter_partition
 from minikafka.broker.metadata.records import BrokerState
 from minikafka.protocol.control import AlterPartition, IsrMember, PartitionIsr
 
-from .story import Story
+from .story import Story, result_of
 
 Change = Callable[[PartitionIsr], PartitionIsr]
 
@@ -50,14 +50,14 @@ def test_only_the_leader_can_change_the_isr() -> None:
 def test_a_broker_of_an_older_epoch_is_refused_as_a_whole() -> None:
     story = led_by_2()
     question = AlterPartition(2, 1, (story.isr(2),))
-    decision = alter_partition(story.image, story.config, question)
+    decision = result_of(alter_partition(story.image, story.config, question))
     assert (decision.error_code.name, decision.records) == ("STALE_BROKER_EPOCH", [])
 
 
 def test_a_request_can_change_a_partition_only_once() -> None:
     story = led_by_2()
     question = AlterPartition(2, 2, (story.isr(2), story.isr(2, 3)))
-    decision = story.commit(alter_partition(story.image, story.config, question))
+    decision = story.commit(result_of(alter_partition(story.image, story.config, question)))
     assert [each.error for each in decision.value.partitions] == ["NONE", "INVALID_REQUEST"]
     assert story.partition.isr == (2,)
 
@@ -65,7 +65,7 @@ def test_a_request_can_change_a_partition_only_once() -> None:
 def test_the_response_has_the_new_state_of_the_partition() -> None:
     story = led_by_2()
     question = AlterPartition(2, 2, (story.isr(2),))
-    (answer,) = alter_partition(story.image, story.config, question).value.partitions
+    (answer,) = result_of(alter_partition(story.image, story.config, question)).value.partitions
     assert (answer.leader, answer.leader_epoch) == (2, 1)
     assert (answer.isr, answer.partition_epoch) == ((2,), 2)
 

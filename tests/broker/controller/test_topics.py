@@ -32,6 +32,8 @@ from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.topic_names import MAX_TOPIC_NAME_LENGTH, refuse_topic_name
 
+from .story import result_of
+
 CONFIG = BrokerConfig()
 
 
@@ -49,13 +51,16 @@ def image_of(*topics: NewTopic, brokers: tuple[int, ...] = (1,)) -> Image:
 def registered(image: Image, broker_id: int, epoch: int, is_lossless: bool = True) -> CommandResult:
     """A broker that is alone, or the active controller's, starts."""
     registration = RegisterBroker(broker_id, "", "", 0, "", 0, is_lossless)
-    return register_broker(image, CONFIG, registration, epoch, BrokerState.UNFENCED)
+    return result_of(register_broker(image, CONFIG, registration, epoch, BrokerState.UNFENCED))
 
 
 def fence(image: Image, broker_id: int) -> None:
     """A broker is dead."""
     epoch = image.brokers[broker_id].epoch
-    commit(image, change_broker_state(image, CONFIG, broker_id, epoch, BrokerState.FENCED))
+    commit(
+        image,
+        result_of(change_broker_state(image, CONFIG, broker_id, epoch, BrokerState.FENCED)),
+    )
 
 
 def commit(image: Image, decision: CommandResult) -> CommandResult:

@@ -32,7 +32,7 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.control import AlterPartition, IsrMember, PartitionIsr
 
-from ..controller.story import Story
+from ..controller.story import Story, result_of
 
 BROKERS = st.integers(1, 4)
 TARGETS = st.lists(BROKERS, min_size=1, max_size=4, unique=True).map(tuple)
@@ -202,7 +202,7 @@ class ClusterMachine(RuleBasedStateMachine):
         if question is None:
             return
         decision = self.story.commit(
-            alter_partition(self.story.image, self.story.config, question.asked)
+            result_of(alter_partition(self.story.image, self.story.config, question.asked))
         )
         (isr,) = question.asked.partitions
         answers = () if decision.error_code else decision.value.partitions

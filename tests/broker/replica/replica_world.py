@@ -68,6 +68,7 @@ from ...sim.crash import Way, crash
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
 from ...sim.log_run import finish
+from ..controller.story import result_of
 from ..in_process import SetClock, batch_of
 
 TOPIC_ID = b"\x01" * 16
@@ -253,7 +254,9 @@ class World:
     def stand(self, broker_id: int, state: BrokerState) -> None:
         """Let the controller fence or unfence a broker, or let it leave."""
         epoch = self.image.brokers[broker_id].epoch
-        self._decide(change_broker_state(self.image, self.config, broker_id, epoch, state))
+        self._decide(
+            result_of(change_broker_state(self.image, self.config, broker_id, epoch, state))
+        )
 
     def set_min_isr(self, min_isr: int) -> None:
         """Change the topic's option."""
@@ -274,7 +277,9 @@ class World:
         """Elect any available replica if there is no leader."""
         partitions = [("orders", 0)]
         self._decide(
-            elect_leaders(self.image, self.config, partitions, Election.UNCLEAN, LogEnds())
+            result_of(
+                elect_leaders(self.image, self.config, partitions, Election.UNCLEAN, LogEnds())
+            )
         )
 
     def produce(self, leader_id: int, *values: bytes, acks: int = -1) -> AppendResult:
@@ -380,7 +385,7 @@ class World:
         members = tuple(IsrMember(*each) for each in proposal.members)
         wanted = PartitionIsr(TOPIC_ID, 0, proposal.leader_epoch, proposal.partition_epoch, members)
         question = AlterPartition(leader_id, self.brokers[leader_id].epoch, (wanted,))
-        decision = self._decide(alter_partition(self.image, self.config, question))
+        decision = self._decide(result_of(alter_partition(self.image, self.config, question)))
         if decision.error_code:
             return decision.error_code
         (altered,) = decision.value.partitions
@@ -504,7 +509,9 @@ class World:
             broker_id, incarnation, f"host-{broker_id}", 9092, "", 0, is_lossless
         )
         epoch = len(self.log)
-        return register_broker(self.image, self.config, registration, epoch, BrokerState.FENCED)
+        return result_of(
+            register_broker(self.image, self.config, registration, epoch, BrokerState.FENCED)
+        )
 
     def _decide(self, decision: CommandResult) -> CommandResult:
         for record in decision.records:
