@@ -8,7 +8,7 @@ This needs no other replica. All bytes from the batch with the log start on are 
 and log recovery then judges them as usual. A running node gets the same result from a repair.
 """
 
-from collections.abc import Callable
+import os
 from contextlib import suppress
 
 from .files import TEMPORARY_ENDING, CorruptLog, File, Files
@@ -20,15 +20,17 @@ from .segment import INDEX_SUFFIXES, Segment
 from .steps import STEP_BYTES, Pace, Stepwise
 
 
-def erase_damaged(
-    files: Files, directory: str, confirmed: Confirmed, before_change: Callable[[], None]
-) -> Stepwise[bool]:
-    """Erase the batches below the log start if they are damaged; return whether they were."""
+def find_damaged(
+    files: Files, directory: str, confirmed: Confirmed
+) -> Stepwise[tuple[Segment, Hole] | None]:
+    """Return the segment with the log start and its deleted part, if that part is damaged."""
+    if not confirmed.topic_id:  # Only a manifest, which has that id, proves the log start.
+        return None
     start_offset, expected = confirmed.log_start_offset, Expectations(confirmed.gaps)
     segments = list_segments(files, directory, expected)
     segment = next((each for each in reversed(segments) if each.base_offset <= start_offset), None)
     if segment is None or segment.base_offset == start_offset:
-        return False
+        return None
     min_end = max_end = segment.next_offset
     if segment is segments[-1]:
         min_end, max_end = max(start_offset, confirmed.end_offset), MAX_OFFSET
@@ -36,16 +38,20 @@ def erase_damaged(
     parts = survey(file, segment.base_offset, min_end, max_end, expected)
     deleted = yield from find_deleted_part(file, parts, segment.base_offset, start_offset)
     if deleted is None or (yield from _is_valid(file, deleted, expected)):
-        return False
+        return None
+    return segment, deleted
+
+
+def erase(files: Files, segment: Segment, deleted: Hole) -> Stepwise[None]:
+    """Replace the deleted part by an empty batch. Forget the log's fingerprints first."""
+    path = segment.path("log")
     try:
-        copy = yield from _copy_without(files, file, deleted)
-        if not (yield from _is_valid(copy, deleted, expected)):
-            return False
-        before_change()
-        _replace(files, directory, segment, copy)
+        copy = yield from _copy_without(files, segment.file, deleted)
+        if not (yield from _is_valid(copy, deleted, segment.expected)):
+            raise CorruptLog(path, deleted.end_position, "the batch at the log start is damaged")
+        _replace(files, os.path.dirname(path), segment, copy)
     finally:
-        files.unlink(file.path + TEMPORARY_ENDING)
-    return True
+        files.unlink(path + TEMPORARY_ENDING)
 
 
 def _is_valid(file: File, deleted: Hole, expected: Expectations) -> Stepwise[bool]:

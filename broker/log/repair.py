@@ -5,7 +5,9 @@ its files, because that could not be undone. With this command, an operator deci
 without these records:
 
     problem                                            repair
-    damage (see `recovery`) at any offset              all bytes from there on are kept in
+    damage below the log start                         the deleted batches are erased; a second
+                                                       run checks the rest
+    damage (see `recovery`) at a later offset          all bytes from there on are kept in
                                                        <base>.cut files, and the log ends there
     the log ends below the offsets in the              the checkpoints are lowered to the end of
     checkpoints                                        the log
@@ -17,7 +19,9 @@ without these records:
     an unreadable leader-epoch-checkpoint, or a        the file is kept as <name>.cut; the next
     wrong partition.metadata                           start creates it from the log and the topic
 
-Nothing is deleted. The first step removes the marker of a clean shutdown and the file `last-run`,
+Nothing else is deleted.
+
+The first step removes the marker of a clean shutdown and the file `last-run`,
 so that the next start counts as one that may have lost records. It begins new leader epochs, from
 which consumers and followers learn that records they have read are gone. The last step lowers the
 checkpoints, so the broker still refuses the log after an interrupted repair.
@@ -31,7 +35,7 @@ from contextlib import suppress
 from functools import reduce
 from typing import NamedTuple
 
-from . import checkpoints, last_run, salvage
+from . import checkpoints, erasing, last_run, salvage
 from .checkpoints import LEADER_EPOCHS, PARTITION_METADATA, CorruptCheckpoint
 from .files import CorruptLog, Files
 from .holes import Hole
@@ -83,6 +87,7 @@ class LogRepair:
         if skips:
             self._holes = salvage.find_holes(self._list_segments(), self._confirmed.end_offset)
         self._changed = self._find_changed()
+        self._deleted = run_through(erasing.find_damaged(files, self._directory, self._confirmed))
 
     @property
     def end_offset(self) -> int:
@@ -94,10 +99,14 @@ class LogRepair:
     @property
     def truncates(self) -> bool:
         """Whether the repair removes everything after the damage."""
-        return self._damage is not None and not self._holes
+        return self._damage is not None and not (self._holes or self._deleted)
 
     def findings(self) -> list[Finding]:
         """Return all problems of the log, with their repairs."""
+        if self._deleted is not None:
+            path = self._deleted[0].path("log")
+            remedy = "erase them; all other records stay. Then check the log again"
+            return [Finding(path, f"{path} has damage in deleted records", remedy)]
         found = [
             Finding(path, problem, f"rename it to {path}.cut; the next start creates a new file")
             for path, problem in self._unreadable.items()
@@ -131,6 +140,12 @@ class LogRepair:
     def mend(self) -> list[str]:
         """Repair all problems; return the paths of the .cut files with the removed data."""
         self._files.unlink(f"{self._data_dir}/{checkpoints.CLEAN_SHUTDOWN}")
+        if self._deleted is not None:
+            self._checkpoints.forget_fingerprints([self._name])
+            run_through(erasing.erase(self._files, *self._deleted))
+            self._segments = self._list_segments()
+            self._damage = run_through(find_damage(self._segments, 0))
+            return []
         last_run.remove(self._files, self._data_dir)
         kept = [self._set_aside(path) for path in self._unreadable]
         if self._gap is not None:

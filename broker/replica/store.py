@@ -188,8 +188,7 @@ class PartitionStore:
         before_keeping = self._refuse_hole if is_replicated else self._before_keeping
         is_clean = self.is_clean and repaired_end is None
         load = partial(self._load_log, identity, options, repaired_end or 0)
-        # Only a manifest, which has the topic id, proves that records are deleted.
-        if not (confirmed.log_start_offset and confirmed.topic_id):
+        if not confirmed.log_start_offset:
             opened, epochs, producers = yield from load(confirmed, before_keeping, is_clean)
         else:
             try:
@@ -251,13 +250,15 @@ class PartitionStore:
         return opened, epochs, (yield from self._open_producers(opened, epochs, confirmed))
 
     def _erase_damaged(self, name: TopicPartition, confirmed: Confirmed) -> Stepwise[bool]:
-        from ..log.erasing import erase_damaged  # Imported on use, for a fast start.
+        """Erase the batches below the log start if they are damaged; return whether they were."""
+        from ..log import erasing  # Imported on use, for a fast start.
 
-        def before_change() -> None:
-            self._report(f"{self.directory(name)} has damage in deleted records")
+        found = yield from erasing.find_damaged(self._files, self.directory(name), confirmed)
+        if found is not None:
+            self._report(f"{found[0].path('log')} has damage in deleted records")
             self.checkpoints.forget_fingerprints([name])
-
-        return erase_damaged(self._files, self.directory(name), confirmed, before_change)
+            yield from erasing.erase(self._files, *found)
+        return found is not None
 
     def _open_producers(
         self, opened: Log, epochs: LeaderEpochs, confirmed: Confirmed

@@ -10,6 +10,7 @@ from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log import segment, steps
 from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
+from minikafka.broker.log.repair import LogRepair
 from minikafka.broker.log.verification import Verification
 from minikafka.broker.repair.damaged_log import DamagedLog
 from minikafka.broker.repair.mending import mend
@@ -314,6 +315,17 @@ def test_deleted_damage_above_the_recovery_point_cuts_off_no_record():
     node.disk.flip_bit(f"{STEM}.log", (node.log.segments[0].position_of(6) - 1) * 8)
     deleting.move_start(node.partition, 9)
     finish(node.store.save_log_starts([node.partition]))
+    assert node.killed().start().log.log_end_offset == 12
+
+
+@pytest.mark.parametrize("skips", [False, True])
+def test_the_repair_command_gives_up_no_record_for_deleted_damage(skips):
+    node = with_deleted(12, 6).stopped()
+    node.disk.flip_bit(f"{STEM}.log", HEADER_BYTES * 8)
+    repair = LogRepair(node.files, DATA_DIR, IDENTITY.log_name, skips=skips)
+    assert repair.findings()
+    assert repair.mend() == []
+    assert LogRepair(node.files, DATA_DIR, IDENTITY.log_name).findings() == []
     assert node.killed().start().log.log_end_offset == 12
 
 
