@@ -11,10 +11,13 @@ Work that fits into one step never waits.
 
 import asyncio
 from collections.abc import Callable, Coroutine, Generator, Iterable
+from contextlib import suppress
 from typing import Any, TypeAlias, TypeVar
 
 ENTRIES_PER_STEP = 256
 """An entry is a record, a group or a partition, and takes 2 to 40 µs."""
+STEPS_PER_TURN = 8
+"""A task keeps its turn for some steps, because to pass it on costs an iteration of the loop."""
 
 T = TypeVar("T")
 Work: TypeAlias = Generator[int, None, T]
@@ -89,13 +92,12 @@ class Background:
 
     async def finish(self, work: Work[None]) -> None:
         """Do each step in its turn. No other task runs between the last one and the return."""
-        while True:
-            async with self._turn:
-                await asyncio.sleep(0)
-                try:
-                    take_step(work)
-                except StopIteration:
-                    return
+        with suppress(StopIteration):
+            while True:
+                async with self._turn:
+                    for _ in range(STEPS_PER_TURN):
+                        await asyncio.sleep(0)
+                        take_step(work)
 
     async def stop(self) -> None:
         """Drop the work of `start`."""
