@@ -172,7 +172,10 @@ def _fetch(cluster: Cluster, effort: Effort) -> Rounds:
         reads = {"200 B": (EVENTS, small), "1 MB": (topic, range(len(small)))}
         if not cluster.target.is_jvm:
             stop_all(cluster)
+            # The background verification would count as the cost of the fetches.
+            cluster.options[1]["log.verify.max.bytes.per.second"] = "1024"
             start_all(cluster)
+            cluster.options.clear()
             wait_for(has_loaded, cluster)
             first = {
                 f"{size}, first read after a restart, µs per MB": _fetch_cpu_us(cluster, *read)
