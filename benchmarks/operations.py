@@ -166,11 +166,11 @@ def copy_records(cluster: Cluster) -> None:
 
 
 def copy_topic(cluster: Cluster) -> None:
-    """Copy a new topic to a second cluster, which looks for its offsets in all groups."""
-    with closing(Cluster(cluster.target, cluster.setup)) as second, cluster.topic() as topic:
+    """Copy a topic back from a second cluster."""
+    with closing(Cluster(cluster.target, cluster.setup)) as second:
         second.start()
-        cluster.fill(topic, wire.make_batch(100), 100)
-        run(cluster, f"topic copy {topic} --to {second.bootstrap}")
+        second.fill(topic := second.create_topic(), wire.make_batch(100), 100)
+        run(second, f"topic copy {topic} --to {cluster.bootstrap}")
 
 
 def expire(cluster: Cluster) -> None:

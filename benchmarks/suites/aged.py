@@ -64,13 +64,18 @@ def _age(cluster: Cluster, effort: Effort) -> None:
     stop_all(cluster, signal.SIGKILL)
     age(cluster.nodes[1].data_dir, history, int(time.time() * 1000) - HOUR_MS)
     start_all(cluster)
-    with AdminClient(bootstrap_servers=cluster.bootstrap) as admin:
-        admin.delete_records({TopicPartition(EVENTS, 0): int(history.batches * DELETED_SHARE)})
+    _delete_events(cluster, effort, DELETED_SHARE)
     wait_for(has_loaded, cluster)
     with cluster.connect() as connection:
         count = len(connection.ask(ListGroupsRequest(), ListGroupsResponse).groups)
     if count != 2 * history.ids:
         raise wire.BrokerError(f"{count} of {2 * history.ids} groups are listed")
+
+
+def _delete_events(cluster: Cluster, effort: Effort, share: float) -> None:
+    offset = int(_history(cluster, effort).batches * share)
+    with AdminClient(bootstrap_servers=cluster.bootstrap) as admin:
+        admin.delete_records({TopicPartition(EVENTS, 0): offset})
 
 
 def _has_internal_topics(cluster: Cluster) -> bool:
@@ -121,6 +126,13 @@ def _on_three(operation: Operation, cluster: Cluster, effort: Effort, *, rounds:
     _grow_if_single(cluster)
     for _ in range(rounds):
         yield _watched(cluster, operation)
+
+
+def _with_new_disks(operation: Operation, cluster: Cluster, effort: Effort) -> Rounds:
+    """The growth has shown a copy of the whole log, so most of it is deleted to save time."""
+    _grow_if_single(cluster)
+    _delete_events(cluster, effort, 1 - DELETED_SHARE)
+    yield from _on_three(operation, cluster, effort)
 
 
 def _case(name: str, measure: Callable[[Cluster, Effort], Rounds], *beside: Target) -> Case:
@@ -234,7 +246,7 @@ SUITE: Final = Suite(
         _case("commands for monitoring", partial(_once, operations.monitor), YOUNG),
         _case("read the metrics", partial(_once, operations.scrape), YOUNG),
         _case("save and restore records", partial(_once, operations.copy_records)),
-        _case("copy a topic to another cluster", partial(_once, operations.copy_topic)),
+        _case("copy a topic from another cluster", partial(_once, operations.copy_topic)),
         _case("delete 2 GB that were just written", _delete_unflushed, KAFKA),
         _case("delete 1,000 share groups", _delete_groups),
         _case("start, and expire all ids", partial(_on_copy, operations.expire, SHORT_RETENTION)),
@@ -243,9 +255,9 @@ SUITE: Final = Suite(
         _case("leader change", partial(_on_three, operations.change_leader, rounds=3), YOUNG),
         _case("rolling restart", partial(_on_three, operations.restart_in_turn), YOUNG),
         _case("add and remove a broker", partial(_on_three, operations.add_and_remove_broker)),
-        _case("replace a disk", partial(_on_three, operations.replace_disk)),
+        _case("replace a disk", partial(_with_new_disks, operations.replace_disk)),
         _case("back up and restore", partial(_on_three, operations.back_up_and_restore)),
-        _case("recover from a lost majority", partial(_on_three, operations.recover_quorum)),
+        _case("recover from a lost majority", partial(_with_new_disks, operations.recover_quorum)),
         _case("secure, and rotate secrets", _rotate_secrets),
     ],
     Setup(has_metrics=True, options=OPTIONS),
