@@ -33,6 +33,7 @@ from ...protocol.api.list_offsets import (
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ..log.files import CorruptLog, StorageError
+from ..log.time_lookup import FoundOffset, Walk
 from ..replica.manager import Unserved
 from ..replica.partition import Partition
 from ..requests.context import Context
@@ -101,7 +102,7 @@ async def _answer(
         reads_committed = isolation_level == READ_COMMITTED
         end_offset = partition.last_stable_offset if reads_committed else partition.high_watermark
         try:
-            if not _find(partition, wanted.timestamp, end_offset, answer):
+            if not await _find(partition, wanted.timestamp, end_offset, answer):
                 answer.error_code = (
                     ErrorCode.OFFSET_NOT_AVAILABLE
                     if version >= FIRST_VERSION_WITH_NOT_AVAILABLE
@@ -121,17 +122,17 @@ def _is_known_in(version: int, timestamp: int) -> bool:
     return known or version >= _FIRST_VERSION_OF.get(timestamp, version + 1)
 
 
-def _find(
+async def _find(
     partition: Partition, timestamp: int, end_offset: int, answer: ListOffsetsResponsePartition
 ) -> bool:
     """Write the offset for `timestamp` to `answer`; return False if it is not known yet.
 
     A new leader does not know the offset if it may be above its current high watermark.
     """
-    log = partition.log
+    log, is_end_known = partition.log, partition.is_high_watermark_known
     if timestamp in _NOTHING_TIERED:
         return True
-    if timestamp in (LATEST_TIMESTAMP, MAX_TIMESTAMP) and not partition.is_high_watermark_known:
+    if timestamp in (LATEST_TIMESTAMP, MAX_TIMESTAMP) and not is_end_known:
         return False
     if timestamp == LATEST_TIMESTAMP:
         answer.offset = end_offset
@@ -141,10 +142,30 @@ def _find(
         answer.offset = log.log_start_offset
         answer.leader_epoch = partition.epochs.epoch_at(log.log_start_offset)
         return True
-    if timestamp == MAX_TIMESTAMP:
-        found = log.max_timestamp(end_offset)
-    else:
-        found = log.offset_for_time(timestamp, end_offset)
+    found = await _search(partition, timestamp, end_offset)
+    if isinstance(found, ErrorCode):
+        answer.error_code = found
+        return True
     if found is not None:
         answer.offset, answer.timestamp, answer.leader_epoch = found
-    return found is not None or partition.is_high_watermark_known
+    return found is not None or is_end_known
+
+
+async def _search(
+    partition: Partition, timestamp: int, end_offset: int
+) -> FoundOffset | ErrorCode | None:
+    """Search in steps for the record with a timestamp, or with the largest one."""
+    walk, leader_epoch = Walk(), partition.leader_epoch
+    best: FoundOffset | None = None
+    while True:
+        if timestamp == MAX_TIMESTAMP:
+            found = partition.log.max_timestamp(end_offset, walk)
+        else:
+            found = partition.log.offset_for_time(timestamp, end_offset, walk)
+        if found is not None and (best is None or found.timestamp > best.timestamp):
+            best = found
+        if not walk.is_paused:
+            return best
+        await asyncio.sleep(0)
+        if partition.refuse_as_leader(leader_epoch):
+            return ErrorCode.NOT_LEADER_OR_FOLLOWER

@@ -54,7 +54,7 @@ from .scan import (
 )
 from .segment import Batch, FileSlice, Segment
 from .steps import Result, Stepwise, run_through
-from .time_lookup import FoundOffset
+from .time_lookup import FoundOffset, Walk
 
 MAX_DESCRIBED_HOLES = 3
 MAX_WARM_SEGMENTS = 4
@@ -579,16 +579,20 @@ class Log:
         self._files.unlink(segment.path("txnindex"))
         return []
 
-    def offset_for_time(self, timestamp_ms: int, end_offset: int) -> FoundOffset | None:
+    def offset_for_time(
+        self, timestamp_ms: int, end_offset: int, walk: Walk | None = None
+    ) -> FoundOffset | None:
         """Return the first record below `end_offset` with this timestamp or a later one."""
         start_offset, end_offset = self.log_start_offset, min(end_offset, self.written_offset)
         segments, find = self._segments, time_lookup.first_at_or_after
-        return self._look_up(lambda: find(segments, timestamp_ms, start_offset, end_offset))
+        return self._look_up(lambda: find(segments, timestamp_ms, start_offset, end_offset, walk))
 
-    def max_timestamp(self, end_offset: int) -> FoundOffset | None:
+    def max_timestamp(self, end_offset: int, walk: Walk | None = None) -> FoundOffset | None:
         """Return the record with the largest timestamp below `end_offset`, the first of several."""
         start_offset, end_offset = self.log_start_offset, min(end_offset, self.written_offset)
-        return self._look_up(lambda: time_lookup.latest(self._segments, start_offset, end_offset))
+        return self._look_up(
+            lambda: time_lookup.latest(self._segments, start_offset, end_offset, walk)
+        )
 
     def report(self, damage: CorruptLog) -> None:
         """Note damage in the segment that the error names, or in any if it names the directory."""

@@ -11,6 +11,9 @@ too many to read while other requests wait, the result is the batch's base offse
 The same happens after a look-up has opened MAX_OPENED batches without result: each header had a max
 timestamp that none of its records has.
 
+The indexes do not help if the largest timestamp is deleted, and little before their segment is
+verified. With a `Walk`, such a look-up ends early, and a further one searches the rest.
+
 All batches that a look-up reads are verified. It fails if its result could be in a hole.
 
 Topics with LogAppendTime need no special case: all records of a batch have its max timestamp.
@@ -29,6 +32,7 @@ from .segment import Segment
 MAX_OPENED = 8
 """Maximum number of batches that one look-up opens; after that, it uses the header of the next
 one."""
+HEADERS_PER_STEP = 1000
 
 
 class FoundOffset(NamedTuple):
@@ -47,11 +51,35 @@ class StoredBatch(NamedTuple):
     header: BatchHeader
 
 
+class Walk:
+    """Limits the headers that a look-up reads, and remembers where the next one must begin."""
+
+    def __init__(self) -> None:
+        self.is_paused = False
+        self._offset = self._count = 0
+
+    def resume(self, start_offset: int) -> int:
+        """Begin a look-up in a log that starts at this offset; return where to search from."""
+        self.is_paused, self._count = False, 0
+        return max(start_offset, self._offset)
+
+    def pauses_at(self, header: BatchHeader) -> bool:
+        """Count a batch, and return whether it is left to the next look-up."""
+        self._count += 1
+        if self._count > HEADERS_PER_STEP:
+            self.is_paused, self._offset = True, header.base_offset
+        return self.is_paused
+
+
 def first_at_or_after(
-    segments: Sequence[Segment], timestamp_ms: int, start_offset: int, end_offset: int
+    segments: Sequence[Segment],
+    timestamp_ms: int,
+    start_offset: int,
+    end_offset: int,
+    walk: Walk | None = None,
 ) -> FoundOffset | None:
     """Return the first record in [start_offset, end_offset) with `timestamp_ms` or later."""
-    opened = 0
+    start_offset, opened = walk.resume(start_offset) if walk else start_offset, 0
     for segment in segments:
         if segment.base_offset >= end_offset:
             return None
@@ -59,7 +87,7 @@ def first_at_or_after(
             continue
         from_offset = max(segment.offset_before(timestamp_ms), start_offset)
         for position, header in segment.headers(from_offset):
-            if header.base_offset >= end_offset:
+            if header.base_offset >= end_offset or (walk and walk.pauses_at(header)):
                 return None
             if header.max_timestamp < timestamp_ms:
                 continue
@@ -72,11 +100,14 @@ def first_at_or_after(
     return None
 
 
-def latest(segments: Sequence[Segment], start_offset: int, end_offset: int) -> FoundOffset | None:
+def latest(
+    segments: Sequence[Segment], start_offset: int, end_offset: int, walk: Walk | None = None
+) -> FoundOffset | None:
     """Return the record with the largest timestamp in [start_offset, end_offset).
 
     If several records have it, this is the first. None if no record has a timestamp.
     """
+    start_offset = walk.resume(start_offset) if walk else start_offset
     best: StoredBatch | None = None
     partial: list[StoredBatch] = []  # Their max timestamp may be that of a record out of range.
     for segment in segments:
@@ -84,7 +115,7 @@ def latest(segments: Sequence[Segment], start_offset: int, end_offset: int) -> F
             continue
         if best is not None and _is_older(segment, best.header.max_timestamp + 1):
             continue
-        for batch in _latest_candidates(segment, start_offset, end_offset):
+        for batch in _latest_candidates(segment, start_offset, end_offset, walk):
             header = batch.header
             if not header.record_count:
                 continue  # Compaction has removed the record with its max timestamp.
@@ -92,6 +123,8 @@ def latest(segments: Sequence[Segment], start_offset: int, end_offset: int) -> F
                 partial.append(batch)
             elif header.max_timestamp > (best.header.max_timestamp if best else NO_TIMESTAMP):
                 best = batch
+        if walk and walk.is_paused:
+            break
     found = [
         record
         for batch in ([*partial, best] if best else partial)
@@ -107,7 +140,7 @@ def _is_older(segment: Segment, timestamp_ms: int) -> bool:
 
 
 def _latest_candidates(
-    segment: Segment, start_offset: int, end_offset: int
+    segment: Segment, start_offset: int, end_offset: int, walk: Walk | None
 ) -> Iterator[StoredBatch]:
     """Yield the batches that can have the segment's latest record between the two offsets.
 
@@ -132,7 +165,7 @@ def _latest_candidates(
                 yield StoredBatch(segment, position, header)
                 start_offset = max(known)
     for position, header in segment.headers(start_offset):
-        if header.base_offset >= end_offset:
+        if header.base_offset >= end_offset or (walk and walk.pauses_at(header)):
             return
         yield StoredBatch(segment, position, header)
 

@@ -2,10 +2,13 @@
 
 import asyncio
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from minikafka.broker.log import time_lookup
 from minikafka.protocol.api.list_offsets import (
+    MAX_TIMESTAMP,
     ListOffsetsRequest,
     ListOffsetsRequestPartition,
     ListOffsetsRequestTopic,
@@ -198,3 +201,24 @@ async def test_other_requests_run_between_look_ups_by_timestamp(node: ServedNode
         await asyncio.sleep(0)
     assert len(answering.result().topics[0].partitions) == count
     assert turns > count
+
+
+@pytest.mark.parametrize("count", [10, 100])
+@pytest.mark.parametrize("timestamp", [7, MAX_TIMESTAMP])
+async def test_a_search_without_the_indexes_runs_in_steps(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch, timestamp: int, count: int
+) -> None:
+    """The largest timestamp is deleted, so the time index has no later entry."""
+    monkeypatch.setattr(time_lookup, "HEADERS_PER_STEP", 5)
+    await node.create("long", retention_ms="-1")
+    for each in 9, *[5] * count, 7, *[6] * 4, 7:
+        await node.produce("long", batch_of(timestamps=(each,)), acks=1)
+    await node.produce("long", batch_of(timestamps=(1,)))
+    log = node.partition("long").log
+    log.log_start_offset = 1
+    monkeypatch.setattr(type(log), "_look_up", steps := Mock(wraps=log._look_up))
+    wanted = [ListOffsetsRequestPartition(partition_index=0, timestamp=timestamp)]
+    topics = [ListOffsetsRequestTopic(name="long", partitions=wanted)]
+    (found,) = (await node.call(ListOffsetsRequest(topics=topics))).topics[0].partitions
+    assert (found.offset, found.timestamp) == (count + 1, 7)
+    assert steps.call_count > count / 5
