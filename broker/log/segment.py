@@ -552,12 +552,17 @@ class Segment:
                 return header.max_timestamp == entry.timestamp
         return False
 
+    @property
+    def _has_exact_indexes(self) -> bool:
+        """Whether the indexes were built from the batches, and not read from files."""
+        return self.is_verified and self.indexes.offsets.is_right is None
+
     def offset_before(self, timestamp_ms: int) -> int:
         """Return an offset below which all records are older than `timestamp_ms`."""
         entry = self.indexes.times.floor(timestamp_ms)
         if self.holes:
             return min(entry.offset, self.holes[0].start_offset)
-        if self.is_verified:  # No entry is missing, so timestamps do not rise between two of them.
+        if self._has_exact_indexes:  # Then timestamps rise only just before an entry.
             later = self.indexes.times.ceiling(timestamp_ms) or self.indexes.largest
             return self.indexes.offsets.last_below(later.offset)
         return entry.offset if self._is_time_entry(entry, self.indexes) else self.base_offset
@@ -567,7 +572,7 @@ class Segment:
 
         It is in the batch with the first offset, or in one of the few from the second offset on.
         """
-        if not self.is_verified:  # A damaged entry could hide a later record.
+        if not self._has_exact_indexes:  # A damaged entry could hide a later record.
             return None
         return self.indexes.times.last_below(offset).offset, self.indexes.offsets.last_below(offset)
 

@@ -19,7 +19,7 @@ from .segment import Segment, add_to_fingerprint
 
 STEP_BYTES = 256 << 10
 """The work of one step, and the size of a read."""
-MIN_BATCH_BYTES = 1 << 10
+MIN_BATCH_BYTES = 4 << 10
 MIN_SEGMENT_BYTES = 64 << 10
 """Smaller batches and segments count as this much work, because they take as long."""
 

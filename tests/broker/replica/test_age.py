@@ -198,6 +198,18 @@ def test_a_look_up_by_time_skips_the_batches_after_an_early_peak():
     assert costs[1] < 5 * costs[0]
 
 
+def test_a_time_index_that_breaks_after_its_verification_hides_no_record():
+    node = Node(SimulatedDisk()).start()
+    for time_ms in range(100):
+        append(node.log, time_ms)
+    node.log.roll()
+    node.log.segments[0].rest()
+    entries = node.disk.tree()[f"{STEM}.timeindex"]
+    node.disk.overwrite(f"{STEM}.timeindex", entries[:24] + bytes(8) + entries[32:])
+    assert [node.log.offset_for_time(each, 100).offset for each in range(100)] == [*range(100)]
+    assert [node.log.max_timestamp(each + 1).offset for each in range(100)] == [*range(100)]
+
+
 def test_records_that_the_leader_has_lost_are_copied_in_steps(monkeypatch):
     monkeypatch.setattr(aside, "COPY_BYTES", 10_000)
     for count in (YOUNG, OLD):
