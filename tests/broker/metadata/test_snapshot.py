@@ -168,10 +168,10 @@ async def test_a_start_is_right_without_its_snapshot_and_its_checkpoint(damage):
     assert decode_snapshot(disk.tree()[PATH]).image.topics == image.topics
 
 
-@pytest.mark.parametrize("count", [20, 40])
+@pytest.mark.parametrize("count", [30, 60], ids=["same offsets", "longer"])
 async def test_the_snapshot_of_another_log_is_ignored(count):
     disk, other = Directory(), Directory()
-    image = await disk.age(range(30))
+    image = await disk.age(range(200, 230))
     await other.age(range(100, 100 + count))
     disk.overwrite(PATH, other.tree()[PATH])
     assert disk.load().image == image
