@@ -30,6 +30,7 @@ from ..config.options import shown
 from ..coordinator.node_parts import NodeParts
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import FileSlice
+from ..log.time_lookup import Walk
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
 from . import reading
@@ -403,8 +404,9 @@ class SharePartition:
             return ErrorCode.FENCED_LEADER_EPOCH
         start_offset = state.start_offset
         if is_new:
-            timestamp = self._config.start_timestamp(self._parts.clock.now_ms())
-            start_offset = reading.first_offset(partition, timestamp)
+            start_offset = await self._find_first_offset()
+            if start_offset is None:
+                return ErrorCode.FENCED_LEADER_EPOCH
         window = Window(start_offset, state.batches, self._limits(), self.counters)
         # Otherwise the next leader would choose a later start, and skip unfinished records.
         if is_new and (error := await self._write(window)):
@@ -416,6 +418,16 @@ class SharePartition:
         else:
             events.loaded(group_id, partition, start_offset, self._leader_epoch)
         return ErrorCode.NONE
+
+    async def _find_first_offset(self) -> int | None:
+        """Apply `share.auto.offset.reset`; None if the leader changes during the search."""
+        timestamp, walk = self._config.start_timestamp(self._parts.clock.now_ms()), Walk()
+        while self.is_current:
+            offset = reading.first_offset(self.partition, timestamp, walk)
+            if not walk.is_paused:
+                return offset
+            await asyncio.sleep(0)
+        return None
 
     async def _read(self) -> ShareState | ErrorCode:
         """Return the stored state, after a reset if it is about records that the log has lost.

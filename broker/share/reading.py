@@ -13,6 +13,7 @@ from ..log.aborted import AbortedTransaction
 from ..log.log import Log
 from ..log.scan import walk
 from ..log.segment import FileSlice
+from ..log.time_lookup import Walk
 from ..replica.partition import Partition
 from .window import Offer
 
@@ -74,11 +75,14 @@ def last_gap(log: Log, offset: int, end_offset: int) -> Found:
     return Found(None, [(offset, gap_end)] if gap_end > offset else [], gap_end)
 
 
-def first_offset(partition: Partition, timestamp: int) -> int:
-    """Return the offset at which a group starts, for a timestamp as in ListOffsets."""
+def first_offset(partition: Partition, timestamp: int, walk: Walk) -> int:
+    """Return the offset at which a group starts, for a timestamp as in ListOffsets.
+
+    Call it again while `walk` is paused.
+    """
     if timestamp == EARLIEST_TIMESTAMP:
         return partition.log.log_start_offset
     if timestamp == LATEST_TIMESTAMP:
         return partition.high_watermark
-    found = partition.log.offset_for_time(timestamp, partition.high_watermark)
+    found = partition.log.offset_for_time(timestamp, partition.high_watermark, walk)
     return partition.high_watermark if found is None else found.offset
