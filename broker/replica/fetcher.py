@@ -82,7 +82,7 @@ NO_DIVERGENCE = -1
 _NO_ERROR = int(ErrorCode.NONE)
 _OUT_OF_RANGE = int(ErrorCode.OFFSET_OUT_OF_RANGE)
 BrokerNotAvailable = error_class(ErrorCode.BROKER_NOT_AVAILABLE)
-STEP_OFFSETS = 2_000
+STEP_OFFSETS = 500
 """Other tasks run between two partitions of a response, once this many records are appended."""
 
 log = logging.getLogger("minikafka.fetcher")
@@ -362,13 +362,17 @@ class LeaderFetcher:
                 self._changed.setdefault(found.partition, False)
                 if found.is_throttled:
                     owner.throttle.spend(len(answer.records or b""))
-                if found.is_current and found.partition in self.partitions:
-                    end_offset = found.partition.log.log_end_offset
-                    self._apply(found.partition, answer)
-                    step_offsets += abs(found.partition.log.log_end_offset - end_offset)
-                if step_offsets >= STEP_OFFSETS or found.partition.replay is not None:
-                    step_offsets = 0
-                    await asyncio.sleep(0)
+                partition, rest = found.partition, memoryview(answer.records or b"")
+                while found.is_current and partition in self.partitions:
+                    answer.records, rest, next_offset = following.split(rest)
+                    self._apply(partition, answer)
+                    step_offsets += abs(partition.log.log_end_offset - found.offset)
+                    if rest or step_offsets >= STEP_OFFSETS or partition.replay is not None:
+                        step_offsets = 0
+                        await asyncio.sleep(0)
+                    if not rest:
+                        break
+                    found = found._replace(offset=next_offset)  # Only if all was appended.
 
     async def _connect(self) -> Connection:
         owner = self._owner

@@ -13,7 +13,6 @@ beside the log, see `aside.py`. The other side of a fetch is in `leading.py`.
 """
 
 from collections.abc import Iterator
-from itertools import islice
 
 from ...protocol.batch import (
     CONTROL_BIT,
@@ -31,8 +30,8 @@ from ..log.segment import Batch
 from .partition import Partition
 
 UNKNOWN_OFFSET = -1
-MAX_BATCHES = 2_500
-"""Other requests wait while a response is appended, so further batches are fetched again."""
+MAX_BATCHES = 500
+"""Number of batches that are appended while other requests wait; see `split`."""
 
 
 class UnsoundBatch(Exception):
@@ -41,6 +40,20 @@ class UnsoundBatch(Exception):
 
 class StaleCopy(Exception):
     """Fetched records lack some that may have been tombstones or markers; none is appended."""
+
+
+def split(records: memoryview) -> tuple[memoryview, memoryview, int]:
+    """Return the first MAX_BATCHES of a fetch, the rest, and the offset between them.
+
+    The rest is empty if there are no more batches, or if a header is invalid.
+    """
+    position, offset = 0, UNKNOWN_OFFSET
+    for left in range(MAX_BATCHES, 0, -1):
+        has_room = position + left * HEADER_BYTES < len(records)
+        if not has_room or (header := read_header(records, position)).size_bytes < HEADER_BYTES:
+            return records, records[:0], UNKNOWN_OFFSET
+        position, offset = position + header.size_bytes, header.next_offset
+    return records[:position], records[position:], offset
 
 
 def append_as_follower(
@@ -60,7 +73,7 @@ def append_as_follower(
     the disk is unreliable from now on.
     """
     partition.matched_epoch = partition.leader_epoch
-    batches = list(islice(_sound_batches(partition, records), MAX_BATCHES))
+    batches = list(_sound_batches(partition, records))
     if leader_purged == UNKNOWN_OFFSET:
         leader_purged = 0 if _continues_copy(partition, now_ms) else MAX_OFFSET
     for offset, header in _find_gaps(partition.log.log_end_offset, batches):

@@ -140,8 +140,12 @@ def test_a_leader_change_that_removes_nothing_reads_nothing():
 def test_a_follower_appends_a_limited_number_of_batches_at_once(monkeypatch, count):
     monkeypatch.setattr(following, "MAX_BATCHES", 90)
     follower, records = Node(SimulatedDisk()).start(), written(count).disk.tree()[f"{STEM}.log"]
-    assert following.append_as_follower(follower.partition, memoryview(records), count, 0, NOW_MS)
-    assert follower.log.log_end_offset == follower.partition.high_watermark == 90
+    rest = memoryview(records)
+    for end in [*range(90, count, 90), count]:
+        first, rest, offset = following.split(rest)
+        assert following.append_as_follower(follower.partition, first, count, 0, NOW_MS)
+        assert follower.log.log_end_offset == follower.partition.high_watermark == end
+        assert offset == end if end < count else not rest
 
 
 def truncate(node: Node, offset: int):

@@ -27,7 +27,7 @@ from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.transport.addresses import format_address
 
 from ...parts import parts_of
-from ...waiting import until
+from ...waiting import DEADLINE_S, until
 from ..in_process import ServedNode, SetClock, batch_of, serving
 from .unreliable_files import FULL
 
@@ -132,6 +132,21 @@ async def test_a_follower_copies_the_log_and_its_fetches_confirm_that(tmp_path: 
         await until(lambda: partition.log.flushed_offset == 3)
         assert values(partition) == [b"a", b"b", b"c"]
         assert (led.high_watermark, partition.epochs.entries) == (3, led.epochs.entries)
+
+
+async def test_a_long_response_is_appended_in_steps(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("minikafka.broker.replica.following.MAX_BATCHES", 2)
+    async with following(tmp_path) as follower:
+        for _ in range(7):
+            await follower.leader.produce("orders", batch_of())
+        partition, ends = follower.follow(0, lead_with_follower(follower.leader)), [0]
+        async with asyncio.timeout(DEADLINE_S):
+            while ends[-1] < 7:
+                await asyncio.sleep(0)
+                ends.append(partition.log.log_end_offset)
+        assert ends[-5:] == [0, 2, 4, 6, 7]
 
 
 async def test_acks_all_waits_for_the_follower(tmp_path: Path) -> None:
