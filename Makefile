@@ -115,7 +115,7 @@ churn: $(VENV)/.dev ## kill and pause members of consumer and share groups, and 
 
 databases: $(VENV)/.dev mysql ## test the outbox with each database, driver and pool (one of them: ARGS="-k asyncpg")
 	@$(PROGRAMS) require postgres mariadbd pgbouncer
-	MYSQLD="$(MYSQLD)" $(LONG_RUN) --numprocesses $(JOBS) tests/outbox $(ARGS)
+	MINIKAFKA_SET_UPS=all MYSQLD="$(MYSQLD)" $(LONG_RUN) --numprocesses $(JOBS) tests/outbox $(ARGS)
 
 scenarios: $(VENV)/.dev kafka ## play all group scenarios with three clients, on one node, three, and Apache Kafka
 	$(LONG_RUN) tests/kafka/test_group_scenarios.py tests/kafka/test_group_tools.py $(ARGS)

@@ -3,6 +3,7 @@
 A case is called KIND-SERVER+DRIVER, or KIND-SERVER+DRIVER-SET_UP.
 """
 
+import os
 import sqlite3
 import sys
 import threading
@@ -10,8 +11,6 @@ import uuid
 
 import sqlalchemy as sa
 from psycopg import IsolationLevel
-
-from .. import effort
 
 PSYCOPG, PSYCOPG2, ASYNCPG = (f"postgresql+{each}" for each in ("psycopg", "psycopg2", "asyncpg"))
 MARIADB, ASYNCMY, MYSQL = "mariadb+pymysql", "mariadb+asyncmy", "mysql+pymysql"
@@ -58,7 +57,8 @@ OTHERS = [
     for set_up, drivers in table.items()
     for driver in drivers
 ]
-CASES = PLAIN + OTHERS if effort.is_long else PLAIN
+CASES = PLAIN + OTHERS if os.environ.get("MINIKAFKA_SET_UPS") == "all" else PLAIN
+"""The cases of a test that names none; `make databases` sets the variable."""
 
 
 class AlwaysInTransaction(sqlite3.Connection):

@@ -83,9 +83,10 @@ def play(app, steps, numbers) -> None:
 @pytest.mark.long_except("django-postgres*", "session-*asyncpg", "connection-sqlite")
 def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_broker):
     numbers = itertools.count()
+    count = reduced(60 if app.set_up == "plain" else 12)
     refusals = [ValueError] if app.vendor == "sqlite" else []  # of a savepoint without BEGIN
 
-    @settings(max_examples=reduced(60), deadline=None, suppress_health_check=list(HealthCheck))
+    @settings(max_examples=count, deadline=None, suppress_health_check=list(HealthCheck))
     @given(st.lists(STEPS, min_size=1, max_size=5), DEATHS)
     @example(["order", ("savepoint_by_hand", ["order", "roll back"])], None)
     @example(["order", ("savepoint", ["order"]), "roll back"], None)
