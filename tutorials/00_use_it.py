@@ -2,18 +2,27 @@
 """
 # 0. Use it
 
+**Apache Kafka** is a system that stores streams of events, such as orders, payments or clicks, and
+passes them from the programs that write them to the programs that read them. It appends each event
+to a log on disk, and keeps copies on several machines. So readers can work at their own pace, and a
+machine can fail without a loss. Its servers are called *brokers*. minikafka is a small broker in
+Python that speaks Kafka's protocol.
+
 Before you build a broker, use one. In this chapter you run a small shop on a Kafka-compatible
 broker, and meet the words that every Kafka user needs: topic, partition, key, group and lag. It
 takes about 15 minutes, and you need to know only Python.
 
 You can read the chapter as it is. To run it, [copy the notebooks](README.md#run-the-notebooks) into
 a folder of yours, and press Shift+Enter in each cell.
+
+If your question is how to survive a burst of requests, or how large a pool of workers should be,
+read this chapter and then [chapter 11](11_two_labs.ipynb), which measures both.
 """
 
 # %%
 try:
     from minikafka.tutorials.classroom import Broker, run_worker, wait_for_assignment
-    from minikafka.tutorials.pictures import show_lag, show_system
+    from minikafka.tutorials.pictures import show_hierarchy, show_lag, show_system
     from minikafka.tutorials.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -29,6 +38,18 @@ show_system()
 A **broker** is the server in the middle. **Producers** (left) send it **records**, which other
 systems call messages or events. The broker stores them, and **consumers** (right) read them. A
 **topic** is a named collection of records. The later chapters explain the inside of the picture.
+
+This is where the records are stored, from the outside in:
+"""
+
+# %%
+show_hierarchy()
+
+# %% [markdown]
+"""
+A **cluster** consists of brokers. A topic is spread over them in **partitions**, each of which is
+an ordered log of records. On disk, a partition is a row of files, its **segments**; the picture
+shows the numbers of their records. Other brokers can also keep copies of a partition (chapter 8).
 
 This cell starts a broker, and connects a producer to it. Each experiment gets a new topic, so you
 can run a cell as often as you like.
@@ -137,8 +158,17 @@ for event in ("ordered", "paid"):
 Each customer stays in one partition, and a partition can have many customers. Records without a
 key are spread over all partitions, so they have no common order.
 
+## Hot partitions
+
 Choose a key with many different values, such as a customer id. With the country as the key, most
 records may land in one **hot partition**, whose consumer falls behind while the others are idle.
+More consumers do not help, because only one member of a group reads this partition. Nor do more
+partitions, if one key has most of the records.
+
+So use the narrowest key that keeps the order that you need, such as the order id instead of the
+customer id. If one key is still too large, add a suffix from 0 to 9 to it. This *salting* spreads
+its records over up to ten partitions, and gives up their order. If many keys merely share a
+partition, its consumer can process different keys in parallel (chapter 11).
 
 ## Adding partitions changes the order
 

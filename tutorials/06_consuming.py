@@ -351,8 +351,10 @@ In the next chapter, consumers save their offsets in your broker.
   partitions has new records (`broker/handlers/fetch.py::Fetch.park`). So thousands can wait.
 - **Larger responses.** With `min_bytes`, a consumer lets the broker wait for more than one record.
   This saves requests, and delays records, like `linger.ms` of a producer.
-- **No copies.** The operating system sends the records directly from the file to the socket
-  (`broker/log/segment.py::FileSlice`). Your broker reads them into memory first.
+- **Sending from the file.** The full broker reads the batches once, to verify their checksums. For
+  a large response, the operating system then sends them from the file to the socket (`sendfile`,
+  `broker/log/segment.py::FileSlice`), so they need no memory while a slow consumer receives them.
+  Apache Kafka skips the verification, and never reads them itself: this is called *zero-copy*.
 - **An index for times.** To find a time, your `find_offset` reads the file from its start. The
   full broker has a second [index](../docs/glossary.md#log) for this.
 

@@ -486,6 +486,21 @@ gaps differ:
 So the larger a group is, and the slower its slowest member, the more the newer ways help.
 [Consumer groups](../docs/groups.md#the-consumer-protocol) has the details.
 
+## Rolling deployments of consumers
+
+To deploy a new version, you replace the members one after the other. Each one leaves and joins, so
+ten members cause twenty rebalances. With eager rebalancing, each of them pauses the whole group.
+Choose cooperative rebalancing or the consumer protocol, and only the partitions that move pause.
+
+On SIGTERM, a member should finish its current records, commit, and close its consumer. Give it
+enough time for that. If it is killed instead, its partitions wait for the session timeout, and its
+successor repeats the records since the last commit.
+
+If restarts are quick, give each member a fixed `group.instance.id`, and a session timeout above the
+time of a restart. Its partitions then wait for it without a rebalance, but a real failure is also
+noticed later. In any case, let the lag fall before you replace the next member. Both versions run
+side by side for a while, so both must be able to read all records (chapter 15).
+
 ## What to remember
 
 - A committed offset is the offset of the next record that a group will read. It is stored in a log.

@@ -125,11 +125,12 @@ one is elected. Raft does not prevent that. Instead, it numbers the elections. T
 | `see_epoch(me, epoch)` | for each message that arrives, before any other function | nothing |
 | `on_timeout(me)` | when a follower or a candidate has waited too long | nothing |
 | `on_vote_request(me, request)` | when a candidate asks for a vote | `True` or `False` |
-| `on_vote(me, vote)` | when the response arrives, whatever the role is by then | nothing |
+| `on_vote(me, vote)` | when the response arrives, perhaps much later | nothing |
 
 After `on_timeout`, the checker sends the requests to the *other* voters. A request has `sender` and
-`epoch`. A vote has `sender`, `epoch` and `is_granted`, which is false for a refusal. To win, set
-`me.role` to `"leader"`.
+`epoch`. A vote has `sender`, `epoch` and `is_granted`, which is false for a refusal. A granted vote
+has the epoch of the request, and a refusal has that of the voter. To win, set `me.role` to
+`"leader"`.
 
 First watch the naive voter fail. Then correct it and check again, until part 1 is "ok". The story
 after that belongs to the next part.
@@ -179,6 +180,7 @@ def on_vote(me: Voter, vote: Vote) -> None:
 
 The vote is on the disk, so that a crash does not give the voter a second one. It refuses requests
 of older epochs, because it no longer knows its vote in them. A set counts a repeated vote once.
+The test of the role only saves work: votes of the current epoch are valid in any role.
 
 This puts the solution into your file, and keeps a copy of the file:
 

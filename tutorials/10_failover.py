@@ -88,7 +88,7 @@ next one confirms it. Each response also tells the follower the leader's high wa
 
 - **`next_high_watermark(me, replicas)`** returns how many records, from the start of the log, the
   leader can acknowledge. `replicas` is the set of those that may lead next, including the leader;
-  for now it equals `me.in_sync`. With fewer than `me.min_in_sync` replicas in sync, nothing new may
+  for now it equals `me.in_sync`. If `me.in_sync` is smaller than `me.min_in_sync`, nothing new may
   be acknowledged. The checker keeps the highest result, so 0 means "nothing new".
 - **`choose_leader(in_sync, alive)`** runs on the controller when the partition needs a leader.
   Both arguments are sets of names, and `alive` has the brokers that are not fenced. It returns a
@@ -135,7 +135,7 @@ use_solution("next_high_watermark", "choose_leader")
 Before a follower fetches from a new leader, it has to delete the records that this leader lacks.
 **`truncation_point(me, leader_log)`** returns how many of its records it keeps. Either log can be
 the longer one. Here you see the leader's whole log; a real follower asks where its epochs end, as
-in chapter 8.
+in chapter 8. A producer may have sent the same value to both leaders.
 
 The naive follower keeps what it knows to be acknowledged, and plans to fetch the rest again. That
 sounds safe, and Kafka did it until version 0.11.
@@ -204,6 +204,10 @@ Between steps 1 and 3, the controller may have either set, so the leader waits f
 that joins counts at once, and one that leaves counts until the end. Kafka calls this the *maximal
 ISR* (KIP-497). It also disarms a zombie, which waits for a follower that never fetches again.
 
+Here it is also safe to count a joining follower towards `min.insync.replicas`, because it has the
+records. Kafka does not, because its controller relies on the high watermark standing still while
+its own list is too short (see "eligible leader replicas" below).
+
 This puts the solution into your file, and keeps a copy of the file:
 
 ```python
@@ -221,11 +225,11 @@ read it, but with the set that it wants in `in_sync`. Both have these fields:
 | field | meaning |
 |---|---|
 | `leader` | the name of the leader, or `None` |
-| `leader_epoch` | rises when the controller chooses a leader |
-| `partition_epoch` | rises with each decision about the partition |
+| `leader_epoch` | the number of this leadership, as in the records |
+| `partition_epoch` | the version of this entry in the metadata log |
 | `in_sync` | a set of names |
 
-Is it enough to refuse zombies? Try it.
+Begin with the weakest test that refuses the proposal in the story, and check again.
 '''
 
 # %%
@@ -652,7 +656,7 @@ when a second broker returns, the cluster continues.
 </details>
 
 **3.** Which replica can become the leader? Complete the function. `replicas` is a list of broker
-ids, `in_sync` and `alive` are sets of them.
+ids, `in_sync` and `alive` are sets of them. If several can lead, choose the first in the list.
 """
 
 

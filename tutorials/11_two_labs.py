@@ -104,6 +104,19 @@ The queue does not make the service faster: the requests wait in a log instead o
 This helps if the work can be done later, such as sending an email. It does not help if the client
 needs the result, or if there are always more requests than the service can process.
 
+## Backpressure
+
+**Backpressure** means that a slow receiver slows its sender down, so that work does not pile up
+between them. Kafka has it at both ends. If the broker is slow, the producer's buffer fills up
+(`buffer.memory`), and `send` waits and finally fails (`max.block.ms`). And a consumer gets only
+what it fetches. If it feeds a pool of threads, limit the records that wait for the pool: `pause`
+the partitions when it is full, keep polling to stay in the group, and `resume` them later.
+
+But there is none from consumers to producers: that is the purpose of the queue. The lag can grow
+until the disk is full, or until retention deletes records that were never read. So watch the lag.
+If the wait gets longer than your users accept, add consumers, or refuse new requests where they
+arrive, for example with HTTP status 429.
+
 ## Work queues and pub/sub
 
 The consumers above are one group, so each request goes to one of them. This pattern is a **work

@@ -194,11 +194,18 @@ ends = {TopicPartition("orders", r.partition): r.offset + 1 for r in cluster.rec
 admin.alter_group_offsets("billing", ends)
 print("all is well:     ", alerts())
 
+expected = {"lag"}  # and what broker 4 causes, which the exercises change
+for each in [*partitions(), *partitions("clicks")]:
+    if 4 in each.replicas:
+        expected.add("offline" if len(each.replicas) == 1 else "under-replicated")
+
 with load:
     cluster.brokers[4].kill()
-    wait_until(lambda: all(alerts().values()))
-    print("broker 4 is dead:", alerts())
-    cluster.brokers[4].start()
+    try:
+        wait_until(lambda: expected <= {name for name, value in alerts().items() if value})
+        print("broker 4 is dead:", alerts())
+    finally:
+        cluster.brokers[4].start()
     run_command(cluster, "cluster-info --wait 60")
 print("broker 4 is back:", alerts())
 print(load.audit())
@@ -271,7 +278,7 @@ check("14.2", admin)
 <details><summary>Solution</summary>
 
 ```python
-run_command(cluster, "topic reassign --all --brokers 1,2,3")
+run_command(cluster, "topic reassign --all --brokers 1,2,3 --min-replicas 3")
 check("14.2", admin)
 ```
 

@@ -129,6 +129,7 @@ Rename the field again:
 
 # %%
 PRICE = {"name": "price", "type": "int"}
+schemas.set_compatibility("orders-value", "BACKWARD")  # the default, which later cells change
 try:
     send({"item": "figs", "price": 450}, schema_with(ITEM, PRICE))
 except SchemaRegistryError as error:
@@ -238,9 +239,23 @@ In both exercises, `check` looks at your running registry.
 **1.** Some orders have a `coupon`, which is a string. For all others, a new consumer should read
 `None`. Send an order with a schema that `FULL` accepts. In Avro, a list of types such as
 `["null", "int"]` means "one of these".
+
+The registry would compare your next attempt with a wrong one that it has accepted. So each attempt
+begins with `start_over`.
 """
 
+
 # %%
+def start_over():
+    """Delete the versions of earlier attempts, and restore the level."""
+    for version in sorted(schemas.get_versions("orders-value"))[2:]:
+        schemas.delete_version("orders-value", version)
+    schemas.clear_caches()
+    schemas.set_compatibility("orders-value", "FULL")
+
+
+# %%
+start_over()
 ...  # your code
 
 check("15.1", schemas)
@@ -250,6 +265,7 @@ check("15.1", schemas)
 <details><summary>Solution</summary>
 
 ```python
+start_over()
 COUPON = {"name": "coupon", "type": ["null", "string"], "default": None}
 order = {"item": "pears", "cents": 200, "currency": "EUR", "coupon": "SPRING"}
 send(order, schema_with(ITEM, CENTS, CURRENCY, COUPON))

@@ -76,7 +76,7 @@ def _with_local_links(text: str, names: Collection[str]) -> str:
         if target in names:
             return link[0]
         _, is_document, page = target.partition("../docs/")
-        if page == "glossary.md" and words not in ("glossary", "용어집"):
+        if page.startswith("glossary.") and words not in ("glossary", "용어집"):
             return f"**{words}**"  # The chapter defines the term at this place.
         return f"{words} (`docs/{page}`)" if is_document else words
 

@@ -2,7 +2,8 @@
 
 The checks are written in English, and some run in other processes. So their text is translated
 where it is shown. ko/sentences.txt has each English sentence, with `{}` for its values, and below
-it the Korean one, with `{0}`, `{1}` and so on. Other text, such as a Python error, stays as it is.
+it the Korean one, in the syntax of `str.format`. Values are translated in turn. Other text, such as
+a Python error, stays as it is.
 """
 
 import re

@@ -17,11 +17,16 @@ their own, my_voter.py and my_in_sync.py.
 
 import atexit
 import builtins
+import contextlib
 import importlib
 import os
 import shutil
+import signal
 import tempfile
+import threading
 import tokenize
+import traceback
+from collections.abc import Generator
 from functools import partial, reduce
 from itertools import chain, count
 from pathlib import Path
@@ -50,6 +55,7 @@ from .stages import (
 
 MY_BROKER: Final = Path("my_broker.py")
 DISK: Final = "/var/tmp"
+EXERCISE_LIMIT_S: Final = 10.0
 BATCHES_FROM: Final = 3
 """The first chapter in which a log accepts only batches."""
 
@@ -214,10 +220,45 @@ def check(exercise: str, answer: Any) -> None:
     chapter, _, number = exercise.partition(".")
     tests = importlib.import_module(f"{__package__}.exercises.chapter_{chapter.zfill(2)}")
     try:
-        getattr(tests, f"exercise_{number}")(answer)
+        with _time_limit() if callable(cast(object, answer)) else contextlib.nullcontext():
+            getattr(tests, f"exercise_{number}")(answer)
     except Missing as missing:
         _say(f"Not yet: {missing.summary()}")
-    except Exception as error:  # noqa: BLE001 (raised by the reader's code)
-        _say(f"Not yet: your code raises {type(error).__name__}: {error}")
+    except (Exception, _TimeIsUp) as error:  # noqa: BLE001 (raised by the reader's code)
+        _say(f"Not yet: {_explained(error, answer)}")
     else:
         _say("Right.")
+
+
+class _TimeIsUp(BaseException):
+    """Passes through a reader's `except Exception`."""
+
+
+@contextlib.contextmanager
+def _time_limit() -> Generator[None]:
+    """Interrupt an endless loop. Only the main thread, in which cells run, gets signals."""
+
+    def interrupt(*_: object) -> None:
+        raise _TimeIsUp
+
+    with contextlib.ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread():
+            stack.callback(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, interrupt))
+            stack.callback(signal.setitimer, signal.ITIMER_REAL, 0)
+            signal.setitimer(signal.ITIMER_REAL, EXERCISE_LIMIT_S)
+        yield
+
+
+def _explained(error: BaseException, answer: Any) -> str:
+    """Return a sentence about an exception, with the line of the reader's cell."""
+    reason = f"{type(error).__name__}: {error}".rstrip(".")
+    if (code := getattr(answer, "__code__", None)) is None:
+        return f"Your answer cannot be checked: {reason}."
+    frames = traceback.extract_tb(error.__traceback__)
+    lines = [each.lineno for each in frames if each.filename == code.co_filename]
+    if not lines:
+        line = code.co_firstlineno
+        return f"The function in line {line} takes or returns the wrong kind of value: {reason}."
+    if isinstance(error, _TimeIsUp):
+        return f"Line {lines[-1]} does not finish."
+    return f"Line {lines[-1]} raises {reason}."

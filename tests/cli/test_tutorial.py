@@ -96,10 +96,10 @@ def test_copy_writes_notebooks_without_output_or_dead_links(
     assert [path.stem for path in copies] == [path.stem for path in notebooks.sources()]
     assert title in copies[0].read_text()
     texts = [page.read_text() for page in folder.glob("*.md")]
-    for path, source in zip(copies, notebooks.sources(), strict=True):
+    for path in copies:
         cells = nbformat.read(path, 4).cells
         code = [(cell.source, cell.outputs) for cell in cells if cell.cell_type == "code"]
-        originals = nbformat.read(source.with_suffix(".ipynb"), 4).cells
+        originals = nbformat.read(course_copy.LANGUAGES[language] / path.name, 4).cells
         assert code == [(cell.source, []) for cell in originals if cell.cell_type == "code"]
         texts += [cell.source for cell in cells if cell.cell_type == "markdown"]
     targets = {target for text in texts for target in LINK.findall(text) if "://" not in target}

@@ -5,20 +5,29 @@
 
 python -m tests.tutorials.korean            write those that have changed
 
-The code, its output and the blocks of code in the text are those of the English notebook.
+The code, its output and the blocks of code in the text are those of the English notebook. But the
+first cell chooses Korean, and what the checks have said is translated.
 """
 
 import copy
+import re
 import sys
 from pathlib import Path
 from typing import Final
 
 import nbformat
 
-from .notebooks import TUTORIALS, Notebook
+from minikafka.tutorials import language
+
+from .notebooks import TUTORIALS, Cell, Notebook
 
 TRANSLATIONS: Final = TUTORIALS / "ko"
 SEPARATOR: Final = "\n<!-- cell -->\n"
+END_OF_IMPORTS: Final = " from None\n\n"
+USE_KOREAN: Final = (
+    'from minikafka.tutorials.workshop import use_language\n\nuse_language("ko")\n\n'
+)
+WORKSHOP_CALL: Final = re.compile(r"^(begin|check|finish)_chapter\(", re.MULTILINE)
 
 
 class OutdatedTranslation(Exception):
@@ -39,7 +48,22 @@ def translated(path: Path) -> Notebook:
         raise OutdatedTranslation(f"{path.name} has {len(texts)} text cells, not {len(cells)}")
     for cell, text in zip(cells, texts, strict=True):
         cell["source"] = text.strip()
+    code = [cell for cell in notebook.cells if cell.cell_type == "code"]
+    code[0]["source"] = code[0].source.replace(END_OF_IMPORTS, END_OF_IMPORTS + USE_KOREAN)
+    for cell in code:
+        if WORKSHOP_CALL.search(cell.source):
+            translate_output(cell)
     return notebook
+
+
+def translate_output(cell: Cell) -> None:
+    """Make the output of a cell what it is after `use_language("ko")`."""
+    for output in cell.outputs:
+        if "text" in output:
+            output["text"] = language.translated(output.text, "ko")
+        elif "text/html" in (data := output.data):
+            data["text/plain"] = language.translated(data["text/plain"], "ko")
+            data["text/html"] = language.translated_html(data["text/html"], "ko")
 
 
 def main() -> int:

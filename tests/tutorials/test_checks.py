@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import time
+from collections import Counter
 from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple
@@ -116,17 +117,26 @@ def test_a_file_that_is_opened_for_synchronous_writes_needs_no_fsync(file: Path)
     assert all(check(1, file))
 
 
+IS_SAFE = "high_watermark(log) > offset"
+COPIES = "[log.follower_ends.get(each, 0) > offset for each in in_sync]"
+COPY = "read_entries(BytesIO(entries)):\n        log.append(batch)"
 MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
+    (1, "read_entries", "    file.seek(0)\n", "", "the same file again"),
     (1, "read_entries", "len(body) != length", "False", "finds 3 entries"),
     (1, "read_entries", "        yield offset, body\n", "", "in `found = list(module.read_entr"),
     (1, "Log.append", FSYNC, NO_FSYNC, "'apples' is lost."),
     (1, "Log.append", FSYNC, "", "stay in the program's buffer"),
     (1, "Log.append", "        self.file.seek(self.size)\n", "", "overwrites an entry"),
+    (2, "Log.recover", "in read_entries(self.file):", "in []:", "offset 0, not 2"),
+    (2, "Log.recover", "truncate(self.size)", "truncate()", "does not follow the last"),
     (2, "Log.recover", "self.file.truncate(self.size)", "pass", "does not follow the last"),
     (2, "Log.read", "max(max_bytes, end - start)", "max_bytes", "the whole entry 1"),
     (2, "Log.read", "not 0 <= offset < self.next_offset", "offset < 0", "has no offset 3"),
     (2, "Log.read", "not 0 <= offset < self", "offset >= self", "has no offset -1"),
+    (3, "encode_record", "varint(len(value))", "bytes([len(value)])", "format"),
+    (3, "encode_record", "return varint(len(record)) + record", "return record", "format"),
     (3, "encode_record", "varint(offset_delta)", "varint(0)", "have the offsets [0, 0]"),
+    (3, "encode_batch", "delta=len(records) - 1", "delta=len(records)", "format"),
     (3, "encode_batch", "count=len(records), ", "", "cannot write the field count"),
     (
         3,
@@ -135,33 +145,78 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
         "int(time.time())",
         "milliseconds since 1970",
     ),
+    (3, "is_intact", "checksum(file.read())", "checksum(batch)", "is_intact"),
+    (3, "is_intact", "len(batch) < HEADER_BYTES", "False", "See line"),
     (3, "is_intact", " and start.checksum == checksum(file.read())", "", "a changed byte"),
     (3, "read_entries", "if not is_intact(body):", "if False:", "a changed byte"),
     (3, "read_entries", "return\n        yield", "continue\n        yield", "the offsets [0, 2]"),
+    (
+        4,
+        "read_frame",
+        "    start = stream",
+        "    while 1: 0\n    start = stream",
+        AtTheEnd("See line"),
+    ),
+    (4, "read_frame", "stream.read(length :=", "stream.read1(length :=", "ApiVersions"),
     (4, "read_frame", "return message if", "return start + message if", "APIS does not have"),
     (4, "read_frame", " and len(message) == length", "", "only a part has arrived"),
+    (4, "api_versions", "apis=apis)", "apis=apis * is_known)", "with the list"),
+    (4, "api_versions", "(request.key, request.version) in APIS", "request.key == 18", "not 35"),
     (4, "api_versions", "NO_ERROR if is_known else UNSUPPORTED_VERSION", "0", "not 35"),
+    (4, "metadata", " or {topic for topic, _ in logs}", "", "for all topics"),
     (4, "metadata", "{topic for topic, _ in logs}", "[t for t, _ in logs]", "'fruit', 'fruit'"),
     (4, "metadata", 'cluster="my-cluster", ', "", "'cluster' (see line "),
     (4, "", "error:int16=0 topic:string", "error:int8=0 topic:string", "field topics[0].name"),
     (4, "", "(RESPONSE_HEADER, header)", "(RESPONSE_HEADER, Fields(correlation_id=0))", "the id"),
     (5, "Log.append", FSYNC, NO_FSYNC, "'apples' is lost."),
+    (5, "producer_of", "None if header.producer_id == NO_PRODUCER else key", "key", "not a retry"),
+    (5, "producer_of", "header.producer_epoch, ", "", "'dates' is lost."),
     (5, "producer_of", "key = header.producer_id, ", "key = ", "'pears' is lost."),
+    (5, "append_once", "producer in log.producers", "log.producers.get(producer)", "twice"),
     (5, "append_once", "producer in log.producers", "False", "'apples' is stored twice."),
     (5, "append_once", "producer is not None and ", "", "is not a retry"),
     (6, "fetch", "any(each.entries", "all(each.entries", AtTheEnd("in one partition")),
     (6, "fetch", "each in found)", "each in found[:1])", AtTheEnd("Look at all")),
     (6, "fetch", "request.max_wait_ms / 1000", "0", "responds before max_wait_ms"),
+    (6, "find_offset", "EARLIEST else log.next_offset", "EARLIEST else len(log.index)", "LATEST"),
+    (6, "find_offset", "last_time_ms >=", "last_time_ms >", "returns offset 2, not 0"),
     (6, "find_offset", "last_time_ms >=", "first_time_ms >=", "returns offset 2, not 0"),
+    (
+        7,
+        "committed_offset",
+        "committed = dict(",
+        "committed = (lambda it: dict(sorted(it)))(",
+        "[3]",
+    ),
+    (7, "committed_offset", ".encode(), -1))", ".encode(), 0))", "not [-1]"),
     (7, "committed_offset", "in batches for", "in [*batches][::-1] for", "[1] in the field offset"),
+    (7, "Group.join", "(is_complete, member.timeout_s)", "(is_complete)", AtTheEnd("JoinGroup")),
+    (7, "Group.join", "changed.wait_for(is_complete, member.timeout_s)", "pass", "does not wait"),
     (7, "Group.join", "if self.generation == generation:", "if True:", "It starts once"),
+    (7, "Group.check", "self.remove(each)", "pass", AtTheEnd("session timeout")),
+    (7, "Group.check", "return UNKNOWN_MEMBER\n", "return NO_ERROR\n", "error 25"),
     (7, "Group.check", "NO_ERROR if generation == self.generation else", "0 and", "error 22"),
+    (7, "heartbeat", "(NO_ERROR if group.is_stable else REBALANCING)", "0", AtTheEnd("error 27")),
+    (7, "heartbeat", "error or (NO_ERROR if", "(error if", "error 25"),
     (7, "heartbeat", "error=error or (", "error=(", "error 22"),
+    (8, "copy_batches", COPY, "[(0, 0)] * bool(entries): log.append(entries[12:])", "lost."),
     (8, "copy_batches", "  log.append(batch)", "  log.append(batch), log.append(batch)", "lost."),
     (8, "copy_batches", "  log.append(batch)", f"  {APPEND_WITHOUT_FSYNC}", "before it fetches"),
+    (
+        8,
+        "high_watermark",
+        "for each in in_sync)",
+        "for each in [*in_sync, *log.follower_ends])",
+        "not 2",
+    ),
+    (8, "high_watermark", "ends.get(each, 0) for", "ends.get(each, 99) for", "'plums' is lost."),
     (8, "high_watermark", "min([log.next_offset", "max([log.next_offset", "'plums' is lost."),
+    (8, "wait_for_replicas", IS_SAFE, f"all({COPIES}[-1:])", "'figs' is lost."),
+    (8, "wait_for_replicas", IS_SAFE, f"2 * sum({COPIES}) >= len(in_sync)", "'plums' is lost."),
     (8, "wait_for_replicas", "(log) > offset", "(log) >= offset", "'plums' is lost."),
     (8, "wait_for_replicas", "return changed.wait_for", "return 1 or min", "'plums' is lost."),
+    (8, "end_of_epoch", "Fields(epoch=found,", "Fields(epoch=asked,", "for epoch 0"),
+    (8, "end_of_epoch", "if each <= asked", "if each < asked", "for epoch 1"),
     (8, "end_of_epoch", "if each > asked]", "if each == asked + 1]", "for epoch 1 are [(1, 4)]"),
     (8, "truncate_to_leader", "while log.epochs:", "while False:", "'melons' is lost."),
     (8, "truncate_to_leader", "end_of_epoch(log, theirs.epoch).end", "log.next_offset", "lost."),
@@ -171,9 +226,9 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
 """Chapter, task, a text in it, its replacement, and a part of the problem or the hint."""
 
 
-def test_each_task_has_a_mutant():
-    tasks = {(chapter, task) for chapter in TASKS for task in TASKS[chapter]}
-    assert tasks <= {(chapter, task) for chapter, task, *_ in MUTANTS}
+def test_each_task_has_several_mutants():
+    counts = Counter(task for _, task, *_ in MUTANTS)
+    assert [task for tasks in TASKS.values() for task in tasks if counts[task] < 3] == []
 
 
 ONE_FOR_EACH_CHAPTER = {each[0]: each for each in MUTANTS}.values()

@@ -8,8 +8,12 @@ from pathlib import Path
 import nbformat
 import pytest
 
+from minikafka.tutorials import workshop
+from minikafka.tutorials.language import korean_sentences, translated
+
 from ..test_tidy import LINK, leads_somewhere
 from . import korean, notebooks
+from .sentences import sentences
 
 FENCE = re.compile(r"^```.*?^```$", re.DOTALL | re.MULTILINE)
 TRANSLATIONS = korean.translations()
@@ -57,3 +61,41 @@ def test_headings_and_code_are_those_of_the_english_chapter(path: Path):
 def test_links_lead_somewhere(path: Path):
     targets = [each for each in LINK.findall(path.read_text()) if "://" not in each]
     assert [each for each in targets if not leads_somewhere(path, each)] == []
+
+
+def test_the_first_cell_chooses_korean(path: Path):
+    assert korean.USE_KOREAN in korean.translated(path).cells[1].source
+
+
+def test_each_sentence_of_the_checks_is_translated_with_its_values():
+    for english in (*sentences(), *korean_sentences()):
+        values = [f"<{number}>" for number in range(english.count("{}"))]
+        found = translated(english.format(*values), "ko")
+        assert not re.search(r"[a-z]{2} [a-z]+ [a-z]{2}", re.sub("`.*`", "", found)), english
+        assert not found.isascii(), english
+        assert all(each in found for each in values), english
+        if english in korean_sentences():
+            assert found == korean_sentences()[english].format(*values)
+
+
+def test_no_translation_is_left_over():
+    whole = {each for each in korean_sentences() if each.endswith((".", "?"))}
+    assert [each for each in whole - {*sentences()} if not each.startswith("{}({})")] == []
+
+
+def test_a_notebook_gets_its_hints_in_korean(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+):
+    monkeypatch.setattr(workshop, "_language", "en")
+    workshop.use_language("ko")
+    workshop.check("6.2", {1, 2})
+    assert re.fullmatch(r"[^a-z]+\{1, 2\}[^a-z]+", capsys.readouterr().out)
+
+
+def test_the_glossary_has_the_terms_of_the_english_one():
+    docs = notebooks.TUTORIALS.parent / "docs"
+    english, ours = (
+        re.findall(r"^\| (?!terms? |용어 )(.+?) \|", (docs / name).read_text(), re.MULTILINE)
+        for name in ("glossary.md", "glossary.ko.md")
+    )
+    assert [term for term in english if not any(term in each for each in ours)] == []

@@ -58,14 +58,19 @@ class ReaderCode:
         """Call a function that returns True or False."""
         result = self.call(functions, name, *arguments)
         if not isinstance(result, bool):
-            raise Missing(f"{self.place(name)} returns {shown(result)}, not True or False.", "")
+            raise Missing(
+                f"{self.place(name)} returns {shown(result)}, not True or False.", _hint(result)
+            )
         return result
 
     def offset(self, functions: Functions, name: str, end: int, *arguments: object) -> int:
         """Call a function that returns an offset from 0 to `end`."""
         result = self.call(functions, name, *arguments)
-        if type(result) is not int or not 0 <= result <= end:
-            problem = f"{self.place(name)} returns {shown(result)}, not an offset from 0 to {end}."
+        if type(result) is not int or result < 0:
+            problem = f"{self.place(name)} returns {shown(result)}, not a number of records."
+            raise Missing(problem, _hint(result))
+        if result > end:
+            problem = f"{self.place(name)} returns {shown(result)}, but the log ends at {end}."
             raise Missing(problem, "")
         return result
 
@@ -101,6 +106,10 @@ class ReaderCode:
 def shown(value: object) -> str:
     """Return a short form of a value that a reader's code has made."""
     return reprlib.repr(value)
+
+
+def _hint(result: object) -> str:
+    return "Is a `return` missing?" if result is None else ""
 
 
 def _with_counted_loops(tree: ast.Module) -> ast.Module:

@@ -76,8 +76,8 @@ class Replicas(World):
         # The leader and its epoch are still the same when an outdated proposal arrives.
         "4, 3, propose A C, fence B, learn A, write A, fetch C A, fetch C A, decide A",
         # A new leader's high watermark is below a record that the old one has acknowledged.
-        "5, 3, fence C, learn A, write A, fetch B A, fetch B A lost, fence A, fetch C B lost,"
-        "learn C, propose B C, decide B",
+        "5, 3, fence C, learn A, write A, fetch B A, fetch B A lost, fence A, learn C,"
+        "fetch C B lost, propose B C, decide B",
     )
     LEGEND = "0a is the record a of leader epoch 0. The bar is a replica's high watermark."
 
@@ -89,6 +89,7 @@ class Replicas(World):
         self._alive = {*self.names}
         self._proposals: dict[str, list[Proposal]] = {name: [] for name in self.names}
         self._acknowledged: list[Record] = []
+        self._last_value = ""
         self._outdated_hint = ""
         """Once an outdated proposal is accepted, it is the likely cause of any failure."""
 
@@ -102,15 +103,22 @@ class Replicas(World):
         if kind == "fetch":
             fates = chance.choices(("", "", "", "lost"), k=chance.choice((1, 2)))
             return [Move(kind, other, node, fate) for fate in fates]
-        return [Move(kind, node, other, chance.choice(("", "oldest")))]
+        fate = chance.choice(("", "retry" if kind == "write" else "oldest"))
+        return [Move(kind, node, other, fate)]
 
     def write(self, move: Move) -> None:
         """Let a leader append a record that a producer has sent with acks=all."""
-        if self._leads(name := move.node):
-            me = self._brokers[name]
+        if not self._leads(name := move.node):
+            return
+        me, last = self._brokers[name], self._last_value
+        if move.fate == "retry" and last and all(each.value != last for each in me.log):
+            me.log.append(Record(me.partition.leader_epoch, last))
+            self.tell(f"The producer sends {last} again, and {name} appends it as {me.log[-1]}.")
+        else:
             me.log.append(self.new_record(me.partition.leader_epoch))
             self.tell(f"{name} appends {me.log[-1]}.")
-            self._acknowledge(name)
+        self._last_value = me.log[-1].value
+        self._acknowledge(name)
 
     def fetch(self, move: Move) -> None:
         """Let a broker fetch from a leader, unless it knows a newer one or has to truncate."""
@@ -119,13 +127,15 @@ class Replicas(World):
         epoch = leader.partition.leader_epoch
         if not self._leads(other) or me.partition.leader_epoch > epoch:
             return
+        if name not in self._alive and me.partition.leader != other:
+            return  # Other brokers read of a new leader without a step of their own.
         if me.truncated_epoch < epoch and (self.part == 1 or self._truncate(name, other)):
             return
         leader.ends[name] = end = len(me.log)
         self.tell(f"{name} fetches from {other} at offset {end}.", other, name)
         self._acknowledge(other)
         if fate == "lost":
-            self.add("The response is lost.")
+            self.hold_back("The response is lost.")
         else:
             me.log += leader.log[end:]
             me.high_watermark = min(leader.high_watermark, len(me.log))

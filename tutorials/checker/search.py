@@ -19,7 +19,7 @@ from .world import NAMES, SETTLE, Move, Schedule, World
 WORLDS: Final[dict[int, type[World]]] = {9: Voters, 10: Replicas}
 MOVES: Final = 30
 """The random choices in a schedule."""
-CANDIDATES: Final = 6
+CANDIDATES: Final = 4
 """The shortest story of this many failures is told, if the part has as many."""
 MORE_SCHEDULES: Final = 200
 """The longest search for further failures."""
@@ -50,7 +50,8 @@ class Search:
         """Yield the events; a story is the last one."""
         if (last := self._parse(last_failure)) and self._play(last):
             story = self._story(last)
-            yield story._replace(title=f"{story.title} These are the events of your last failure.")
+            note = "This comes from replaying your last failure; the other parts were not checked."
+            yield story._replace(title=f"{story.title} {note}")
             return
         done, total = 0, sum(each.schedules for each in self._world.PARTS)
         for number, part in enumerate(self._world.PARTS, 1):
@@ -124,6 +125,7 @@ class Search:
             for move in schedule.moves:
                 world.play(move)
         except Missing as missing:
+            missing.hint = f"{missing.hint} {world.remark()}".strip()
             return missing
         return None
 

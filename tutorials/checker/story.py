@@ -115,7 +115,7 @@ def _cell(node: Node, *, is_pale: bool) -> str:
         boxes.insert(node.safe_end, "<b>|</b>")
     role = "<b>leader</b>" if node.role == "leader" else escape(node.role)
     facts = escape(" ".join(filter(None, node.facts)))
-    style = f"{CELL}; max-width: 15em; opacity: {0.45 if is_pale else 1}"
+    style = f"{CELL}; max-width: 15em; opacity: {0.6 if is_pale else 1}"
     return f'<td style="{style}">{role} {" ".join(boxes)}<br><small>{facts}</small></td>'
 
 

@@ -66,6 +66,10 @@ class Voters(World):
         self._voters = {name: Voter(name, size, Disk()) for name in self.names}
         self._functions = {name: code.start() for name in self.names}
         self._requests: dict[str, Request] = {}
+        self._asked: set[tuple[Request, str]] = set()
+        self._late_votes: set[tuple[int, str]] = set()
+        self._own_fields: set[str] = set()
+        """The fields that the reader's code has added, perhaps by a typo."""
         self._responses = defaultdict[tuple[str, str], list[Vote | Response]](list)
         self._delivered: set[int] = set()
         """The ids of the responses that have arrived."""
@@ -114,15 +118,23 @@ class Voters(World):
         _, name, other, _ = move
         if (request := self._requests.get(name)) is None:
             return
+        epoch = self._voters[other].disk.epoch
         self.tell(f"{name} asks {other} for its vote in epoch {request.epoch}.", name, other)
+        if (request, other) in self._asked:
+            self.add("This request has arrived before.")
+        self._asked.add((request, other))
         self._call(other, "see_epoch", request.epoch)
         is_eligible = self.part < 3 or self._decide(other, "is_up_to_date", request)
         if is_eligible and self._decide(other, "on_vote_request", request):
             self.tell(f"{other} votes for {name} in epoch {request.epoch}.", other, name)
             self._supporters[request.epoch, name].add(other)
+            if epoch > request.epoch:
+                self.add(f"{other} itself is already in epoch {epoch}.")
+                self._late_votes.add((request.epoch, other))
             self._respond(move, Vote(other, request.epoch, True))
         else:
             self.tell(f"{other} refuses to vote for {name} in epoch {request.epoch}.", other, name)
+            self._tell_new_epoch(other, epoch)
             self._respond(move, Vote(other, self._voters[other].disk.epoch, False))
 
     def write(self, move: Move) -> None:
@@ -138,7 +150,7 @@ class Voters(World):
             return
         end = request.position.end
         self.tell(f"{name} fetches from {other} at offset {end}.", name, other)
-        self._call(other, "see_epoch", request.epoch)
+        self._see_epoch(other, request.epoch)
         if leader.role != "leader":
             return
         records = self._call(other, "on_fetch", request)
@@ -186,9 +198,7 @@ class Voters(World):
                 if commit.epoch <= epoch and record not in me.disk.log:
                     raise Missing(
                         f"{record} was committed, but the new leader {name} does not have it.",
-                        commit.hint
-                        or f"Compare the log of {name} before the election with those of its "
-                        "voters. Which of them should have refused in is_up_to_date?",
+                        self._loss_hint(name, commit),
                     )
 
     def settle(self) -> Iterator[Move]:
@@ -213,6 +223,11 @@ class Voters(World):
     def picture(self) -> list[Node]:
         """Return each voter's role, its disk, and what it has committed as the leader."""
         return [self._node(name, me) for name, me in self._voters.items()]
+
+    def remark(self) -> str:
+        """Name the fields that may be typos."""
+        fields = listed(sorted(self._own_fields))
+        return fields and f"Your code sets {fields}, which is not a given field. Is that a typo?"
 
     def _node(self, name: str, me: Voter) -> Node:
         if self._damaged_field(me):
@@ -257,20 +272,29 @@ class Voters(World):
         disk = self._voters[name].disk
         return Request(name, disk.epoch, position(disk.log))
 
+    def _see_epoch(self, name: str, epoch: int) -> None:
+        before = self._voters[name].disk.epoch
+        self._call(name, "see_epoch", epoch)
+        self._tell_new_epoch(name, before)
+
+    def _tell_new_epoch(self, name: str, before: int) -> None:
+        if (epoch := self._voters[name].disk.epoch) > before:
+            self.add(f"This tells {name} of epoch {epoch}.")
+
     def _respond(self, move: Move, response: Vote | Response) -> None:
         if move.fate == "lost":
-            self.add("The response is lost.")
+            self.hold_back("The response is lost.")
             return
         self._responses[move.node, move.other].append(response)
         if move.fate == "delayed":
-            self.add("The response is delayed.")
+            self.hold_back("The response is delayed.")
         else:
             self._receive(move.node, response)
 
     def _receive(self, name: str, response: Vote | Response) -> None:
         me = self._voters[name]
         self._delivered.add(id(response))
-        self._call(name, "see_epoch", response.epoch)
+        self._see_epoch(name, response.epoch)
         if isinstance(response, Vote):
             was_leader = me.role == "leader"
             self._call(name, "on_vote", response)
@@ -353,9 +377,20 @@ class Voters(World):
                     f"Of {len(self.names)} voters, only {listed(sorted(supporters))} voted for "
                     f"{name} in epoch {epoch}. What has on_vote counted, and how many does it need?"
                 )
+        hint = "What does this voter have to remember, and where?"
+        if (epoch, voter := min(first & second)) in self._late_votes:
+            hint = "For which epochs does it know its vote?"
+        return f"Both leaders count the vote of {voter}. {hint}"
+
+    def _loss_hint(self, name: str, commit: Commit) -> str:
+        disk = self._voters[name].disk
+        as_candidate = position([each for each in disk.log if each.epoch < disk.epoch])
+        supporters = (self._voters[each] for each in self._supporters[disk.epoch, name] - {name})
+        if commit.hint and all(position(each.disk.log) <= as_candidate for each in supporters):
+            return commit.hint
         return (
-            f"Both leaders count the vote of {min(first & second)}. What does this voter have to "
-            "remember, and where? For which epochs does it know its vote?"
+            f"Compare the log of {name} before the election with those of its voters. Which of "
+            "them should have refused in is_up_to_date?"
         )
 
     def _is_majority(self, count: int) -> bool:
@@ -383,6 +418,10 @@ class Voters(World):
             field, value, expected = damage
             place = self.code.place(function)
             raise Missing(f"{place} sets {field} to {shown(value)}, not to {expected}.", "")
+        if self.steps is not None:
+            for prefix, owner in (("me.", me), ("me.disk.", me.disk)):
+                added = vars(owner).keys() - owner.__dataclass_fields__.keys()
+                self._own_fields |= {prefix + each for each in added}
 
     def _damaged_field(self, me: Voter) -> tuple[str, object, str] | None:
         """Return a field that the simulation cannot use, its value, and what it should be."""

@@ -105,6 +105,15 @@ class World(ABC):
         """Add a consequence to this step."""
         self._sentences.append(sentence)
 
+    def hold_back(self, sentence: str) -> None:
+        """Add why the response of this step does not arrive. The arrow then shows the request."""
+        self.add(sentence)
+        self._arrow = self._arrow[::-1]
+
+    def remark(self) -> str:
+        """Return what the story has shown about the reader's code, to add to the hint."""
+        return ""
+
     def new_record(self, epoch: int) -> Record:
         """Return a record that is different from all earlier ones."""
         rounds, letter = divmod(self._written, len(ascii_lowercase))

@@ -6,8 +6,10 @@ Its stdin is a pipe from the parent, which writes nothing. The system closes it 
 exits. The file itself gets an empty stdin. disk.py notes its flushes in JOURNAL.
 """
 
+import faulthandler
 import os
 import runpy
+import signal
 import sys
 import threading
 
@@ -26,6 +28,7 @@ def _end_with_parent() -> None:
 
 if __name__ == "__main__":
     _end_with_parent()
+    faulthandler.register(signal.SIGTERM, chain=True)  # Shows where a broker hangs.
     # Importing the package would take longer than the start of the broker.
     runpy.run_path(os.path.join(sys.path[0], "disk.py"))["note_flushes"](sys.argv[1])
     del sys.argv[:2]

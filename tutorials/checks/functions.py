@@ -5,9 +5,11 @@ calls its functions. So a file that hangs can be killed.
 """
 
 import contextlib
+import faulthandler
 import importlib.util
 import json
 import os
+import re
 import signal
 import struct
 import subprocess
@@ -62,10 +64,21 @@ def _results(chapter: int, file: Path) -> Iterator[list[str]]:
         except subprocess.TimeoutExpired:
             problem = f"The file does not finish within {TIMEOUT_S:g} seconds."
             hint = "Look for an endless loop, or for a server that an import starts."
+            process.terminate()  # faulthandler writes its stack first.
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                stack = process.communicate(timeout=TIMEOUT_S)[0].decode(errors="replace")
+                hint += line_in_stack(stack, file)
             raise Missing(problem, hint) from None
         finally:
             kill(process)
     yield from map(json.loads, output.splitlines())
+
+
+def line_in_stack(stack: str, file: Path, functions: str = ".*") -> str:
+    """Return a sentence to append, with the file's innermost line in faulthandler's output."""
+    name = re.escape(file.name.encode("ascii", "backslashreplace").decode())
+    found = re.search(rf'{name}", line (\d+) in ({functions})$', stack, re.MULTILINE)
+    return f" See line {found[1]}." if found else ""
 
 
 def kill(process: subprocess.Popen[bytes]) -> None:
@@ -84,6 +97,7 @@ def _run_checks(chapter: int, file: Path) -> None:
     # What the file prints must not get between the results.
     results = os.fdopen(os.dup(1), "w", buffering=1)
     os.dup2(2, 1)
+    faulthandler.register(signal.SIGTERM, results, chain=True)
     signal.alarm(LIFETIME_S)
     note_flushes(JOURNAL)
     try:

@@ -43,9 +43,10 @@ from ...protocol.errors import ErrorCode
 from ...protocol.header import RequestStart, encode_request, has_flexible_request_header
 from ...protocol.primitives import ProtocolError
 from ...protocol.schema import schema_of
+from ..stages import TASKS
 from .disk import cut_power
 from .fields import first_bad_field
-from .functions import kill
+from .functions import kill, line_in_stack
 from .missing import Missing, expect
 
 HOST: Final = "127.0.0.1"
@@ -57,7 +58,7 @@ FOREVER_MS: Final = 600_000
 POLL_S: Final = 0.02
 PORTS: Final = range(20_000, 32_768)
 """The system gives higher ones to programs that need any port."""
-OUTPUT_CHARACTERS: Final = 4000
+OUTPUT_CHARACTERS: Final = 40_000
 """The part of a broker's output that is kept: its end."""
 CHUNK_BYTES: Final = 65536
 MAX_RESPONSE_BYTES: Final = 10_000_000
@@ -195,6 +196,16 @@ class ReaderBroker:
         ends_with_traceback = lines[-2:-1] and lines[-2].startswith("  ")
         return f"{sentence} (see line {places[-1]})" if places and ends_with_traceback else sentence
 
+    def stop_and_find_line(self) -> str:
+        """End a broker that hangs; return a sentence to append, if it was in a reader's task."""
+        if self._process is not None:
+            self._process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._process.wait(DEADLINE_S)
+        self.kill()
+        tasks = (each.rpartition(".")[2] for names in TASKS.values() for each in names)
+        return line_in_stack(self._output, self.file, "|".join(tasks))
+
     def ask(self, request: Any, hint: str = WAIT_HINT) -> Any:
         """Send a request on a new connection, and return the response; see `receive`."""
         with Connection(self) as connection:
@@ -299,7 +310,7 @@ class Connection:
                 data += chunk
         except TimeoutError:
             problem = f"The broker does not answer {self._name} within {DEADLINE_S:g} seconds."
-            raise Missing(problem, hint) from None
+            raise Missing(problem, hint + self._broker.stop_and_find_line()) from None
         except ConnectionError:
             time.sleep(0.1)  # The broker may still be writing the reason.
             self._broker.kill()  # Then all that it has written is read.

@@ -46,16 +46,14 @@ COPY_HINT: Final = (
     "have it on the disk before it fetches again."
 )
 WATERMARK_HINT: Final = (
-    "The high watermark is the smallest end among the leader's log and all followers in in_sync. A "
-    "follower that has not fetched yet has nothing."
+    "Which replicas may be the next leader, and which records is each of them certain to have?"
 )
 ACKS_HINT: Final = (
-    "wait_for_replicas is true as soon as the batch is below the high watermark, not at it. It "
-    "waits with `changed`, for at most timeout_ms, which is in milliseconds."
+    "Who has the batch when wait_for_replicas returns True, and who should? Mind the unit of "
+    "timeout_ms."
 )
 TRUNCATION_HINT: Final = (
-    "A follower has to delete the batches that its leader does not have before it fetches. An "
-    "epoch can end earlier in either log, and the leader may not know the follower's last epoch."
+    "Write down both logs with their epochs. What does the follower have when it starts to fetch?"
 )
 
 
@@ -186,6 +184,31 @@ def acknowledged_records_survive(broker: ReaderBroker) -> None:
         pair.expect_all_on_follower()
 
 
+def all_followers_are_awaited(broker: ReaderBroker) -> None:
+    """acks=all waits for each in-sync follower, and for no other."""
+    with _another(broker) as leader:
+        leader.restart("--in-sync", 2, 3)
+        producer = Producer(leader, Story(leader, TOPIC, ACKS_HINT))
+        leader.ask(fetch_request(TOPIC, 0, follower=4))
+        for end, value, fast, slow in ((1, "plums", 2, 3), (2, "figs", 3, 2)):
+            request = producer.request(value, timeout_ms=SHORT_TIMEOUT_MS)
+            leader.ask(request, ACKS_HINT)
+            leader.ask(fetch_request(TOPIC, end, follower=fast))
+            if produced(leader.ask(request, ACKS_HINT)).error_code == 0:
+                story = (
+                    f"The followers 2 and 3 are in sync, but only {fast} copies {value!r}.",
+                    f"{value!r} is acknowledged at offset {end - 1}, with acks=all.",
+                    f"The leader fails, and follower {slow} replaces it.",
+                )
+                raise Missing(f"{value!r} is lost.", ACKS_HINT, story)
+            leader.ask(fetch_request(TOPIC, end, follower=slow))
+            expect(
+                produced(leader.ask(request, ACKS_HINT)).error_code == 0,
+                f"All in-sync followers have {value!r}, but it is not acknowledged.",
+                "log.follower_ends can have followers that are not in sync.",
+            )
+
+
 def epochs_have_ends(broker: ReaderBroker) -> None:
     """A leader knows where each epoch ends in its log."""
     require(broker, OffsetForLeaderEpochRequest)
@@ -305,7 +328,11 @@ def _wait_for_copy(follower: ReaderBroker, value: str, hint: str) -> None:
         files = (each for each in follower.directory.rglob("*") if each.is_file())
         return any(value.encode() in each.read_bytes() for each in files)
 
-    wait_until(has_value, f"The follower does not copy {value!r} from its leader.", hint)
+    try:
+        wait_until(has_value, f"The follower does not copy {value!r} from its leader.", hint)
+    except Missing as missing:
+        missing.hint += follower.stop_and_find_line()
+        raise
 
 
 def _relay_until_fetch(network: socket.socket, pair: Pair) -> None:
@@ -337,6 +364,7 @@ CHECKS: Final[Sequence[Callable[[ReaderBroker], None]]] = (
     consumers_read_what_is_safe,
     high_watermark_rises,
     acknowledged_records_survive,
+    all_followers_are_awaited,
     epochs_have_ends,
     old_leader_truncates,
     leaders_that_alternate_agree,

@@ -125,11 +125,12 @@ class Producer:
         result = produced(response)
         expect_success(result.error_code, f"Produce for {value!r}")
         del self._unacknowledged[value]
-        event = f"{value!r} is acknowledged at offset {result.base_offset}"
+        level = "all" if acks == ACKS_ALL else acks
+        event = f"{value!r} is acknowledged at offset {result.base_offset}, with acks={level}."
         if acks == ACKS_ALL:
-            self._story.note_stored(value, result.base_offset, f"{event}, with acks=all.")
+            self._story.note_stored(value, result.base_offset, event)
         else:
-            self._story.note(f"{event}, with acks={acks}.", value)
+            self._story.note(event, value)
 
 
 @contextlib.contextmanager

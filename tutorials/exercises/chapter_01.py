@@ -39,13 +39,13 @@ def exercise_2(answers: tuple[set[str], set[str]]) -> None:
 
 def exercise_3(complete_bytes: Callable[[BinaryIO], int]) -> None:
     """Check that `complete_bytes` returns the size of the complete entries in a file."""
-    entries = [struct.pack(">qi", offset, 3) + b"fig" for offset in range(3)]
-    whole = b"".join(entries)
-    for size, expected in ((45, 45), (44, 30), (31, 30), (14, 0), (0, 0)):
+    bodies = (b"fig", b"apples", b"tea")
+    whole = b"".join(struct.pack(">qi", at, len(body)) + body for at, body in enumerate(bodies))
+    for size, expected in ((48, 48), (47, 33), (34, 33), (14, 0), (0, 0)):
         found = complete_bytes(BytesIO(whole[:size]))
         expect(
             found == expected,
-            f"For the first {size} bytes of a log with entries of 15 bytes, it returns {found}, "
-            f"not {expected}.",
-            "Add 12 bytes and the length of the body for each entry that read_entries returns.",
+            f"For the first {size} bytes of a log with entries of 15, 18 and 15 bytes, it returns "
+            f"{found}, not {expected}.",
+            "Which entries does read_entries return, and how many bytes does each one take?",
         )

@@ -7,8 +7,8 @@ from ..checks.missing import expect
 
 def exercise_1(find_segment: Callable[[Sequence[int], int], int]) -> None:
     """Check that `find_segment` returns the segment that contains an offset."""
-    firsts = [0, 2400, 4800]
-    for offset, expected in ((0, 0), (2399, 0), (2400, 2400), (4799, 2400), (5000, 4800)):
+    firsts = [0, 2400, 4100]
+    for offset, expected in ((0, 0), (2399, 0), (2400, 2400), (4099, 2400), (9000, 4100)):
         found = find_segment(firsts, offset)
         expect(
             found == expected,
@@ -28,7 +28,7 @@ def exercise_2(answers: tuple[int, int]) -> None:
     expect(
         lost_records == 4,
         "The number of lost records is wrong.",
-        "All ten records were acknowledged, and six entries are complete.",
+        "All ten records were acknowledged. Does a part of an entry count?",
     )
 
 

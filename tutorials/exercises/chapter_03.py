@@ -25,14 +25,14 @@ def exercise_1(answers: tuple[int, int]) -> None:
 
 def exercise_2(count_records: Callable[[BinaryIO], int]) -> None:
     """Check that `count_records` returns the number of records in a log."""
-    log, offset = b"", 0
+    log, offset = b"", 10  # Retention has deleted the first records.
     for count in (3, 1, 5):
         records = [Record(offset + number, 0, None, b"fig", ()) for number in range(count)]
         log += build_batch(records)
         offset += count
     found = count_records(BytesIO(log))
     expect(
-        found == offset,
+        found == 9,
         f"For a log with three batches and nine records, it returns {found}.",
         "Add the field count of the header of each batch. my_broker.header_of returns it.",
     )

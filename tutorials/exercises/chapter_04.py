@@ -11,6 +11,7 @@ def exercise_1(split_frames: Any) -> None:
     for length, messages, left in (
         (len(data), [b"abc", b"", b"de"], b""),
         (len(data) - 1, [b"abc", b""], b"\0\0\0\2d"),
+        (11, [b"abc", b""], b""),
         (9, [b"abc"], b"\0\0"),
         (0, [], b""),
     ):

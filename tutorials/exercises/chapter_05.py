@@ -45,6 +45,8 @@ def exercise_3(decide: Any) -> None:
         (0, 0, "append"),
         (6, 6, "append"),
         (6, 3, "acknowledge"),
+        (6, 5, "acknowledge"),
+        (6, 7, "refuse"),
         (6, 9, "refuse"),
     ):
         found = decide(expected, sequence_number)

@@ -53,6 +53,13 @@ def exercise_3(fetch_many: Any) -> None:
         "It does not return when there are enough records.",
         "Use `changed.wait_for` instead of `time.sleep`.",
     )
+    began_s = time.monotonic()
+    found = fetch_many(log, changed, 0, 2, LONG_S)
+    expect(
+        found == log and time.monotonic() - began_s < LONG_S / 2,
+        "It does not return all records at once when there are more than `count`.",
+        "`count` is a minimum.",
+    )
     found = fetch_many(log, changed, 2, 2, 0.1)
     expect(
         found == ["new 2"],

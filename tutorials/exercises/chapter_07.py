@@ -7,8 +7,8 @@ from ..checks.missing import expect, has_elements
 
 def exercise_1(assign: Callable[[list[str], list[int]], dict[str, list[int]] | None]) -> None:
     """Check that `assign` divides the partitions between the members."""
-    for members, count in ((["ann"], 2), (["ann", "ben"], 3), (["ann", "ben", "cat"], 2)):
-        partitions = list(range(count))
+    for size, partitions in ((1, [0, 1]), (2, [0, 1, 2]), (3, [0, 1]), (3, [0, 1, 2, 3, 4])):
+        members = ["ann", "ben", "cat"][:size]
         found = assign(members.copy(), partitions.copy())
         problem = f"assign({members}, {partitions}) returns {found}."
         shares = [(found or {}).get(member, []) for member in members]

@@ -20,7 +20,7 @@ def exercise_1(may_fail: Callable[..., Any]) -> None:
 
 def exercise_2(may_vote: Callable[..., Any]) -> None:
     """Check that `may_vote` compares the logs of a voter and a candidate correctly."""
-    logs: tuple[list[int], ...] = ([1], [1, 1], [1, 2, 2], [1, 3], [1, 1, 1, 1], [])
+    logs: tuple[list[int], ...] = ([1], [1, 1], [1, 2, 2], [1, 3], [1, 1, 1, 1], [1, 1, 4], [])
     for own, candidate in product(logs, repeat=2):
         answer = may_vote(list(own), list(candidate))
         newest = [log[-1] if log else 0 for log in (candidate, own)]

@@ -12,6 +12,7 @@ def exercise_1(longest_pause: Callable[..., Any]) -> None:
         ([0.0, 1.0, 4.0, 6.0], 3.0),
         ([2.5, 3.0], 0.5),
         ([0.0, 9.0, 9.0], 9.0),
+        ([0.0, 1.0, 5.0], 4.0),
     ):
         answer = longest_pause(moments)
         expect(
@@ -23,10 +24,11 @@ def exercise_1(longest_pause: Callable[..., Any]) -> None:
 
 def exercise_2(still_works: dict[str, object]) -> None:
     """Check the answers: what a cluster can do when two of three brokers have failed."""
+    expect(len(still_works) == 3, "Some answers are missing.", "Keep all lines of the cell.")
     for action, answer in still_works.items():
         expect(
             answer is False,
-            f"The answer for {action!r} is {answer!r}.",
+            f"The answer for {action!r} is not {answer!r}.",
             "Who makes this decision, and how many voters must agree?",
         )
 
@@ -37,11 +39,12 @@ def exercise_3(new_leader: Callable[..., Any]) -> None:
         ([1, 2, 3], {1, 2, 3}, {2, 3}, 2),
         ([3, 1, 2], {1, 2, 3}, {1, 2}, 1),
         ([1, 2, 3], {1, 3}, {2, 3}, 3),
+        ([1, 3, 2], {1, 2, 3}, {2, 3}, 3),
         ([1, 2, 3], {1}, {2, 3}, None),
     ):
         answer = new_leader(replicas, in_sync, alive)
         expect(
             answer == expected,
             f"new_leader({replicas}, {in_sync}, {alive}) returns {answer!r}, not {expected}.",
-            "Choose the first replica that is in sync and alive.",
+            "Of the replicas that may lead, the first one in the list does.",
         )

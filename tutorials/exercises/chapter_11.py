@@ -12,6 +12,7 @@ def exercise_1(seconds_to_catch_up: Callable[..., Any]) -> None:
     for rate, seconds, capacity, expected in (
         (200, 2, 100, 2.0),
         (5000, 60, 2000, 90.0),
+        (150, 1, 100, 0.5),
         (50, 10, 100, 0.0),
     ):
         answer = seconds_to_catch_up(rate, seconds, capacity)
@@ -28,6 +29,7 @@ def exercise_2(threads_needed: Callable[..., Any]) -> None:
         (500, 0.01, 5),
         (5000, 0.005, 25),
         (150, 0.01, 2),
+        (120, 0.01, 2),
         (300, 0.01, 3),
     ):
         answer = threads_needed(rate, wait_s)
@@ -42,6 +44,6 @@ def exercise_3(busy_threads: object) -> None:
     """Check the number of busy threads if all records have the same key."""
     expect(
         busy_threads == 1,
-        f"The answer is {busy_threads!r}.",
+        f"The answer is not {busy_threads!r}.",
         "Records with the same key are processed in order.",
     )

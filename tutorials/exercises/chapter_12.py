@@ -30,6 +30,6 @@ def exercise_2(can_happen: dict[str, object]) -> None:
     for (event, answer), is_possible in zip(can_happen.items(), expected, strict=True):
         expect(
             answer is is_possible,
-            f"The answer for {event!r} is {answer!r}.",
+            f"The answer for {event!r} is not {answer!r}.",
             "Which records are in the log after the crash, and which of them are committed?",
         )

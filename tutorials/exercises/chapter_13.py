@@ -49,6 +49,6 @@ def exercise_3(can_happen: dict[str, object]) -> None:
     for (event, answer), is_possible in zip(can_happen.items(), expected, strict=True):
         expect(
             answer is is_possible,
-            f"The answer for {event!r} is {answer!r}.",
+            f"The answer for {event!r} is not {answer!r}.",
             "What does the broker do when a lock expires, and what does the slow worker do?",
         )

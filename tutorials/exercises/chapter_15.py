@@ -30,7 +30,7 @@ def exercise_1(schemas: SchemaRegistryClient) -> None:
         coupon["type"] in (["null", "string"], ["string", "null"])
         and coupon.get("default", "") is None,
         f"With {coupon}, an order without a coupon is not read as None.",
-        'The field needs the type ["null", "string"], and a default.',
+        "Which types can its value have, and what does a reader use if the field is absent?",
     )
 
 

@@ -76,6 +76,7 @@ MISTAKES: dict[str, tuple] = {
     "truncates-to-watermark": (10, 2, "return end\n", "return min(end, me.high_watermark)\n"),
     "truncates-to-leaders-end": (10, 2, "while end > 0", "while False"),
     "truncates-one-record": (10, 2, "while end > 0", "if end > 0"),
+    "compares-values": (10, 2, "].epoch", "].value"),
     "truncates-everything": (10, 2, "return end\n", "return 0\n"),
     "shrinks-on-its-own": (10, 3, BOTH, "me.proposed or me.in_sync"),
     "forgets-the-joiner": (10, 3, BOTH, "me.in_sync"),

@@ -106,3 +106,8 @@ def test_what_the_code_prints_is_text_in_the_story():
     assert story.steps[-1].printed == ["<script> B"]
     assert "<script> B" in as_text(story)
     assert "<script>" not in as_html(story)
+
+
+def test_a_misspelt_field_is_named():
+    source = solved(9).replace("voted_for = request", "votedfor = request")
+    assert "me.disk.votedfor" in story_of(9, source).hint
