@@ -82,7 +82,8 @@ def _parts(cells: list[Any], number: int, language: str) -> Iterator[str]:
             if PICTURE in data:
                 yield f'<img src="/tutorials/{number}/pictures/{next(pictures)}" alt="">\n'
             elif text:
-                yield f'<pre class="output">{escape(COLOUR.sub("", text))}</pre>\n'
+                classes = "output prose" if "_chapter(" in source else "output"
+                yield f'<pre class="{classes}">{escape(COLOUR.sub("", text))}</pre>\n'
 
 
 def _link(link: re.Match[str], language: str) -> str:

@@ -1,6 +1,7 @@
 """The documentation site, which `make docs` builds from docs/ and tutorials/.
 
 build       puts the pages together, and runs the site generator
+languages   marks the Korean pages, and links each page to the other language
 notebooks   turns a notebook into a page
 sources     turns each source file that a page links to into a page
 scenes/     the clusters that run in the visitor's browser

@@ -19,8 +19,9 @@ import textwrap
 from pathlib import Path, PurePosixPath
 from typing import Any, Final
 
+from .languages import mark_languages
 from .notebooks import output_fence, page_of
-from .scenes.build import build_scenes, with_scenes
+from .scenes.build import build_scenes, with_exercises, with_scenes
 from .sources import place_of, write_sources
 
 ROOT: Final = Path(__file__).parent.parent
@@ -78,7 +79,8 @@ def write_pages() -> None:
             text = with_scenes(with_excerpts((ROOT / name).read_text()), place)
             target.write_text(moved(text, name, where))
         elif name.endswith(".ipynb"):
-            target.write_text(moved(page_of(ROOT / name, target), name, where))
+            text = with_exercises(page_of(ROOT / name, target), place)
+            target.write_text(moved(text, name, where))
         elif name.endswith(".py"):
             program = (ROOT / name).read_text()
             target.write_text(f"# {Path(name).name}\n\n```python\n{program}```\n")
@@ -157,6 +159,7 @@ def main() -> int:
     command = [str(zensical), "build", "--clean", "--strict", "--config-file", "mkdocs.yml"]
     status = subprocess.run(command, cwd=PAGES.parent, check=False).returncode
     if status == 0:
+        mark_languages(ROOT / "build/site", places().values())
         build_scenes(ROOT / "build/site")
     return status
 

@@ -144,6 +144,7 @@ nav:
       - 13 공유 그룹: tutorials/ko/13_share_groups.md
       - 14 클러스터 운영하기: tutorials/ko/14_operating_a_cluster.md
       - 15 스키마 바꾸기: tutorials/ko/15_changing_a_schema.md
+      - 용어집: glossary.ko.md
       - 면접 질문: tutorials/ko/interview_questions.md
       - 어떤 값을 고를까: tutorials/ko/choosing_values.md
       - 실습 1, 부하 평준화: labs/load-levelling.ko.md

@@ -86,15 +86,17 @@ def split(source: str) -> tuple[str, str, str]:
 
 
 def is_import(statement: ast.stmt) -> bool:
-    """Whether a statement is an import, or a `try` around imports."""
+    """Whether a statement is an import, a `try` around imports, or the choice of a language."""
     if isinstance(statement, ast.Try):
         return all(map(is_import, statement.body))
-    return isinstance(statement, ast.Import | ast.ImportFrom)
+    is_language = ast.unparse(statement).startswith("use_language(")
+    return is_language or isinstance(statement, ast.Import | ast.ImportFrom)
 
 
-def output_fence(title: str) -> str:
+def output_fence(title: str, *, is_prose: bool = False) -> str:
     """The first line of a block of output, which docs/site.css sets apart from code."""
-    return f'```{{ .text .output .no-copy title="{title}" }}'
+    classes = ".output .prose" if is_prose else ".output"
+    return f'```{{ .text {classes} .no-copy title="{title}" }}'
 
 
 def outputs_of(cell: Any, page: Path, words: Words) -> Iterator[str]:
@@ -105,7 +107,8 @@ def outputs_of(cell: Any, page: Path, words: Words) -> Iterator[str]:
         if "text/html" not in output.get("data", {})
     )
     if text := ANSI.sub("", printed).strip("\n"):
-        yield f"{output_fence(words.output)}\n{text}\n```"
+        fence = output_fence(words.output, is_prose="_chapter(" in cell.source)
+        yield f"{fence}\n{text}\n```"
     for number, output in enumerate(cell.outputs):
         if html := output.get("data", {}).get("text/html"):
             yield html

@@ -10,6 +10,7 @@ stand_ins   what Pyodide lacks
 server      answers the requests of the page, as the server of the web UI does
 simulation  three nodes whose time passes in slices, and the faults that the visitor causes
 workers     a queue with workers that the visitor adds and kills
+exercise    the checker of chapters 9 and 10, for the editor in static/exercise
 static/     the page, the web worker, and the views that the web UI does not have
 
 This folder is not installed, because it needs the simulator.

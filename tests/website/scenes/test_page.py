@@ -12,8 +12,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import FrameLocator, Locator, expect
 
+from minikafka.tutorials.checker.files import naive, solved
 from minikafka.website.scenes.build import PYODIDE
 
+from ...tutorials.checker.answers import mistaken
 from ...ui.browser import PROGRAM
 from ...waiting import DEADLINE_MS
 from .visit import PHONE, Site, visit
@@ -114,8 +116,65 @@ def test_a_failed_download_is_reported(site):
     expect(scene.locator(".picture")).to_be_visible()
 
 
-def test_both_languages_have_the_same_texts(site):
-    names = site.open("scenes/index.html").evaluate(
+@pytest.mark.parametrize("folder", ["scenes", "scenes/exercise"])
+def test_both_languages_have_the_same_texts(site, folder):
+    names = site.open(f"{folder}/index.html").evaluate(
         "async () => Object.values((await import('./texts.js')).default).map(Object.keys)"
     )
     assert names[0] == names[1]
+
+
+def test_a_wrong_voter_gets_its_story_and_passes_when_it_is_corrected(site):
+    page = site.open("tutorials/09_controller.html")
+    first, second = (page.frame_locator("iframe").nth(index) for index in range(2))
+    editor = first.get_by_role("textbox")
+    expect(editor).to_have_value(naive(9))
+    editor.fill(solved(9))
+    editor.press_sequentially("def on_vote_request(me, request):\nprint('<img>')\nreturn True")
+    wrong = editor.input_value()
+    expect(second.get_by_role("textbox")).to_have_value(wrong)
+    page.reload()
+    expect(editor).to_have_value(wrong)
+
+    button(first, "Check").click()
+    expect(first.locator(".moves li")).to_have_count(4)
+    expect(first.locator(".moves")).to_contain_text("<img>")
+    expect(first.locator(".in-charge")).to_have_count(0)
+    for _ in range(3):
+        button(first, "Step forward").click()
+    expect(first.locator(".in-charge")).to_have_count(2)
+
+    editor.fill(solved(9))
+    editor.press("Control+Enter")
+    expect(first.locator(".complete")).to_be_visible()
+    expect(first.get_by_role("alert")).to_have_count(0)
+
+
+def test_code_that_never_ends_does_not_hang_the_page(site):
+    page = site.open("scenes/exercise/index.html")
+    page.clock.install()
+    page.get_by_role("textbox").fill("sum(iter(int, 1))")
+    button(page, "Check").click()
+    expect(page.get_by_text("Searching")).to_be_visible()
+    page.clock.fast_forward("01:00")
+    expect(page.locator(".broken")).to_be_visible()
+    for body in ("while True: pass", "on_timeout(me)", "if"):
+        page.get_by_role("textbox").fill(f"\n\ndef on_timeout(me):\n    {body}")
+        button(page, "Check").click()
+        expect(page.get_by_role("alert")).to_contain_text(" 4 ")
+
+
+def test_a_korean_phone_gets_whole_hints_in_korean(site):
+    page = site.open("tutorials/10_failover.html", viewport=PHONE)
+    page.locator("header").get_by_role("link", name="한국어").click()
+    expect(page.locator("html")).to_have_attribute("lang", "ko")
+    exercise = page.frame_locator("iframe").first
+    expect(exercise.get_by_role("textbox")).to_have_value(naive(10))
+    exercise.get_by_role("textbox").fill(mistaken("unclean-election"))
+    button(exercise, "코드 검사").click()
+    expect(exercise.get_by_role("alert")).to_be_visible()
+    assert not re.search("[a-z]{3}", exercise.locator(".moves").inner_text())
+    fits = "(all) => all.length && all.every((each) => each.scrollWidth <= each.clientWidth)"
+    assert exercise.locator("html, .broken").evaluate_all(fits)
+    page = site.open("tutorials/ko/08_replication.html", viewport=PHONE)
+    assert page.locator("code", has_text="힌트:").evaluate_all(fits)

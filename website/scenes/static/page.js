@@ -4,6 +4,7 @@
 import chapters from "./chapters.js";
 import { Connection } from "./connection.js";
 import { controllerScene } from "./controller.js";
+import { canRun, fitIntoPage } from "./frame.js";
 import { partitionScenes } from "./partition.js";
 import texts from "./texts.js";
 import { send, server } from "./ui/api.js";
@@ -15,13 +16,11 @@ import { workersScene } from "./workers.js";
 
 /** A scene has the `kind` of its cluster, `still(width)` for its picture, and `createView(app)`. */
 const SCENES = { ...partitionScenes, controller: controllerScene, workers: workersScene };
-const NEEDS = ["WebAssembly", "Worker", "DecompressionStream"];
 
 const query = new URLSearchParams(location.search);
 const name = Object.hasOwn(SCENES, query.get("scene")) ? query.get("scene") : "failover";
 const scene = SCENES[name];
 const main = document.getElementById("main");
-const canRun = NEEDS.every((each) => globalThis[each]);
 
 let app = null;
 /** The share of the start that is done; null before the click. */
@@ -92,21 +91,10 @@ function action() {
   return [h("button", { class: "main", onclick: start }, t("startCluster")), h("small", null, t("startNote"))];
 }
 
-/** Take the font and the colours of the page around the frame. */
-function followTheme({ body }) {
-  document.body.style.fontFamily = getComputedStyle(body).fontFamily;
-  const apply = () => {
-    document.documentElement.dataset.theme = body.dataset.mdColorScheme === "slate" ? "dark" : "light";
-  };
-  new MutationObserver(apply).observe(body, { attributeFilter: ["data-md-color-scheme"] });
-  apply();
-}
-
 addTexts(texts);
 if (Object.hasOwn(texts, query.get("language"))) chooseLanguage(query.get("language"));
 document.documentElement.lang = currentLanguage();
-if (frameElement) followTheme(parent.document);
+fitIntoPage(main);
 redraw();
 addEventListener("resize", redraw);
 redraw(); // Now the width of the picture is known.
-new ResizeObserver(() => frameElement?.style.setProperty("height", `${main.offsetHeight + 1}px`)).observe(main);
