@@ -49,7 +49,7 @@ WATERMARK_HINT: Final = (
     "Which replicas may be the next leader, and which records is each of them certain to have?"
 )
 ACKS_HINT: Final = (
-    "Who has the batch when wait_for_replicas returns True, and who should? Mind the unit of "
+    "Which replicas have the batch when wait_for_replicas returns True? Mind the unit of "
     "timeout_ms."
 )
 TRUNCATION_HINT: Final = (
