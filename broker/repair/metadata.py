@@ -1,8 +1,8 @@
 """Repairs the metadata log with batches of the voters. That needs no controller and no majority.
 
 A running node goes on voting and leading meanwhile: Raft knows the epochs and the end of the log,
-and the image is in memory. A starting node waits for the repair, because it must replay the whole
-log. It keeps its vote, and gives its intact batches to other nodes.
+and the image is in memory. A starting node waits for the repair, because it must replay the log.
+It keeps its vote, and gives its intact batches to other nodes.
 """
 
 import asyncio

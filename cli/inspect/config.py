@@ -213,7 +213,7 @@ DIFFERENCES: Final = (
     Difference(
         ("voters",),
         "`controller.quorum.voters`, or a quorum that can change (KIP-853)",
-        "ID@HOST:PORT,…; the list cannot change",
+        "ID@HOST:PORT,…; the list changes only from one voter to several",
         "a fixed quorum is simpler",
     ),
     Difference(
@@ -293,6 +293,13 @@ DIFFERENCES: Final = (
         "20 ms",
         "50 ms",
         "a node without a controller takes less CPU time",
+    ),
+    Difference(("metadata.log.segment.bytes",), "1 GiB", "1 MiB", "a start scans less"),
+    Difference(
+        ("metadata.log.max.record.bytes.between.snapshots",),
+        "20 MiB",
+        "256 KiB",
+        "a start replays less",
     ),
     Difference(
         ("replica.lag.time.max.ms",),

@@ -24,9 +24,7 @@ _UNUSABLE = (
     checkpoints.CorruptCheckpoint,
 )
 
-data_dir_argument = click.argument(
-    "data_dir", metavar="DATA_DIR", type=click.Path(exists=True, file_okay=False)
-)
+data_dir_argument = click.argument("data_dir", metavar="DATA_DIR", type=click.Path(file_okay=False))
 
 
 @contextmanager

@@ -250,6 +250,7 @@ def test_a_restore_has_the_unfinished_jobs_and_repeats_no_other(machines: Machin
     def dead_letters() -> list[str]:
         return machines.run("minikafka dead-letters list orders -o json").splitlines()
 
+    machines.wait_for()  # The worker creates the topic of the dead letters.
     machines.run_in_shop("import shop; shop.charge.enqueue('bad')")
     block_until(dead_letters)
     machines.wait_for()
