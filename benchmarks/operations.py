@@ -14,14 +14,17 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
-from minikafka import TopicPartition
+from minikafka import ErrorCode, TopicPartition
 from minikafka.protocol.api.delete_groups import DeleteGroupsRequest
-from minikafka.protocol.api.describe_groups import DescribeGroupsRequest
+from minikafka.protocol.api.describe_groups import DescribeGroupsRequest, DescribeGroupsResponse
+from minikafka.protocol.api.describe_transactions import (
+    DescribeTransactionsRequest,
+    DescribeTransactionsResponse,
+)
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
-from minikafka.protocol.api.list_groups import ListGroupsRequest, ListGroupsResponse
+from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.api.list_transactions import (
     ListTransactionsRequest,
-    ListTransactionsResponse,
 )
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
 from minikafka.sync import AdminClient
@@ -32,6 +35,9 @@ from .cluster import START_S, Cluster
 from .watcher import read_page
 
 PREFERRED: Final = 0
+SHARDS: Final = 8
+"""The partitions of each internal topic; the ids "0" to "7" belong to different ones."""
+UNKNOWN_IDS: Final = ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.TRANSACTIONAL_ID_NOT_FOUND
 
 
 def run(cluster: Cluster, *commands: str) -> None:
@@ -89,14 +95,18 @@ def is_in_sync(cluster: Cluster) -> bool:
 
 
 def has_loaded(cluster: Cluster) -> bool:
-    """Whether the coordinators of groups and transactions serve all their ids."""
+    """Whether the coordinators of groups and transactions serve all their ids.
+
+    It asks for ids of each shard, because Kafka's lists leave out the shards that are loading.
+    """
+    names, served = [*map(str, range(SHARDS))], 0
     for node in cluster.nodes.values():
         with closing(wire.Connection(node.address)) as connection:
-            groups = ListGroupsRequest(states_filter=["Stable"])
-            wire.check(connection.ask(groups, ListGroupsResponse), "list groups")
-            ids = ListTransactionsRequest(state_filters=["Ongoing"])
-            wire.check(connection.ask(ids, ListTransactionsResponse), "list transactions")
-    return True
+            groups = connection.ask(DescribeGroupsRequest(groups=names), DescribeGroupsResponse)
+            request = DescribeTransactionsRequest(transactional_ids=names)
+            ids = connection.ask(request, DescribeTransactionsResponse).transaction_states
+        served += sum(each.error_code in UNKNOWN_IDS for each in [*groups.groups, *ids])
+    return served >= 2 * SHARDS
 
 
 def stop_all(cluster: Cluster, signal_number: int = signal.SIGTERM) -> None:

@@ -20,7 +20,7 @@ from minikafka.tests.aged import EVENTS, TOPICS, History, age
 
 from .. import operations, wire
 from ..cluster import Cluster
-from ..operations import has_loaded, start_all, stop_all, takes_records, wait_for
+from ..operations import SHARDS, has_loaded, start_all, stop_all, takes_records, wait_for
 from ..process import paused
 from ..suite import Case, Effort, Figures, Rounds, Suite
 from ..targets import KAFKA, MINIKAFKA, Setup, Target
@@ -34,9 +34,9 @@ DELETED_SHARE: Final = 0.1
 SMALL_BATCH_BYTES: Final = 200
 FETCH_BYTES: Final = 1 << 20
 OPTIONS: Final = {
-    "offsets.topic.num.partitions": "8",
-    "transaction.state.log.num.partitions": "8",
-    "share.coordinator.state.topic.num.partitions": "8",
+    "offsets.topic.num.partitions": str(SHARDS),
+    "transaction.state.log.num.partitions": str(SHARDS),
+    "share.coordinator.state.topic.num.partitions": str(SHARDS),
 }
 SHORT_RETENTION: Final = {
     "offsets.retention.minutes": "1",
@@ -85,8 +85,8 @@ def _has_internal_topics(cluster: Cluster) -> bool:
             request = FindCoordinatorRequest(coordinator_keys=[key], key_type=each.key_type)
             connection.ask(request, FindCoordinatorResponse)
     return all(
-        len([*cluster.nodes[1].data_dir.glob(f"{topic}-*/partition.metadata")]) == int(count)
-        for topic, count in zip(INTERNAL_TOPICS, OPTIONS.values(), strict=True)
+        len([*cluster.nodes[1].data_dir.glob(f"{topic}-*/partition.metadata")]) == SHARDS
+        for topic in INTERNAL_TOPICS
     )
 
 
