@@ -15,6 +15,9 @@ _PARAMETER: Final = re.compile(r"(?<=[ (]):(\w+)")
 
 T = TypeVar("T")
 
+_kept: Final = set[BaseDatabaseWrapper]()
+"""The connections of sweepers. If a forked child freed one, mysqlclient would end its session."""
+
 
 class DjangoDatabase(Database):
     """The rows of one backend."""
@@ -61,10 +64,13 @@ class DjangoDatabase(Database):
         """Return this thread's connection to Django's pool, if there is one."""
         if self._connection().settings_dict["OPTIONS"].get("pool"):
             self.close()
+        else:
+            _kept.add(self._connection())
 
     def close(self) -> None:
         """Close this thread's connection, unless a TestCase needs it."""
         if not (connection := self._connection()).in_atomic_block:
+            _kept.discard(connection)
             connection.close()
 
     def _insert(self, cursor: Any, row: Mapping[str, Any]) -> int:

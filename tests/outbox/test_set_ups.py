@@ -98,6 +98,7 @@ def test_a_forked_child_leaves_the_connection_of_the_relay_alone(app, sent):
     with ThreadPoolExecutor(1) as thread, warnings.catch_warnings(action="ignore"):
         app.leave(1)
         thread.submit(app.drain).result()
+        thread.submit(app.queue.relay.database.release).result()
         gc.collect()
         if (child := os.fork()) == 0:
             gc.collect()
