@@ -163,7 +163,7 @@ class Raft:
 
         While its log names only the first of several voters, it must not lead: see `voters`.
         """
-        lacks_voters = 0 < len(self.log.voters) < len(self.voters)
+        lacks_voters = len(self.log.voters) == 1 < len(self.voters)
         return self.has_vote(self.me) and self._may_lead_with(self.log.end) and not lacks_voters
 
     @property
