@@ -35,6 +35,7 @@ as in Kafka, so a log without timestamps rolls by size only.
 import os
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Literal, NamedTuple, TypeAlias
 
 from ...protocol.batch import CONTROL_BIT, MAX_BATCH_OFFSETS, BatchHeader
@@ -42,7 +43,7 @@ from ...protocol.lazy_dataclass import dataclass
 from ...protocol.markers import Marker
 from . import time_lookup
 from .aborted import AbortedTransactions
-from .files import CorruptLog, File, Files, StorageError, StorageFailed
+from .files import CorruptLog, DiskFull, File, Files, StorageError, StorageFailed
 from .holes import Hole, KnownHole
 from .index import NO_TIMESTAMP
 from .recovery import BeforeKeeping, Confirmed, load_segments
@@ -548,6 +549,16 @@ class Log:
             segment.remove_savepoints()
         self._count_as_unsaved()
 
+    def mark_unindexed(self) -> None:
+        """Let an empty transaction index tell the next start that `aborted` is incomplete.
+
+        So far, the only sign may be a missing offset index, which the first read rebuilds.
+        """
+        if self.unindexed_offset is not None and self.unindexed_offset < self.scanned_offset:
+            segment = self.segment_of(self.unindexed_offset)
+            with suppress(DiskFull):  # Then the offset index stays missing too.
+                self._files.flush_now([*segment.save_aborted(b""), self._directory])
+
     def check_aborted(self) -> None:
         """Raise CorruptLog while a repair has left `aborted` incomplete."""
         if self.unindexed_offset is not None:
@@ -561,9 +572,12 @@ class Log:
             self.unindexed_offset, self.written_offset, found.encode(0, MAX_OFFSET)
         )
         paths: list[str] = []
-        for segment in self._segments[self._index_of(self.unindexed_offset) :]:
+        first, *later = self._segments[self._index_of(self.unindexed_offset) :]
+        for segment in later:
             paths += self._save_aborted(segment)
-        self._files.flush_now([*paths, self._directory])
+        if paths:  # Until they are durable, the first one must show that they are incomplete.
+            self._files.flush_now([*paths, self._directory])
+        self._files.flush_now([*self._save_aborted(first), self._directory])
         self.unindexed_offset = None
 
     def _save_aborted(self, segment: Segment) -> list[str]:
@@ -631,6 +645,8 @@ class Log:
             raise KnownHole(self.damage.path, self.damage.position, self.damage.reason)
         if segment.base_offset < offset <= segment.next_offset:
             self._look_up(lambda: segment.check(offset - 1, segment.position_of(offset)))
+        elif offset == segment.base_offset:  # The truncation must not fail halfway.
+            self._look_up(lambda: segment.indexes)
         if self.damage is not None and self.suspects:  # The look-up has got around new damage.
             raise KnownHole(self.damage.path, self.damage.position, self.damage.reason)
 

@@ -88,11 +88,13 @@ NO_GAPS = Gaps(0, 0)
 class Expectations:
     """What the batches of one log must satisfy, besides their checksums. Its segments share it."""
 
-    __slots__ = ("gaps", "has_right_epoch")
+    __slots__ = ("gaps", "has_indexes", "has_right_epoch")
 
     def __init__(self, gaps: Gaps = ANY_GAPS) -> None:
         self.gaps = gaps
         self.has_right_epoch: Callable[[BatchHeader], bool] = _any_epoch
+        self.has_indexes = False
+        """Whether a large segment without indexes counts as damaged; a repair then builds them."""
 
 
 def _any_epoch(header: BatchHeader) -> bool:

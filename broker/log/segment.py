@@ -61,6 +61,8 @@ MAX_WALKED_ENTRIES = 512
 """A read that verifies each batch ends after this many index entries: 2 MiB of small batches."""
 MAX_SURVEYED = 1000
 """Maximum number of batches and damaged pages in the search for the batch with the log start."""
+MAX_REBUILT_BYTES = 8 * STEP_BYTES
+"""The most work that a request spends on rebuilding the indexes of a segment."""
 CLEANED_ENDING = ".cleaned"
 SWAP_ENDING = ".swap"
 DELETED_ENDING = ".deleted"
@@ -126,6 +128,7 @@ class Segment:
         "_first_timestamp",
         "_indexes",
         "_interval_bytes",
+        "_lacks_room",
         "_largest",
         "_saved_sizes",
         "_size_bytes",
@@ -164,6 +167,8 @@ class Segment:
         self._deleted: Hole | None = None
         """Deleted batches that look-ups must skip, because they may be damaged."""
         self._are_indexes_saved = False
+        self._lacks_room = False
+        """Whether the disk was too full for the indexes, which therefore stay in memory."""
         self.base_offset = base_offset
         self.next_offset = next_offset
         self.ending = ending
@@ -238,7 +243,7 @@ class Segment:
     def indexes(self) -> Indexes:
         """Both indexes of the segment, read if they are not in memory, and rebuilt if damaged."""
         if self._indexes is None:
-            self._indexes = self._read_indexes() or self._rebuild_indexes()
+            self._indexes = self._read_indexes() or run_through(self._rebuild_indexes())
         return self._indexes
 
     @property
@@ -784,8 +789,9 @@ class Segment:
         except DiskFull:
             for path in paths:
                 self._files.unlink(path)
+            self._lacks_room = True
             return []
-        self._are_indexes_saved = True
+        self._are_indexes_saved, self._lacks_room = True, False
         return paths + self._save_blocks()
 
     def _save_blocks(self) -> list[str]:
@@ -878,10 +884,26 @@ class Segment:
         reason = f"offsets {end_offset} to {self.next_offset - 1} are missing"
         return CorruptLog(self.path("log"), self.size_bytes, reason)
 
-    def _rebuild_indexes(self) -> Indexes:
+    @property
+    def _is_large(self) -> bool:
+        """Whether a scan of the segment may take too long for one step."""
+        size_bytes = self.file.size_bytes
+        most_batches = min(self.next_offset - self.base_offset, size_bytes // HEADER_BYTES)
+        return size_bytes + most_batches * BATCH_COST_BYTES > MAX_REBUILT_BYTES
+
+    def restore_indexes(self) -> Stepwise[None]:
+        """Rebuild the lost indexes of a large, closed segment that nothing reads yet."""
+        with suppress(CorruptLog):  # It matters only to those who read the segment.
+            if self._is_large and not (self._indexes or self._read_indexes()):
+                yield from self._rebuild_indexes()
+        self.rest()
+
+    def _rebuild_indexes(self) -> Stepwise[Indexes]:
         """Build the indexes by a scan of the segment; CorruptLog if the scan finds damage."""
+        if self.expected.has_indexes and self._is_large:
+            raise CorruptLog(self.path("log"), 0, "its indexes are missing or do not match it")
         next_offset = self.next_offset
-        _, damage = run_through(self.recover(None))
+        _, damage = yield from self.recover(None)
         end_offset, self.next_offset = self.next_offset, next_offset
         if damage := damage or self._missing_end(end_offset):
             self._indexes = self._blocks = None
@@ -901,7 +923,9 @@ class Segment:
             self._size_bytes = self._file.size_bytes
         if self._indexes is not None:
             self._largest = self._indexes.largest
-        self._file = self._indexes = self._blocks = None
+        if not self._lacks_room:
+            self._indexes = None
+        self._file = self._blocks = None
         self._cursors.clear()
 
     def save(self) -> list[File | str]:

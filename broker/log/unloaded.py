@@ -5,7 +5,6 @@ log serves no clients and takes no appends until `broker/repair` has filled it. 
 all its intact batches, knows its end, and gives batches to other damaged replicas.
 """
 
-from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
@@ -26,6 +25,7 @@ from .recovery import (
 )
 from .scan import Expectations
 from .segment import Segment
+from .steps import Pace, Stepwise, run_through
 
 
 class UnloadedLog:
@@ -46,18 +46,21 @@ class UnloadedLog:
         self._directory = directory
         self._min_end = max(min_end, confirmed.end_offset)
 
-    def open(self, options: LogOptions, damage: CorruptLog, before_keeping: BeforeKeeping) -> None:
+    def open(
+        self, options: LogOptions, damage: CorruptLog, before_keeping: BeforeKeeping
+    ) -> Stepwise[None]:
         """Find the end of the log. As in log recovery, an incomplete write is cut off."""
-        segments = self._list_segments(options.index_interval_bytes)
+        segments = yield from self._list_segments(options.index_interval_bytes)
         last, first_index = segments[-1], first_unconfirmed(segments, self.confirmed)
         last.next_offset = max(last.base_offset, self._min_end)
         for index, segment in enumerate(segments[first_index:], first_index):
             max_end = max(last.next_offset, last.base_offset + MAX_BATCH_OFFSETS)
-            deque(segment.find_holes(max_end if segment is last else None), 0)
-            if self._cut_incomplete_write(segments, index, before_keeping):
+            yield from _find_holes(segment, max_end if segment is last else None)
+            if (yield from self._cut_incomplete_write(segments, index, before_keeping)):
                 break
             if segment is not last:
                 segment.rest()
+                yield segment.next_offset
         log = self.log = Log(self._files, self._directory, options, segments)
         start_offset = min(self.confirmed.log_start_offset, log.log_end_offset)
         log.log_start_offset = max(log.log_start_offset, start_offset)
@@ -67,7 +70,7 @@ class UnloadedLog:
         log.report(damage)
         log.suspects = [each for each in log.suspects if not (each.holes or each.is_verified)]
 
-    def _list_segments(self, interval_bytes: int) -> list[Segment]:
+    def _list_segments(self, interval_bytes: int) -> Stepwise[list[Segment]]:
         """Return the segments, with an empty one in the place of missing first ones."""
         files, directory, confirmed = self._files, self._directory, self.confirmed
         expected = Expectations(confirmed.gaps)
@@ -78,7 +81,7 @@ class UnloadedLog:
         if not segments or missing_start(segments, confirmed):
             Segment.create(files, directory, confirmed.log_start_offset, interval_bytes, expected)
             segments = list_segments(files, directory, expected, interval_bytes)
-            deque(segments[0].find_holes(), 0)
+            yield from _find_holes(segments[0])
         fingerprints = dict(confirmed.fingerprints)
         for segment in segments[:-1]:
             segment.fingerprint = fingerprints.get(segment.base_offset)
@@ -86,7 +89,7 @@ class UnloadedLog:
 
     def _cut_incomplete_write(
         self, segments: list[Segment], index: int, before_keeping: BeforeKeeping
-    ) -> bool:
+    ) -> Stepwise[bool]:
         """End the log at the first unconfirmed hole of a segment that `before_keeping` allows."""
         segment = segments[index]
         for hole in segment.holes:
@@ -95,7 +98,7 @@ class UnloadedLog:
                 with suppress(CorruptLog):
                     truncate_unconfirmed(self._files, segments, damage, before_keeping)
                     segment.next_offset = hole.start_offset
-                    deque(segment.find_holes(), 0)
+                    yield from _find_holes(segment)
                     return True
         return False
 
@@ -139,7 +142,7 @@ class UnloadedLog:
         log, last = self.log, self.log.segments[-1]
         if end_offset > log.log_end_offset:
             last.next_offset = log.written_offset = log.log_end_offset = end_offset
-            deque(last.find_holes(), 0)
+            run_through(_find_holes(last))
 
     def cut_at(self, offset: int) -> list[str]:
         """Move the batches from `offset` on to .cut files, and return their paths.
@@ -153,3 +156,10 @@ class UnloadedLog:
         error = CorruptLog(segment.path("log"), position, "the leader has other records")
         damage = Damage(segments.index(segment), offset, error)
         return truncate_at(self._files, segments, damage, keep=True)
+
+
+def _find_holes(segment: Segment, max_end: int | None = None) -> Stepwise[None]:
+    pace = Pace()
+    for size_bytes in segment.find_holes(max_end):
+        if pace.ends_step(size_bytes):
+            yield segment.base_offset

@@ -424,6 +424,9 @@ async def describe_segments(
         return await _describe(partition, request)
     except FileNotFoundError:
         return Refused("UNKNOWN_TOPIC_OR_PARTITION", f"partition '{partition}' is being deleted")
+    except CorruptLog as damage:
+        partition.log.report(damage)
+        return Refused("KAFKA_STORAGE_ERROR", f"partition '{partition}': {damage}")
 
 
 def _find_partition(topic: str, index: int, context: ControlContext) -> Partition | Refused:

@@ -7,13 +7,14 @@
     with each checkpoint     retries the partitions that were unavailable because the disk was full
 
 A damaged partition goes to `repair/replicas.py`. It stays in service meanwhile, unless the damage
-keeps it from being loaded.
+keeps it from being loaded. After the start, a long load runs in steps, during which only its own
+partition is unavailable.
 """
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence, Set
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -83,6 +84,8 @@ class ReplicaHost:
         self._fail = fail
         self._connector = connector
         self._started_repairs: ReplicaRepairs | None = None
+        self._loads: dict[TopicPartition, asyncio.Task[None]] = {}
+        self._is_stopped = False
         replicas.on_damage = lambda partition: self._repairs.repair(partition.log_name)
 
     @property
@@ -104,8 +107,11 @@ class ReplicaHost:
                     await asyncio.sleep(COMPARISON_POLL_S)
 
     async def stop(self) -> None:
-        """End the repairs, and begin no new ones."""
+        """End the loads and the repairs, and begin no new ones."""
         self._replicas.on_damage = lambda _: None
+        self._is_stopped = True
+        if self._loads:
+            await asyncio.wait(self._loads.values())
         if self._started_repairs is not None:
             await self._started_repairs.stop()
 
@@ -147,7 +153,8 @@ class ReplicaHost:
             config = self._live.of_topic(topic)
             for partition in topic.partitions.values():
                 if self._node_id in partition.replicas:
-                    self._open_and_add(topic, partition, config)
+                    on_step = partial(self._store.log_progress, (topic.name, partition.index))
+                    run_through(self._load_and_add(topic, partition, config), on_step)
 
     def start_fetching(self, fetcher: "ReplicaFetcher") -> None:
         """Start to fetch the partitions that this node follows.
@@ -266,6 +273,8 @@ class ReplicaHost:
             self._open_and_add(topic, image, self._live.of_topic(topic))
 
     def _remove(self, name: TopicPartition) -> None:
+        if (load := self._loads.pop(name, None)) is not None:
+            load.cancel()
         self._coordinators.resign_partition(*name)
         removed = self._replicas.remove(*name)
         if removed is not None:
@@ -275,9 +284,30 @@ class ReplicaHost:
             removed.log.detach()
 
     def _open_and_add(self, topic: TopicImage, image: PartitionImage, config: TopicConfig) -> None:
-        """Open a partition, or log why it is unavailable."""
-        on_step = partial(self._store.log_progress, (topic.name, image.index))
-        run_through(self._load_and_add(topic, image, config), on_step)
+        """Open a partition: at once if one step is enough, as for a new one, or else in a task."""
+        name, steps = (topic.name, image.index), self._load_and_add(topic, image, config)
+        if name not in self._loads and next(steps, None) is not None:
+            if name not in self._replicas.unserved:
+                self._mark_unavailable(name, ErrorCode.KAFKA_STORAGE_ERROR, "it is being loaded")
+            self._loads[name] = asyncio.create_task(self._finish_load(name, steps))
+
+    async def _finish_load(self, name: TopicPartition, steps: Stepwise[None]) -> None:
+        try:
+            await self._run_load(name, steps)
+        except StorageFailed as error:
+            self._fail(error)
+        finally:
+            if self._loads.get(name) is asyncio.current_task():
+                del self._loads[name]
+
+    async def _run_load(self, name: TopicPartition, steps: Stepwise[None]) -> None:
+        """Run the steps of a load, until the partition is removed or the node stops."""
+        unloaded = self._replicas.unloaded.get(name)
+        with closing(steps):
+            while self._is_placed_here(name) and self._replicas.unloaded.get(name) is unloaded:
+                if self._is_stopped or next(steps, None) is None:
+                    return
+                await asyncio.sleep(0)
 
     def _load_and_add(
         self,
@@ -286,6 +316,7 @@ class ReplicaHost:
         config: TopicConfig,
         repaired_end: int | None = None,
     ) -> Stepwise[None]:
+        """Open a partition, or log why it is unavailable."""
         identity = PartitionIdentity(topic.name, topic.topic_id, image.index)
         name, is_replicated = identity.log_name, len(image.replicas) > 1
         try:
@@ -296,9 +327,9 @@ class ReplicaHost:
             except CorruptLog as damage:
                 if not is_replicated:
                     raise
-                self._wait_for_repair(name, config, damage, repaired_end)
+                yield from self._wait_for_repair(name, config, damage, repaired_end)
                 return
-            if repaired_end is not None:  # The metadata may have changed between the steps.
+            if name in self._replicas.unserved:  # The metadata may have changed between the steps.
                 topic = self._image.topics[topic.name]
                 opened.configure(self._live.of_topic(topic))
             self._set_role(opened, topic.partitions[image.index])
@@ -324,8 +355,9 @@ class ReplicaHost:
 
     def _wait_for_repair(
         self, name: TopicPartition, config: TopicConfig, damage: CorruptLog, known_end: int | None
-    ) -> None:
-        self._replicas.unloaded[name] = self._store.open_unloaded(name, config, damage, known_end)
+    ) -> Stepwise[None]:
+        unloaded = yield from self._store.open_unloaded(name, config, damage, known_end)
+        self._replicas.unloaded[name] = unloaded
         reason = f"{damage}; the node copies the lost batches from another replica"
         self._mark_unavailable(name, ErrorCode.KAFKA_STORAGE_ERROR, reason, is_damaged=True)
         self._repairs.repair(name)
@@ -334,12 +366,9 @@ class ReplicaHost:
         """Load a repaired log, while the node serves its other partitions."""
         if not self._is_placed_here(name):
             return
-        topic, unloaded = self._image.topics[name[0]], self._replicas.unloaded.get(name)
-        config = self._live.of_topic(topic)
-        for _ in self._load_and_add(topic, topic.partitions[name[1]], config, end_offset):
-            await asyncio.sleep(0)
-            if self._replicas.unloaded.get(name) is not unloaded or not self._is_placed_here(name):
-                return
+        topic = self._image.topics[name[0]]
+        image, config = topic.partitions[name[1]], self._live.of_topic(topic)
+        await self._run_load(name, self._load_and_add(topic, image, config, end_offset))
 
     def has_room(self) -> bool:
         """Return whether the disk takes writes; raises StorageFailed."""

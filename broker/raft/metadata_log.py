@@ -40,6 +40,7 @@ from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
 from ..log.recovery import INDEX_INTERVAL_BYTES, Confirmed, Damage
 from ..log.scan import NO_GAPS, is_incomplete_write
+from ..log.steps import run_through
 from ..runtime.process import WallClock
 from .messages import Batch, LogPrefix, UnknownRecord
 from .records import ClusterCreated, MetadataRecord, decode_only, encode
@@ -126,7 +127,7 @@ class MetadataLog:
         row = confirmed._replace(recovery_point=0, gaps=NO_GAPS)
         unloaded = UnloadedLog(files, directory, row, min_end)
         damage = CorruptLog(directory, 0, "a batch has a wrong epoch")
-        unloaded.open(LogOptions(), damage, partial(_refuse_unless_torn, files))
+        run_through(unloaded.open(LogOptions(), damage, partial(_refuse_unless_torn, files)))
         self = MetadataLog(files, unloaded.log, clock)
         self.unloaded = unloaded
         return self

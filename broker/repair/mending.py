@@ -1,7 +1,7 @@
 """One attempt to repair a log.
 
     1  close the active segment if it is damaged, so that appends continue in a new one
-    2  find the holes of the damaged segments
+    2  find the holes of the damaged segments; one without holes only gets new indexes
     3  for an unloaded log, compare the epochs that no table confirms with those of other replicas
     4  rewrite each damaged segment from its own intact batches and those of other replicas
 
@@ -105,6 +105,9 @@ async def _find_holes(damaged: DamagedLog) -> None:
         damaged.held = [segment]
         for size_bytes in segment.find_holes(start_offset=log.log_start_offset):
             await damaged.count_work(size_bytes)
+        if log.expected.has_indexes and not segment.holes and segment is not log.segments[-1]:
+            segment.save_indexes()
+            segment.rest()
         log.suspects, damaged.held = [each for each in log.suspects if each is not segment], ()
 
 

@@ -472,6 +472,7 @@ class ReplicaManager:
         self.unserved.pop(partition.log_name, None)
         self.unloaded.pop(partition.log_name, None)
         partition.log.on_damage = lambda _: self.on_damage(partition)
+        partition.log.expected.has_indexes = True
         for early in list(self._early_batches):
             target, header, rejected_ms = early
             if target in (partition.log_name, (partition.topic_id, partition.index)):

@@ -245,6 +245,11 @@ class PartitionStore:
         if fingerprints := dict(confirmed.fingerprints):
             for segment in opened.segments[:-1]:
                 segment.fingerprint = fingerprints.get(segment.base_offset)
+        opened.mark_unindexed()
+        if min_end:  # After a repair the node is serving, and a replay would rebuild them at once.
+            for segment in opened.segments[:-1]:
+                yield from segment.restore_indexes()
+                yield segment.next_offset
         self._write_identity(directory, identity)
         epochs = yield from self._open_epochs(opened, confirmed)
         return opened, epochs, (yield from self._open_producers(opened, epochs, confirmed))
@@ -299,7 +304,7 @@ class PartitionStore:
 
     def open_unloaded(
         self, name: TopicPartition, config: TopicConfig, damage: CorruptLog, known_end: int | None
-    ) -> "UnloadedLog":
+    ) -> "Stepwise[UnloadedLog]":
         """Open the log of a replica for which `open` has raised `damage`, in order to repair it."""
         from ..log.unloaded import UnloadedLog  # Imported on use, for a fast start.
 
@@ -309,7 +314,7 @@ class PartitionStore:
         epochs = LeaderEpochs(self._sound_epochs(directory, confirmed) or [])
         unloaded.saved_epoch_at = epochs.epoch_at
         unloaded.is_compacted = config.is_compacted
-        unloaded.open(log_options(config, self._flush), damage, self._refuse_hole)
+        yield from unloaded.open(log_options(config, self._flush), damage, self._refuse_hole)
         if unloaded.has_damaged_end and not self.is_clean and known_end is None:
             last_run.remove(self._files, self._data_dir)  # The log may have been longer.
         return unloaded

@@ -10,6 +10,7 @@ from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.log.salvage import filler, padding
 from minikafka.broker.log.scan import NO_GAPS
+from minikafka.broker.log.steps import run_through
 from minikafka.broker.log.unloaded import UnloadedLog
 from minikafka.broker.repair.comparing import compare
 from minikafka.broker.repair.copies import LEADER, LOADED, UNLOADED
@@ -59,7 +60,7 @@ def damaged_log(epochs: str, *sources, damage: str = "zeros", table: str = "") -
     files.write_atomically(PATH, b"".join(own))
     unloaded = UnloadedLog(files, DIRECTORY, Confirmed(len(own), gaps=NO_GAPS), 0)
     unloaded.saved_epoch_at = lambda offset: int(table[offset]) if table else NO_EPOCH
-    unloaded.open(LogOptions(), CorruptLog(PATH, 0, "damaged"), lambda _: None)
+    run_through(unloaded.open(LogOptions(), CorruptLog(PATH, 0, "damaged"), lambda _: None))
     return DamagedLog(
         files=files,
         log=unloaded.log,

@@ -1,5 +1,6 @@
 """What a partition reads depends on its recent and live records, and long work has short steps."""
 
+import asyncio
 from functools import cache
 from itertools import pairwise
 from random import Random
@@ -8,7 +9,7 @@ import pytest
 
 from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log import segment, steps
-from minikafka.broker.log.files import CorruptLog
+from minikafka.broker.log.files import CorruptLog, DiskFull
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.repair import LogRepair
 from minikafka.broker.log.verification import Verification
@@ -17,15 +18,19 @@ from minikafka.broker.repair.mending import mend
 from minikafka.broker.replica import appending, aside, deleting, following
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionStore
+from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.batch import HEADER_BYTES
+from minikafka.protocol.errors import ErrorCode
 
 from ... import effort
+from ...parts import parts_of
 from ...sim.crash import Way, crash
 from ...sim.damage import damage_file, damages_of
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
 from ...sim.log_run import DATA_DIR, IDENTITY, NOW_MS, elect, finish
-from ..in_process import SetClock, batch_of
+from ...waiting import until
+from ..in_process import SetClock, batch_of, serving
 from ..log.appending import append
 from ..transactions import check_transactions, marker_batch, stage, transactional_batch
 
@@ -39,6 +44,7 @@ def small_steps(monkeypatch):
     """Scale the steps and the buffers down, so that a short log counts as long."""
     monkeypatch.setattr(steps, "STEP_BYTES", 100 * steps.BATCH_COST_BYTES)
     monkeypatch.setattr(segment, "REPLAY_WINDOW_BYTES", 1000)
+    monkeypatch.setattr(segment, "MAX_REBUILT_BYTES", steps.STEP_BYTES)
 
 
 class Node:
@@ -254,6 +260,134 @@ def test_outdated_derived_files_are_ignored():
             again.files.write_atomically(path, stale[path])
         check_transactions(again.start().partition)
         assert again.log.read(0, 2**30, 2**30).read() == node.disk.tree()[f"{STEM}.log"]
+
+
+# Lost indexes and late loads
+
+
+def without_index(count: int) -> Node:
+    """Return a node whose first segment is closed, and has lost its offset index."""
+    node = running(count)
+    node.log.roll()
+    node.write(3).log.segments[0].rest()
+    node.disk.lose(f"{STEM}.index")
+    return node
+
+
+def no_room(*arguments, **options):
+    raise DiskFull("no room")
+
+
+@pytest.mark.parametrize("suffix", ["index", "timeindex"])
+@pytest.mark.parametrize(
+    ("count", "code"), [(3, ErrorCode.NONE), (YOUNG, ErrorCode.KAFKA_STORAGE_ERROR)]
+)
+async def test_a_fetch_rebuilds_only_small_indexes_itself(tmp_path, suffix, count, code):
+    async with serving(tmp_path) as node:
+        await parts_of(node.node).housekeeping.stop()
+        await node.create("orders")
+        await node.produce("orders", batch_of(*[bytes(100)] * count))
+        log, path = node.partition("orders").log, tmp_path / f"orders-0/{0:020d}.{suffix}"
+        log.roll()
+        log.segments[0].rest()
+        content = path.read_bytes()
+        path.write_bytes(b"wrong")
+        assert (await node.fetch("orders", 0)).error_code == code
+        await until(lambda: not log.damage)
+        assert path.read_bytes() == content
+        assert len(await node.records("orders")) == count
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+@pytest.mark.parametrize("offset", [0, 90])
+async def test_a_truncation_waits_for_a_large_index(monkeypatch, offset, is_full):
+    node = without_index(YOUNG)
+    node.log.expected.has_indexes, before = True, node.read_bytes
+    with pytest.raises(CorruptLog):
+        list(truncate(node, offset))
+    assert (node.read_bytes, len(node.log.segments)) == (before, 2)
+    epoch_at = node.partition.epochs.epoch_at
+    with monkeypatch.context() as patch:
+        if is_full:
+            patch.setattr(type(node.log.segments[0].file), "append", no_room)
+        assert not await mend(
+            DamagedLog(files=node.files, log=node.log, sources=[], epoch_at=epoch_at)
+        )
+    list(truncate(node, offset))
+    elect(node.partition, 5)
+    node.write(3).check()
+
+
+def test_damage_without_an_index_does_not_interrupt_a_truncation():
+    node = without_index(12)
+    node.disk.flip_bit(f"{STEM}.log", HEADER_BYTES * 8)
+    with pytest.raises(CorruptLog):
+        list(truncate(node, 0))
+    assert node.log.segments[-1].next_offset == node.log.log_end_offset
+
+
+def test_an_interrupted_load_without_indexes_forgets_no_aborted_transaction():
+    node = without_index(YOUNG)
+    node.disk.lose(f"{STEM}.txnindex")
+    node.store.checkpoints.remove_manifest()
+    node = node.killed()
+    assert any(node.files.exists(f"{STEM}.index") for _ in node.store.load(IDENTITY, CONFIG))
+    node.killed().start().check()
+
+
+def test_a_repaired_log_gets_its_indexes_in_steps():
+    node = without_index(YOUNG).killed()
+    load = node.store.load(IDENTITY, CONFIG, repaired_end=YOUNG)
+    assert sum(not node.files.exists(f"{STEM}.index") for _ in load) >= YOUNG // 100
+    assert node.files.exists(f"{STEM}.index")
+
+
+@pytest.mark.parametrize("count", [YOUNG, OLD])
+def test_the_holes_of_an_unloaded_log_are_found_in_steps(count):
+    node, pauses = written(count).killed(), []
+    node.disk.flip_bit(f"{STEM}.log", HEADER_BYTES * 8)
+    damage = CorruptLog(f"{STEM}.log", 0, "damaged")
+    work = node.store.open_unloaded(IDENTITY.log_name, CONFIG, damage, None)
+    assert [each[:2] for each in steps.run_through(work, pauses.append).log.holes] == [(0, 1)]
+    assert len(pauses) >= count // 100
+
+
+@pytest.mark.parametrize("meanwhile", ["configured", "deleted", "stopped"])
+async def test_a_node_serves_while_it_loads_a_partition(tmp_path, monkeypatch, meanwhile):
+    load, loads, may_end = PartitionStore.load, [], asyncio.Event()
+
+    def long_load(*arguments, **options):
+        loads.append("begun")
+        try:
+            for offset in range(1_000_000):
+                if may_end.is_set():
+                    break
+                yield offset
+            return (yield from load(*arguments, **options))
+        finally:
+            loads.append("ended")
+
+    async with serving(tmp_path) as node:
+        parts = parts_of(node.node)
+        monkeypatch.setattr(PartitionStore, "load", no_room)
+        await node.create("orders")
+        monkeypatch.setattr(PartitionStore, "load", long_load)
+        parts.replica_host.retry_unavailable()
+        parts.replica_host.retry_unavailable()
+        monkeypatch.setattr(PartitionStore, "load", load)
+        assert (await node.fetch("orders", 0)).error_code == ErrorCode.KAFKA_STORAGE_ERROR
+        if meanwhile == "stopped":
+            await node.stop()
+        else:
+            if meanwhile == "deleted":
+                await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=30_000), 5)
+                await node.create("orders")
+            await node.configure("orders", retention_ms="123456")
+            may_end.set()
+            await until(lambda: "ended" in loads)
+            assert node.partition("orders").config.retention_ms == 123456
+            assert (await node.produce("orders", batch_of())).base_offset == 0
+        assert loads == ["begun", "ended"]
 
 
 # Verification
