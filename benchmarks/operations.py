@@ -95,10 +95,7 @@ def is_in_sync(cluster: Cluster) -> bool:
 
 
 def has_loaded(cluster: Cluster) -> bool:
-    """Whether the coordinators of groups and transactions serve all their ids.
-
-    It asks for ids of each shard, because Kafka's lists leave out the shards that are loading.
-    """
+    """Whether the coordinators of groups and transactions serve an id of each shard."""
     names, served = [*map(str, range(SHARDS))], 0
     for node in cluster.nodes.values():
         with closing(wire.Connection(node.address)) as connection:

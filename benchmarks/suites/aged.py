@@ -66,10 +66,18 @@ def _age(cluster: Cluster, effort: Effort) -> None:
     start_all(cluster)
     _delete_events(cluster, effort, DELETED_SHARE)
     wait_for(has_loaded, cluster)
-    with cluster.connect() as connection:
-        count = len(connection.ask(ListGroupsRequest(), ListGroupsResponse).groups)
-    if count != 2 * history.ids:
-        raise wire.BrokerError(f"{count} of {2 * history.ids} groups are listed")
+    _wait_for_groups(cluster, effort)
+
+
+def _wait_for_groups(cluster: Cluster, effort: Effort) -> None:
+    """After a start, Kafka answers for a while as if the groups did not exist."""
+
+    def lists_all_groups(cluster: Cluster) -> bool:
+        with cluster.connect() as connection:
+            listed = connection.ask(ListGroupsRequest(), ListGroupsResponse)
+        return len(listed.groups) == 2 * _history(cluster, effort).ids
+
+    wait_for(lists_all_groups, cluster)
 
 
 def _delete_events(cluster: Cluster, effort: Effort, share: float) -> None:
@@ -155,6 +163,8 @@ def _start(signal_number: int, cluster: Cluster, effort: Effort) -> Rounds:
             cluster.launch()
             figures = {"until partitions serve, ms": ms_until(takes_records)}
             if not rounds_left:
+                if cluster.target.is_jvm:
+                    _wait_for_groups(cluster, effort)
                 figures["until all groups are served, ms"] = ms_until(has_loaded)
                 figures["memory, MB"] = cluster.memory_bytes() / 1e6
         if not rounds_left:
