@@ -176,9 +176,11 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         return (state.machine.saved for state in states if state.machine.saved is not None)
 
     def is_changing(self) -> bool:
-        """Whether any state is being written to the log, or any marker to a partition."""
+        """Whether any change waits for a producer id, for the log, or for its markers."""
+        if self._tasks or not self._background.is_idle:
+            return True
         active = (state for shard in self._current_shards() for state in shard.active.values())
-        return not self._background.is_idle or any(state.machine.is_busy for state in active)
+        return any(state.machine.is_busy for state in active)
 
     def abort_timed_out(self) -> None:
         """Abort the transactions that have exceeded their timeout, and fence their producers."""

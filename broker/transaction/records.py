@@ -6,13 +6,14 @@
 Each key and value starts with its version. A null value is a tombstone: the transactional id has
 expired. The topic is compacted by key, so only the newest record of each transactional id counts.
 
-This module writes the version that Kafka writes since KIP-890, and also reads version 0.
+This module writes the version that Kafka writes since KIP-890, and also reads version 0. It adds
+one tagged field, `previous_producer_epoch`, which Kafka and earlier releases skip.
 """
 
 from ...protocol.codec import array, field, message, struct
 from ...protocol.consumer_protocol import decode_versioned, encode_versioned
 from ...protocol.primitives import INT8, INT16, INT32, INT64, STRING, ProtocolError
-from .transaction import State, TransactionMetadata, indexes_by_topic
+from .transaction import LAST_EPOCH, State, TransactionMetadata, indexes_by_topic
 
 _NO_KEY = -1
 _KEY_VERSION = 0
@@ -43,6 +44,7 @@ def encode_transaction(transaction: TransactionMetadata) -> bytes:
         previous_producer_id=transaction.previous_id,
         next_producer_id=transaction.next_id,
         client_transaction_version=transaction.version,
+        previous_producer_epoch=transaction.previous_epoch,
     )
     return encode_versioned(value, _VALUE_VERSION)
 
@@ -69,6 +71,7 @@ def decode_transaction(key: bytes, data: bytes) -> TransactionMetadata:
         value.previous_producer_id,
         value.next_producer_id,
         version=value.client_transaction_version,
+        previous_epoch=value.previous_producer_epoch,
     )
 
 
@@ -103,3 +106,4 @@ class TransactionValue:
     previous_producer_id: int = field(INT64, "1+", tag=0, default=-1, ignorable=True)
     next_producer_id: int = field(INT64, "1+", tag=1, default=-1, ignorable=True)
     client_transaction_version: int = field(INT16, "1+", tag=2, default=0, ignorable=True)
+    previous_producer_epoch: int = field(INT16, "1+", tag=100, default=LAST_EPOCH, ignorable=True)

@@ -39,8 +39,9 @@ two protocols:
 The epoch is a 16-bit number. When it is exhausted, the producer gets another id.
 
 **Restores.** The log may come from a backup, so a running producer may have any later epoch. Two
-producers with the same epoch would take each other's records for duplicates. Unlike in Kafka, the
-first InitProducerId after a load therefore gives another id as well.
+producers with the same epoch would take each other's records for duplicates. Unlike in Kafka, no
+producer therefore gets a new epoch of an id that was loaded: InitProducerId and EndTxn give another
+id instead.
 """
 
 from collections.abc import Collection, Iterable
@@ -93,11 +94,13 @@ class TransactionMetadata(NamedTuple):
     It identifies a producer that is fenced, or has not received its new id and repeats its request.
     """
     next_id: int = NO_PRODUCER_ID
-    """The producer id after this transaction, if the epoch is exhausted."""
+    """The producer id after this transaction, if the epoch is exhausted or the id was loaded."""
     last_epoch: int = NO_EPOCH
     """The previous epoch, if its producer may still use it (KIP-360); the log does not have it."""
     version: int = 0
     """The version of the protocol with which the producer ended the transaction."""
+    previous_epoch: int = LAST_EPOCH
+    """The epoch of the last EndTxn that changed the id, which only its producer may repeat."""
 
     @property
     def producer(self) -> ProducerEpoch:
@@ -128,13 +131,15 @@ class TransactionMetadata(NamedTuple):
     def completed(self, now_ms: int) -> "TransactionMetadata":
         """Return the state when all markers of an ending transaction are written."""
         producer_id, epoch = self.next_producer
+        keeps_id = producer_id == self.producer_id
         return self._replace(
             producer_id=producer_id,
             epoch=epoch,
             updated_ms=now_ms,
             state=State.COMPLETE_COMMIT if self.is_commit else State.COMPLETE_ABORT,
             partitions=frozenset(),
-            previous_id=self.previous_id if producer_id == self.producer_id else self.producer_id,
+            previous_id=self.previous_id if keeps_id else self.producer_id,
+            previous_epoch=self.previous_epoch if keeps_id else self.epoch - 1,
             next_id=NO_PRODUCER_ID,
         )
 
@@ -153,7 +158,7 @@ class TransactionStateMachine:
         """The state in the log."""
         self.writing: TransactionMetadata | None = None
         """The next state, which is being written to the log."""
-        self._loaded_id = NO_PRODUCER_ID if saved is None else saved.producer_id
+        self._loaded_id = NO_PRODUCER_ID if saved is None else saved.next_producer.producer_id
 
     @property
     def is_busy(self) -> bool:
@@ -271,11 +276,14 @@ class TransactionStateMachine:
         if saved.is_ending:
             is_early = is_same or is_next
             return ErrorCode.CONCURRENT_TRANSACTIONS if is_early else ErrorCode.INVALID_TXN_STATE
-        if not is_next:
+        # A timeout raises the epoch of a loaded id too. Abort once more, to give another id.
+        is_loaded = producer.producer_id == saved.producer_id == self._loaded_id
+        aborts_again = is_repeated and is_loaded and saved.state is State.COMPLETE_ABORT
+        if not is_next and not aborts_again:
             return ErrorCode.NONE if is_same else ErrorCode.INVALID_TXN_STATE
         if is_commit:
             return ErrorCode.INVALID_TXN_STATE
-        started = saved._replace(started_ms=now_ms)
+        started = saved._replace(epoch=producer.epoch, started_ms=now_ms)
         return self._end(started, version, now_ms, new_id, is_commit=False)
 
     def complete(self, now_ms: int) -> TransactionMetadata | None:
@@ -339,7 +347,7 @@ class TransactionStateMachine:
         if version < EPOCH_PER_TRANSACTION:
             return self._write(ending)
         ending = ending._replace(epoch=saved.epoch + 1, last_epoch=saved.epoch)
-        if saved.epoch >= LAST_EPOCH:
+        if saved.epoch >= LAST_EPOCH or saved.producer_id == self._loaded_id:
             if new_id is None:
                 return None
             ending = ending._replace(next_id=new_id)
@@ -385,7 +393,7 @@ def _repeats_end(producer: ProducerEpoch, saved: TransactionMetadata) -> bool:
         return False
     if producer == (saved.producer_id, saved.epoch - 1):
         return True
-    return saved.epoch == 0 and producer == (saved.previous_id, LAST_EPOCH)
+    return saved.epoch == 0 and producer == (saved.previous_id, saved.previous_epoch)
 
 
 def indexes_by_topic(partitions: Iterable[TopicPartition]) -> dict[str, list[int]]:

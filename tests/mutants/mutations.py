@@ -836,6 +836,20 @@ MUTATIONS = (
         TRANSACTION,
     ),
     _mutation(
+        "transactions: a commit gives another producer's epoch after a restore",
+        "broker/transaction/transaction.py",
+        "LAST_EPOCH or saved.producer_id == self._loaded_id",
+        "LAST_EPOCH",
+        "tests/broker/transaction/test_restores.py",
+    ),
+    _mutation(
+        "transactions: a timeout gives another producer's epoch after a restore",
+        "broker/transaction/transaction.py",
+        "not is_next and not aborts_again",
+        "not is_next",
+        "tests/broker/transaction/test_restores.py",
+    ),
+    _mutation(
         "transactions: the next coordinator writes no markers",
         "broker/transaction/coordinator.py",
         "            if saved is not None and saved.is_ending:\n",
