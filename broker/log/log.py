@@ -54,7 +54,7 @@ from .scan import (
     Gaps,
 )
 from .segment import Batch, FileSlice, Segment
-from .steps import Result, Stepwise, run_through
+from .steps import Result, Stepwise, ignore_progress, run_through
 from .time_lookup import FoundOffset, Walk
 
 MAX_DESCRIBED_HOLES = 3
@@ -207,16 +207,18 @@ class Log:
         log_start_offset: int = 0,
         gaps: Gaps = ANY_GAPS,
         before_keeping: BeforeKeeping = _ignore_damage,
+        on_progress: Callable[[int], None] = ignore_progress,
     ) -> "Log":
         """Open the log in `directory`, and create the directory if it is missing.
 
         The offsets and `gaps` come from the checkpoints; `clean` says whether the last shutdown was
         clean. `before_keeping` is called before log recovery moves valid batches out of the log.
-        Raises CorruptLog if confirmed records are missing: see `recovery`.
+        `on_progress` gets the offset that a long recovery has reached. Raises CorruptLog if
+        confirmed records are missing: see `recovery`.
         """
         confirmed = Confirmed(recovery_point, high_watermark, log_start_offset, gaps=gaps)
         return run_through(
-            cls.load(files, directory, options, confirmed, before_keeping, clean=clean)
+            cls.load(files, directory, options, confirmed, before_keeping, clean=clean), on_progress
         )
 
     @classmethod

@@ -64,7 +64,7 @@ class OffsetCheckpoints:
         self._saving = asyncio.Lock()
         self._has_unflushed_names = False
         self.lacks_starts = False
-        """Whether the start has found no log start at all, so that their file may be lost."""
+        """Whether the start has found offsets but no log start, whose file may thus be lost."""
         self.damaged_files = 0
         """How often a file was found damaged; the next save replaces it."""
         self._written = {name: self._read(name) for name in (*_CHECKPOINTS, MANIFEST)}
@@ -221,7 +221,7 @@ class OffsetCheckpoints:
                     self._report(f"{self._path(name)} differs from {MANIFEST}")
                 return _allow_later_removals(rows, others)
         found = self._decode_all(_CHECKPOINTS)
-        self.lacks_starts = not found.get(LOG_START)
+        self.lacks_starts = any(found.values()) and not found.get(LOG_START)
         # No release saves a high watermark above the recovery point, so such a number is wrong.
         points = found.get(RECOVERY_POINT, {})
         found[HIGH_WATERMARK] = {

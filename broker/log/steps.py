@@ -15,15 +15,20 @@ BATCH_COST_BYTES = 1 << 10
 """A batch takes as long as this many bytes, in addition to its own."""
 
 
-def run_through(steps: Stepwise[Result], on_step: Callable[[int], None] | None = None) -> Result:
+def ignore_progress(offset: int) -> None:
+    """Do nothing after a step."""
+
+
+def run_through(
+    steps: Stepwise[Result], on_step: Callable[[int], None] = ignore_progress
+) -> Result:
     """Run all steps without a pause, and return their result."""
     while True:
         try:
             offset = next(steps)
         except StopIteration as end:
             return end.value
-        if on_step is not None:
-            on_step(offset)
+        on_step(offset)
 
 
 class Pace:
