@@ -426,7 +426,7 @@ async def describe_segments(
         return Refused("UNKNOWN_TOPIC_OR_PARTITION", f"partition '{partition}' is being deleted")
     except CorruptLog as damage:
         partition.log.report(damage)
-        return Refused("KAFKA_STORAGE_ERROR", f"partition '{partition}': {damage}")
+        raise
 
 
 def _find_partition(topic: str, index: int, context: ControlContext) -> Partition | Refused:

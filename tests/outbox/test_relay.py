@@ -1,5 +1,6 @@
 """The rules of the relay, for both frameworks, with real databases and a real broker."""
 
+import asyncio
 import itertools
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -20,7 +21,7 @@ from minikafka.testing import Queues
 
 from ..django_backend.project import calls
 from ..effort import reduced
-from ..waiting import block_until, until
+from ..waiting import DEADLINE_S, block_until, until
 from .applications import DATABASE_ERRORS, RollBack, errors
 
 both_stores = pytest.mark.long_except("*django-postgres*", "*session-*asyncpg*")
@@ -115,8 +116,10 @@ def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_b
 @pytest.mark.long_except("django-sqlite", "session-*asyncpg")
 def test_any_worker_relays_the_rows_of_its_queue(app):
     async def work():
-        async with QueueWorker(app.queue, concurrency=Threads(1)) as worker:
-            assert "minikafka sweeper" in [each.name for each in threading.enumerate()]
+        worker = QueueWorker(app.queue, concurrency=Threads(1))
+        async with asyncio.timeout(DEADLINE_S), worker:
+            names = [each.name for each in threading.enumerate()]
+            assert names.count("minikafka sweeper") >= 3  # for jobs, events and the count
             await worker.run(until=lambda statistics: statistics.done == 2)
             await until(lambda: len(app.rows()) == 1)
 

@@ -81,5 +81,5 @@ async def test_the_metrics_name_the_task_and_the_type_of_its_error(queue):
     await fail.aenqueue()
     async with QueueWorker(queue) as worker:
         await worker.run(until=lambda now: now.failed)
-    page = b"".join((await metrics.page({"g": worker}, "/metrics"))[1])
+    page = b"".join((await metrics.page({"g": worker}, {}, "/metrics"))[1])
     assert b'task_failures_total{attempt="5+",error="OSError",group="g",task="fail"} 2' in page

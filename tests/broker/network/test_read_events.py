@@ -21,7 +21,7 @@ async def test_the_events_reproduce_the_metadata_of_the_node(node: ServedNode, p
     types = [event.record["type"] for event in answer.events[:2]]
     assert types == ["ControllerElected", "ClusterCreated"]
     assert {event.epoch for event in answer.events} == {1}
-    image = Image()
+    image = Image(created_ms=parts_of(node.node).controller.image.created_ms)
     for event in answer.events:
         image.apply(decode(msgpack.packb(event.record)))
     assert image == parts_of(node.node).controller.image

@@ -201,4 +201,5 @@ export default {
     "복제본이 하나뿐인 토픽 {1}개({2}). 복제본을 늘리려면 `minikafka topic reassign --all --min-replicas {3}` 명령을 실행하세요",
   "listener {} uses renewed certificates": "리스너 {1}이/가 갱신된 인증서를 사용합니다",
   "created the first user, {}": "첫 사용자 {1}을/를 만들었습니다",
+  "replaying the whole metadata log, because {} is unusable": "{1} 파일을 사용할 수 없어 메타데이터 로그 전체를 다시 읽습니다",
 };
