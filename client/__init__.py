@@ -10,8 +10,9 @@ reading                                      reads a known range of offsets
 node_events                                  merges the recent events of all nodes by time
 
 blocking/                                    the same classes with blocking methods
+queue_admin/                                 shows and changes queues, for commands and the web UI
 work/                                        the parts of the worker, and its dead letters
-queues/                                      the names, jobs and state of queues
+queues/                                      the names and formats of queues
 delay/                                       delayed jobs
 produce/, consume/, share/, administration/  the parts of the other classes
 group/                                       membership in a consumer group, and its coordinator

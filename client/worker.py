@@ -30,7 +30,6 @@ from typing import Final, get_args
 from ..protocol.topic_partition import TopicPartition as TopicPartition
 from .consume.session import RebalanceListener as RebalanceListener
 from .consumer import Consumer, IsolationLevel
-from .delay.forwarder import Forwarders
 from .errors import ClientNotRunning
 from .errors import KafkaError as KafkaError
 from .lifecycle.exit_limit import limit_exit
@@ -42,6 +41,7 @@ from .producer import Producer
 from .share_consumer import ShareConsumer
 from .work.clock import REAL_CLOCK, Clock
 from .work.dispatcher import TURN_MS, Source, Until, WorkSettings
+from .work.forwarder import Forwarders
 from .work.handler import CannotStartHandler as CannotStartHandler
 from .work.handler import Handler
 from .work.handler import HandlerTimeout as HandlerTimeout

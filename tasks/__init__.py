@@ -9,7 +9,7 @@
 
     welcome.enqueue(7)          # `minikafka worker app:mail` runs it
 
-This is a thin layer over `Producer` and `Worker`; docs/tasks.md is its guide.
+It is built on `Producer` and `Worker`; docs/tasks.md is its guide.
 
 queue       Queue, which applications declare
 task        Task, which makes jobs
@@ -21,11 +21,9 @@ sending     writes jobs
 rounds      sends those of concurrent `aenqueue` calls together
 timing      when a schedule ticks
 schedule    which of its ticks are due
-scheduler   sends them, in each worker
-working     the Worker of a queue
-upkeep      what that does for topic and group: configs, and deleting finished jobs
 lifespan    opens and closes what tasks need
 kit_brokers tells the brokers of the test kit from real ones
+worker/     runs jobs, and sends ticks
 outbox/     sends the jobs that a database transaction has committed
 sqlalchemy/ the outbox for SQLAlchemy
 service/    runs workers as a service, for both commands
@@ -42,7 +40,7 @@ if TYPE_CHECKING:
     from .job import InvalidJob, Job
     from .queue import Queue, UnknownTask, current_job
     from .task import Task
-    from .working import QueueWorker
+    from .worker.queue_worker import QueueWorker
 
 __all__ = [
     "InvalidJob",
@@ -67,7 +65,7 @@ _MODULES = {
     "Pause": "..client.work.handler",
     "Postpone": "..client.work.handler",
     "Queue": ".queue",
-    "QueueWorker": ".working",
+    "QueueWorker": ".worker.queue_worker",
     "Reject": "..client.work.handler",
     "Retry": "..client.work.handler",
     "Task": ".task",

@@ -13,15 +13,15 @@ from queue import Empty, SimpleQueue
 from typing import Any, Final, NamedTuple, TypeVar
 
 from ..client.blocking.background_loop import background_loop
-from ..client.delay.forwarder import Forwarders
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.clock import Clock
+from ..client.work.forwarder import Forwarders
 from ..client.work.real_time import monotonic_s
 from ..client.work.runners import Threads
 from ..tasks.job_record import job_in
 from ..tasks.queue import Queue
-from ..tasks.working import QueueWorker
+from ..tasks.worker.queue_worker import QueueWorker
 from .kafka import WAIT_S
 
 STOP_TIMEOUT_S: Final = 0.1

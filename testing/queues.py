@@ -31,8 +31,8 @@ from ..tasks.outbox.event_relay import EventRelay
 from ..tasks.outbox.relay import Relay
 from ..tasks.outbox.service import PUBLISHERS
 from ..tasks.queue import Queue
-from ..tasks.scheduler import Scheduler
 from ..tasks.sending import close_senders
+from ..tasks.worker.scheduler import Scheduler
 from .kafka import Kafka
 from .queue_run import Run, run_in_kit_loop
 from .queue_run import RunResult as RunResult

@@ -1,4 +1,4 @@
-"""Queues and their jobs as values for JSON, and changes to them; see `client/queues/`."""
+"""Queues and their jobs as values for JSON, and changes to them; see `client/queue_admin/`."""
 
 import asyncio
 import time
@@ -6,9 +6,9 @@ from collections.abc import AsyncGenerator, Mapping
 from typing import Any, Final, cast, get_args
 
 from ..client.errors import KafkaError
-from ..client.queues.admin import Kind, QueueAdmin
-from ..client.queues.search import JobQuery, Search
-from ..client.queues.state import QueueState
+from ..client.queue_admin.admin import Kind, QueueAdmin
+from ..client.queue_admin.search import JobQuery, Search
+from ..client.queue_admin.state import QueueState
 from ..client.reading import ScanProgress
 from .changing import REQUEST_TIMEOUT_MS
 from .reading import CLIENT_ID, ClusterReader, Fields

@@ -1,6 +1,6 @@
 """`minikafka queue`: look into task queues and the groups of plain workers, and change them.
 
-`client/queues/` reads their state. Names and arguments are text of strangers: control characters
+`client/queue_admin/` reads their state. Names and arguments are untrusted text: control characters
 are escaped.
 """
 
@@ -14,9 +14,9 @@ from typing import Any, Final, TypeVar
 
 import click
 
-from ...client.queues.admin import Kind, PurgePlan, QueueAdmin
-from ...client.queues.search import STATES, FoundJob, JobQuery, Search
-from ...client.queues.state import JobSummary, QueueState, cut
+from ...client.queue_admin.admin import Kind, PurgePlan, QueueAdmin
+from ...client.queue_admin.search import STATES, FoundJob, JobQuery, Search
+from ...client.queue_admin.state import JobSummary, QueueState, cut
 from ...client.queues.ticks import ScheduleState
 from ...client.reading import ScanProgress
 from ...hosting.printable import printable

@@ -4,7 +4,4 @@ names       the topics and the group of a task queue
 envelope    the format of a job, and its parser
 attempts    the headers of a job that has run before
 ticks       how far each schedule has come
-state       the jobs and workers of a queue, and what needs attention
-search      finds single jobs among its records
-admin       reads all that from a cluster, retries jobs, and purges queues
 """

@@ -11,7 +11,9 @@ calls             one call of it, in a context of its own, up to the end of what
 failure_report    a failure as text, without its frames
 pauses            the backoff, and the probes of a paused worker
 retries           the retry policy, and retries that wait in memory
-delayed_retries   retries that wait in the cluster, as delayed jobs
+delayed_retries   the limits of those that wait in the cluster (see tasks/worker)
+forwarder         moves the delayed jobs that are due to their topics
+retry_now         asks the forwarders to make retries due at once
 service           the defaults of a worker that runs as a service
 progress          how far a group of either kind has come
 runners           run it in the event loop, in threads or in processes

@@ -1,7 +1,7 @@
 """The retry policy of a worker: how often a record is tried, and where it waits in between.
 
 RetriesInMemory   a `Worker` keeps the record, and so the order of its key
-DelayedRetries    the worker of a queue writes it to the cluster (see delayed_retries)
+DelayedRetries    the worker of a queue writes it to the cluster (see tasks/worker)
 """
 
 from collections.abc import Coroutine

@@ -15,7 +15,7 @@ from ...client.work.runners import Concurrency, Processes
 from ..cluster import Overrides, QueueCluster
 from ..outbox.service import OutboxService
 from ..queue import Queue
-from ..working import QueueWorker, default_concurrency, for_child
+from ..worker.queue_worker import QueueWorker, default_concurrency, for_child
 from .logs import logging_around_import
 from .options import ServiceOptions, WrongUsage
 from .serving import Service, serve

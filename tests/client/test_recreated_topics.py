@@ -26,7 +26,7 @@ from minikafka.client.work.shares import backlog
 
 from .. import effort
 from ..waiting import DEADLINE_MS, until
-from .delay.test_forwarder import working
+from .work.test_forwarder import working
 
 OLD, NEW = [b"old"] * 3, [b"new %d" % number for number in range(5)]
 

@@ -13,8 +13,8 @@ from minikafka.client.work.shares import backlog
 from .. import effort
 from ..waiting import DEADLINE_S, until
 from . import test_recreated_topics
-from .delay.test_forwarder import working
 from .test_recreated_topics import Topic
+from .work.test_forwarder import working
 
 topic = test_recreated_topics.topic
 

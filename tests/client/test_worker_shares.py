@@ -39,7 +39,7 @@ from minikafka.client.work.shares.group import ISOLATION, LIMIT, RENEWAL, RESET,
 from minikafka.testing.broker import Broker
 
 from ..waiting import DEADLINE_MS, DEADLINE_S, until
-from .delay.test_forwarder import working
+from .work.test_forwarder import working
 
 
 class Jobs:

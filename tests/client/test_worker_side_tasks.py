@@ -32,11 +32,10 @@ from minikafka.cli.admin.acl_options import AclOptions
 from minikafka.client.administration import side_topics
 from minikafka.client.administration.side_topics import KEEP_ALL
 from minikafka.client.copies import CopyProducer
-from minikafka.client.delay import forwarder
 from minikafka.client.delay.steps import PARTITION_COUNT, delay_topic_of
 from minikafka.client.network.outcome import topic_outcome
 from minikafka.client.options.security import connector_of
-from minikafka.client.work import supervisor
+from minikafka.client.work import forwarder, supervisor
 from minikafka.client.work.partitions import transactions
 from minikafka.testing import Broker
 from minikafka.transport.connector import Connector

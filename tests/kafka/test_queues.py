@@ -2,11 +2,7 @@
 
 import pytest
 
-from ..client.delay.test_retry_now import (  # noqa: F401
-    test_a_retry_behind_many_planned_jobs_is_counted,
-    test_retries_run_now_and_once_while_other_jobs_keep_their_times,
-)
-from ..client.queues.test_admin import (  # noqa: F401
+from ..client.queue_admin.test_admin import (  # noqa: F401
     admin,
     shop,
     test_a_purge_names_the_other_groups_of_the_topic,
@@ -15,6 +11,10 @@ from ..client.queues.test_admin import (  # noqa: F401
     test_a_task_queue_is_known_before_its_first_worker,
     test_a_transaction_marker_is_no_job,
     test_a_worker_with_a_long_job_and_dead_letters,
+)
+from ..client.work.test_retry_now import (  # noqa: F401
+    test_a_retry_behind_many_planned_jobs_is_counted,
+    test_retries_run_now_and_once_while_other_jobs_keep_their_times,
 )
 from ..tasks.conftest import name  # noqa: F401
 from ..tasks.test_scheduler import (  # noqa: F401

@@ -1434,14 +1434,14 @@ MUTATIONS = (
     ),
     _mutation(
         "store first: a job is finished before its retry is stored",
-        "client/work/delayed_retries.py",
+        "tasks/worker/delayed_retries.py",
         "            await delivery\n",
         "",
         f"{FAILED_JOB}[retry-share]",
     ),
     _mutation(
         "store first: a job is given back before its copy is stored",
-        "client/work/shares/job_source.py",
+        "tasks/worker/job_source.py",
         "            dispatcher.finish_after(",
         "            super()._accept(work)\n            dispatcher.finish_after(",
         f"{STORE_FIRST}::test_a_worker_gives_a_job_back_only_when_its_copy_is_stored",
@@ -1455,14 +1455,14 @@ MUTATIONS = (
     ),
     _mutation(
         "store first: a delayed job leaves its step before its next place has it",
-        "client/delay/forwarder.py",
+        "client/work/forwarder.py",
         "await self._copier.write(moved)",
         "await (await self._copier.producer()).send(*moved)",
         f"{STORE_FIRST}::test_a_delayed_job_leaves_its_step_only_when_its_next_place_has_it",
     ),
     _mutation(
         "store first: a delayed job is deleted while a worker holds it",
-        "client/delay/forwarder.py",
+        "client/work/forwarder.py",
         "step: held[0].offset if (held := self._held.get(step)) else position",
         "step: position",
         f"{STORE_FIRST}::test_a_delayed_job_stays_in_its_step_while_a_worker_holds_it",
@@ -1476,14 +1476,14 @@ MUTATIONS = (
     ),
     _mutation(
         "store first: the sweep deletes jobs that are not finished",
-        "tasks/upkeep.py",
+        "tasks/worker/upkeep.py",
         "{name: each.start for name,",
         "{name: each.end for name,",
         f"{RUNNING_JOB}[share]",
     ),
     _mutation(
         "store first: the sweep deletes in a topic that was created again",
-        "tasks/upkeep.py",
+        "tasks/worker/upkeep.py",
         " and before.id == after.id",
         "",
         f"{NEW_TOPIC}[asks-share]",
@@ -1497,7 +1497,7 @@ MUTATIONS = (
     ),
     _mutation(
         "store first: a record is deleted from its step before it is parked",
-        "client/delay/forwarder.py",
+        "client/work/forwarder.py",
         "await self._copier.write(delay_steps.parked(record))",
         "await (await self._copier.producer()).send(*delay_steps.parked(record))",
         f"{STORE_FIRST}::test_a_record_that_is_no_job_leaves_its_step_only_when_it_is_parked",
@@ -1597,7 +1597,7 @@ MUTATIONS = (
     ),
     _mutation(
         "outbox: a worker does not sweep",
-        "tasks/working.py",
+        "tasks/worker/queue_worker.py",
         "if self.queue.relay is not None:",
         "if False:",
         f"{RELAY}::test_any_worker_relays_the_rows_of_its_queue[django-sqlite]",
@@ -1618,7 +1618,7 @@ MUTATIONS = (
     ),
     _mutation(
         "schedules: a worker that takes over does not read the last tick",
-        "tasks/scheduler.py",
+        "tasks/worker/scheduler.py",
         "stored = await self._read(barrier.offset)",
         "stored = {}",
         "tests/tasks/test_scheduler.py::test_a_sender_that_freezes_at_its_commit_doubles_no_tick",
@@ -1632,9 +1632,9 @@ MUTATIONS = (
     ),
     _mutation(
         "retry now: planned jobs run too",
-        "client/delay/forwarder.py",
+        "client/work/forwarder.py",
         "self._request.covers(record) and is_retry(record)",
         "self._request.covers(record)",
-        "tests/client/delay/test_retry_now.py",
+        "tests/client/work/test_retry_now.py",
     ),
 )

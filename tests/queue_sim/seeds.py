@@ -11,7 +11,7 @@ from random import Random
 from typing import TypeVar
 
 from minikafka.client.errors import KafkaError
-from minikafka.client.queues.admin import QueueAdmin
+from minikafka.client.queue_admin.admin import QueueAdmin
 
 from .faults import CLUSTER_FAULTS, WORKER_FAULTS, lose_writes, stop
 from .history import AFTER_THE_RUN_S, RETRIED, JobHistory, Kind

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
-from minikafka.client.queues.admin import QueueAdmin
+from minikafka.client.queue_admin.admin import QueueAdmin
 from minikafka.tasks import Job, Queue
 
 from ..parts import parts_of

@@ -22,7 +22,8 @@ from minikafka.client.queues.attempts import earlier_deliveries_of
 from minikafka.client.record import ConsumerRecord
 from minikafka.client.work.queue import Work
 from minikafka.protocol.records import iterate, iterate_batches
-from minikafka.tasks import Job, upkeep
+from minikafka.tasks import Job
+from minikafka.tasks.worker import upkeep
 
 from ..sim.transport import Transport
 from .environment import simulated_environment

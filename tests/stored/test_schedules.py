@@ -14,8 +14,8 @@ from sqlalchemy import MetaData, NullPool, create_engine
 
 from minikafka.sync import AdminClient
 from minikafka.tasks import Queue, current_attempt
-from minikafka.tasks.scheduler import Scheduler
 from minikafka.tasks.sqlalchemy import Outbox
+from minikafka.tasks.worker.scheduler import Scheduler
 from minikafka.testing import Queues
 
 from .. import effort

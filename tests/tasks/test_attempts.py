@@ -7,11 +7,11 @@ import random
 import pytest
 
 from minikafka.client.queues import attempts
-from minikafka.client.work.delayed_retries import DelayedRetries
 from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics
 from minikafka.tasks import Postpone, QueueWorker, current_attempt
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.service import metrics
+from minikafka.tasks.worker.delayed_retries import DelayedRetries
 
 
 @pytest.mark.parametrize("can_write", [True, False])

@@ -7,11 +7,11 @@ import pytest
 
 from minikafka import Tasks
 from minikafka.client.share.fetcher import ShareFetcher
-from minikafka.client.work.shares import job_queue
 from minikafka.protocol.api.share_fetch import ShareFetchResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient
 from minikafka.tasks import Queue, QueueWorker
+from minikafka.tasks.worker import job_queue
 from minikafka.testing import Cluster
 
 from ..waiting import until

@@ -10,10 +10,10 @@ from minikafka import KafkaError, TopicPartition
 from minikafka.client.copies import CopyProducer
 from minikafka.client.reading import Reader, Scan
 from minikafka.tasks import Job, Queue, QueueWorker, current_job
-from minikafka.tasks.scheduler import Scheduler
+from minikafka.tasks.worker.scheduler import Scheduler
 
-from ..client.queues import test_admin
-from ..client.queues.test_admin import now_ms
+from ..client.queue_admin import test_admin
+from ..client.queue_admin.test_admin import now_ms
 from ..waiting import DEADLINE_MS, until
 
 HOUR = 3_600_000

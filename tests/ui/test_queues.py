@@ -18,7 +18,7 @@ from minikafka.testing import Broker
 from minikafka.ui.queues import QueueReader
 from minikafka.ui.reading import ClusterReader
 
-from ..client.queues.test_admin import DAY_S, envelope
+from ..client.queue_admin.test_admin import DAY_S, envelope
 from ..waiting import DEADLINE_MS, block_until
 from .browser import PROGRAM, browse
 

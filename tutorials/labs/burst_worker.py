@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ...tasks.queue import Queue, Task
-from ...tasks.working import QueueWorker
+from ...tasks.worker.queue_worker import QueueWorker
 from . import child, journal
 
 

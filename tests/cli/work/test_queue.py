@@ -12,7 +12,7 @@ from minikafka.client.queues.names import TASK_PREFIX
 from minikafka.tasks import Queue
 from minikafka.testing import Queues
 
-from ...client.queues.test_admin import DAY_S, NUMBERS, envelope
+from ...client.queue_admin.test_admin import DAY_S, NUMBERS, envelope
 
 ESCAPE = "\x1b[2J\n"
 

@@ -20,10 +20,10 @@ from minikafka import (
     TopicPartition,
     Worker,
 )
-from minikafka.client.queues import admin as queues
-from minikafka.client.queues.admin import QueueAdmin
+from minikafka.client.queue_admin import admin as queues
+from minikafka.client.queue_admin.admin import QueueAdmin
+from minikafka.client.queue_admin.state import NEW_LETTER_MS, QueueState
 from minikafka.client.queues.names import TASK_PREFIX
-from minikafka.client.queues.state import NEW_LETTER_MS, QueueState
 from minikafka.client.work.clock import REAL_CLOCK
 from minikafka.transport.connector import PLAINTEXT
 

@@ -21,16 +21,16 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from ..client.administration.side_topics import SideTopic
-from ..client.copies import COMPRESSION, CopyProducer, ensure_for
-from ..client.errors import KafkaTimeout, ProducerFenced
-from ..client.queues.ticks import ScheduleState, encode_states, parse_states
-from ..client.reading import Reader, read_last
-from ..client.work.supervisor import SideTask, Supervisor
-from ..protocol.errors import ErrorCode, KafkaError
-from ..protocol.topic_partition import TopicPartition
-from .queue import Queue
-from .schedule import plan, time_of
+from ...client.administration.side_topics import SideTopic
+from ...client.copies import COMPRESSION, CopyProducer, ensure_for
+from ...client.errors import KafkaTimeout, ProducerFenced
+from ...client.queues.ticks import ScheduleState, encode_states, parse_states
+from ...client.reading import Reader, read_last
+from ...client.work.supervisor import SideTask, Supervisor
+from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
+from ..queue import Queue
+from ..schedule import plan, time_of
 
 log = logging.getLogger("minikafka.client.worker")
 

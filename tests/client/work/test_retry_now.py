@@ -6,16 +6,16 @@ from datetime import timedelta
 
 import pytest
 
-from minikafka.client.queues import admin as admin_module
+from minikafka.client.queue_admin import admin as admin_module
+from minikafka.client.queue_admin.search import JobQuery, Search
 from minikafka.client.queues.attempts import ATTEMPT_HEADER
 from minikafka.client.queues.names import TASK_PREFIX
-from minikafka.client.queues.search import JobQuery, Search
 from minikafka.tasks import Postpone, Queue, QueueWorker, Reject, Retry, current_attempt
 from minikafka.tasks.sending import close_senders
 
 from ...waiting import until
-from ..queues import test_admin
-from ..queues.test_admin import Shop, envelope
+from ..queue_admin import test_admin
+from ..queue_admin.test_admin import Shop, envelope
 
 admin, servers = test_admin.admin, test_admin.servers
 WAIT_S = 7000

@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 
 from minikafka import ConsumerRecord
 from minikafka.client.delay.steps import delay_topic_of
+from minikafka.client.queue_admin.search import JobQuery, Search
 from minikafka.client.queues import attempts
 from minikafka.client.queues.envelope import call_in
-from minikafka.client.queues.search import JobQuery, Search
 from minikafka.client.work.dead_letters.letter import Failure, copies_of
 from minikafka.tasks import Job, Queue
 

@@ -6,27 +6,28 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from ..client.consumer import Consumer, GroupProtocol
-from ..client.share_consumer import ShareConsumer
-from ..client.work.calls import LivingHandler, LoadedByChild
-from ..client.work.delayed_retries import DelayedRetries, Limits
-from ..client.work.dispatcher import Source, WorkSettings
-from ..client.work.handler import Handler, is_async, may_be_async
-from ..client.work.queue import Work
-from ..client.work.runners import Concurrency, Processes, Tasks, Threads
-from ..client.work.service import (
+from ...client.consumer import Consumer, GroupProtocol
+from ...client.share_consumer import ShareConsumer
+from ...client.work.calls import LivingHandler, LoadedByChild
+from ...client.work.delayed_retries import Limits
+from ...client.work.dispatcher import Source, WorkSettings
+from ...client.work.handler import Handler, is_async, may_be_async
+from ...client.work.queue import Work
+from ...client.work.runners import Concurrency, Processes, Tasks, Threads
+from ...client.work.service import (
     HANDLERS,
     STOP_TIMEOUT_S,
     default_client_id,
     default_max_in_flight,
     service_consumer,
 )
-from ..client.work.shares.job_source import JobSource
-from ..client.worker import Worker
-from .job import InvalidJob, Job
-from .job_record import JobRecord
-from .outbox import sweeper
-from .queue import Queue
+from ...client.worker import Worker
+from ..job import InvalidJob, Job
+from ..job_record import JobRecord
+from ..outbox import sweeper
+from ..queue import Queue
+from .delayed_retries import DelayedRetries
+from .job_source import JobSource
 from .scheduler import Scheduler
 from .upkeep import Upkeep
 

@@ -3,8 +3,8 @@
 import pytest
 
 from minikafka.client.record import ShareRecord
-from minikafka.client.work.shares.job_queue import HOLD_S, MAX_AHEAD, MAX_UNCONFIRMED, JobQueue
 from minikafka.client.work.shares.queue import ShareWork
+from minikafka.tasks.worker.job_queue import HOLD_S, MAX_AHEAD, MAX_UNCONFIRMED, JobQueue
 
 NOW_S = 100.0
 

@@ -21,11 +21,11 @@ from ...protocol.topic_partition import TopicPartition
 from ..administration.groups import GroupMember
 from ..administration.positions import Position, Positions
 from ..delay import steps
+from ..queues.attempts import attempt_of, failure_of, is_retry
+from ..queues.envelope import call_in
+from ..queues.names import is_delay_name, is_task_name, queue_name
+from ..queues.ticks import ScheduleState
 from ..record import ConsumerRecord
-from .attempts import attempt_of, failure_of, is_retry
-from .envelope import call_in
-from .names import is_delay_name, is_task_name, queue_name
-from .ticks import ScheduleState
 
 DEAD_SUFFIX: Final = ".dead"
 NEW_LETTER_MS: Final = 24 * 3600 * 1000

@@ -36,6 +36,9 @@ from ..administration.topics import delete_records_once
 from ..consume.session import RebalanceListener
 from ..consumer import Consumer
 from ..copies import Copier, CopyProducer, is_refusal
+from ..delay import steps as delay_steps
+from ..delay import topic as delay_topic
+from ..delay.steps import Job
 from ..feed import Feed
 from ..lifecycle.tasks import all_of
 from ..network.network import Network, NetworkSettings
@@ -46,14 +49,11 @@ from ..producer import CompressionName
 from ..queues.attempts import is_retry
 from ..reading import Reader
 from ..record import ConsumerRecord, OffsetAndMetadata
-from ..work.clock import Clock
-from ..work.supervisor import SideTask, Supervisor
-from . import steps as delay_steps
-from . import topic as delay_topic
+from .clock import Clock
 from .retry_now import LastRequest
-from .steps import Job
+from .supervisor import SideTask, Supervisor
 
-log = logging.getLogger(__name__)
+log = logging.getLogger("minikafka.client.delay.forwarder")
 
 CLIENT_ID: Final = "minikafka-forwarder"
 MEMBER_CLIENT_ID: Final = f"{CLIENT_ID}-prompt"

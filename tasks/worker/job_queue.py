@@ -20,7 +20,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from .queue import ShareQueue, ShareWork
+from ...client.work.shares.queue import ShareQueue, ShareWork
 
 AHEAD_S: Final = 0.05
 MAX_AHEAD: Final = 200

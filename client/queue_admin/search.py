@@ -14,11 +14,11 @@ from typing import Final, Literal, NamedTuple, get_args
 
 from ...protocol.topic_partition import TopicPartition
 from ..delay import steps
+from ..queues.attempts import attempt_of, failure_of, is_retry
+from ..queues.envelope import call_in
+from ..queues.names import is_delay_name
 from ..record import ConsumerRecord
 from ..work.dead_letters.letter import parse_letter
-from .attempts import attempt_of, failure_of, is_retry
-from .envelope import call_in
-from .names import is_delay_name
 from .state import cut
 
 JobState = Literal["retrying", "dead", "parked", "waiting", "delayed"]

@@ -13,23 +13,23 @@ import asyncio
 import logging
 from typing import Final
 
-from ..client.admin import AdminClient
-from ..client.administration import share_offsets
-from ..client.administration.configs import ConfigResource, ConfigSource
-from ..client.administration.durability import keep_all, make_durable, set_config
-from ..client.administration.side_topics import ensure_topic
-from ..client.administration.topics import delete_records_once
-from ..client.group.coordinator import Coordinator
-from ..client.lifecycle.tasks import all_of
-from ..client.network.metadata import NO_LEADER
-from ..client.network.network import ANY_NODE
-from ..client.work.progress import Progress, group_kind, progress_of
-from ..client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
-from ..client.work.supervisor import SideTask, Supervisor
-from ..protocol.errors import ErrorCode, KafkaError
-from ..protocol.topic_partition import TopicPartition
-from ..transport.errors import UnsupportedByCluster
-from .queue import Queue
+from ...client.admin import AdminClient
+from ...client.administration import share_offsets
+from ...client.administration.configs import ConfigResource, ConfigSource
+from ...client.administration.durability import keep_all, make_durable, set_config
+from ...client.administration.side_topics import ensure_topic
+from ...client.administration.topics import delete_records_once
+from ...client.group.coordinator import Coordinator
+from ...client.lifecycle.tasks import all_of
+from ...client.network.metadata import NO_LEADER
+from ...client.network.network import ANY_NODE
+from ...client.work.progress import Progress, group_kind, progress_of
+from ...client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
+from ...client.work.supervisor import SideTask, Supervisor
+from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
+from ...transport.errors import UnsupportedByCluster
+from ..queue import Queue
 
 log = logging.getLogger("minikafka.client.worker")
 

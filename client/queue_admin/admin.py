@@ -29,23 +29,23 @@ from ..administration.positions import (
     read_positions,
 )
 from ..copies import CopyProducer
-from ..delay.retry_now import Retries, request_for
 from ..delay.steps import PARKED, REQUESTS, STEP_COUNT, delay_topic_of
 from ..network.metadata import TopicInfo
 from ..network.requests import EARLIEST, LATEST, NO_OFFSET
+from ..queues.attempts import is_retry
+from ..queues.names import SCHEDULE_SUFFIX, TASK_PREFIX, is_delay_name, is_task_name
+from ..queues.ticks import ScheduleState, parse_states
 from ..reading import Reader, Scan, ScanProgress, read_last, read_range
 from ..record import OffsetAndMetadata, ProducerRecord
 from ..work.dead_letters.resend_log import ResendLog
 from ..work.dead_letters.resending import LOG_SUFFIX
 from ..work.dead_letters.topic import DeadLetterTopic
 from ..work.partitions import finished
+from ..work.retry_now import Retries, request_for
 from ..work.shares.group import TOPIC as DEAD_LETTER_CONFIG
 from . import state as rules
-from .attempts import is_retry
-from .names import SCHEDULE_SUFFIX, TASK_PREFIX, is_delay_name, is_task_name
 from .search import Search, states_in
 from .state import DeadCount, JobSummary, Part, QueueGroup, QueueState
-from .ticks import ScheduleState, parse_states
 
 Kind = Literal["waiting", "delayed", "dead"]
 Topics = Mapping[str, TopicInfo]

@@ -21,10 +21,10 @@ from typing import Final
 
 from ...protocol.errors import KafkaError
 from ...protocol.topic_partition import TopicPartition
+from ..delay.steps import REQUESTS, STEP_COUNT
 from ..queues.attempts import attempt_of, is_retry
 from ..reading import Reader, Scan, read_last
 from ..record import ConsumerRecord, ProducerRecord
-from .steps import REQUESTS, STEP_COUNT
 
 READ_EVERY_S: Final = 0.5
 TIMEOUT_MS: Final = 1000

@@ -13,15 +13,15 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final, cast
 
-from ...queues.attempts import earlier_deliveries_of
-from ...record import ShareRecord
-from ...share_consumer import ShareConsumer
-from ..delayed_retries import DelayedRetries
-from ..dispatcher import WorkSettings
-from ..real_time import monotonic_s
+from ...client.queues.attempts import earlier_deliveries_of
+from ...client.record import ShareRecord
+from ...client.share_consumer import ShareConsumer
+from ...client.work.dispatcher import WorkSettings
+from ...client.work.real_time import monotonic_s
+from ...client.work.shares.queue import ShareWork
+from ...client.work.shares.source import ShareSource
+from .delayed_retries import DelayedRetries
 from .job_queue import HOLD_S, MAX_AHEAD, MAX_AHEAD_BYTES, JobQueue
-from .queue import ShareWork
-from .source import ShareSource
 
 SHORT_S: Final = 0.005
 """A job that has taken longer is accepted at once."""

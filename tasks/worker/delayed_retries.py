@@ -1,0 +1,124 @@
+"""Retries that wait in the cluster, as delayed jobs, and not in the worker's memory.
+
+    failure ──> write a copy that is due after the backoff ──> the record is done
+
+So a retry survives restarts, and holds neither a slot nor a lock nor an offset; it gives up the
+order of its key. The copy has its attempt and its error in headers (see queues/attempts). If it
+cannot be written, the record backs off in memory instead. A postponed job takes the same way.
+
+A worker also writes a copy to give back a job that it has not started (see job_queue). That
+copy keeps its attempt, and a second header has the deliveries that the job has used so far.
+"""
+
+import time
+from collections.abc import Callable, Coroutine, Mapping
+from random import Random
+from typing import Any, ClassVar, Final
+
+from ...client.copies import TOO_LARGE, Copier, CopyProducer
+from ...client.delay.steps import MAX_DELAY_DAYS
+from ...client.feed import Feed
+from ...client.producer import CompressionName
+from ...client.queues.attempts import (
+    ATTEMPT_HEADER,
+    DELIVERIES_HEADER,
+    ERROR_HEADER,
+    RESENT_HEADER,
+    TRACEBACK_HEADER,
+    attempt_of,
+    postponed_headers,
+    retry_headers,
+)
+from ...client.record import ConsumerRecord
+from ...client.work.clock import Clock
+from ...client.work.delayed_retries import Limits
+from ...client.work.failure_report import report_of
+from ...client.work.pauses import Backoff
+from ...client.work.queue import Work
+from ...client.work.supervisor import SideTask, Supervisor
+from ...protocol.errors import KafkaError
+
+MAX_DELAY_S: Final = MAX_DELAY_DAYS * 24 * 3600
+
+_Changes = Mapping[str, bytes | None]
+"""The new values of headers; None removes one."""
+
+
+class DelayedRetries:
+    """The retry policy of a queue's worker: each job has the limits of its task."""
+
+    TRACES_FIRST_FAILURE: ClassVar[bool] = True
+
+    def __init__(
+        self,
+        read_job: Callable[[Work], Limits],
+        clock: Clock,
+        random: Random,
+        feed: Feed,
+        supervisor: Supervisor,
+    ) -> None:
+        """`read_job` sets `Work.job`, and returns the limits of that job."""
+        self._read_job = read_job
+        self._random = random
+        self._feed = feed
+        self._clock = clock
+        self._supervisor = supervisor
+        self._copier = Copier(self._new_producer)
+
+    def prepare(self, work: Work) -> None:
+        """Give a record its name, its earlier failures and its time limit, before a call."""
+        work.failures = work.failures or attempt_of(work.record) - 1
+        work.timeout_s = self._read_job(work).timeout_s
+
+    def limits_of(self, work: Work) -> tuple[int, Backoff]:
+        """Return the attempts and the backoff of a job's task."""
+        max_attempts, first_s, max_s, _ = self._read_job(work)
+        return max_attempts, Backoff(first_s, max_s, self._random.random)
+
+    def store(self, work: Work, delay_s: float, error: BaseException) -> Coroutine[Any, Any, bool]:
+        """Write the next attempt of a record; the result is False if that has failed."""
+        # The dispatcher drops the frames of the error before the write begins.
+        return self._copy(work, delay_s, retry_headers(work.failures + 2, *report_of(error)))
+
+    async def postpone(self, work: Work, delay_s: float) -> bool:
+        """Write the same attempt for a later time; return False if that has failed."""
+        return await self._copy(work, delay_s, postponed_headers(work.failures + 1))
+
+    async def give_back(self, work: Work, delay_s: float, used_deliveries: int) -> bool:
+        """Write the same attempt again, for any worker; return False if that has failed."""
+        counts = {ATTEMPT_HEADER: attempt_of(work.record), DELIVERIES_HEADER: used_deliveries}
+        return await self._copy(work, delay_s, {name: b"%d" % n for name, n in counts.items()})
+
+    async def close(self) -> None:
+        """Close the producer at once."""
+        await self._copier.close()
+
+    async def _copy(self, work: Work, delay_s: float, new: _Changes) -> bool:
+        record = work.as_fetched()
+        topic = record.topic
+        task = SideTask(f"write retries to {topic!r}", f"--producer --delayed --topic {topic}")
+        return await self._supervisor.run(task, self._write(record, min(delay_s, MAX_DELAY_S), new))
+
+    async def _write(self, record: ConsumerRecord, delay_s: float, new: _Changes) -> None:
+        old = {*new, DELIVERIES_HEADER, RESENT_HEADER}
+        headers = [each for each in record.headers if each[0] not in old]
+        headers += [(name, value) for name, value in new.items() if value is not None]
+        producer = await self._copier.producer()
+        try:
+            delivery = await producer.send_later(
+                record.topic, record.value, record.key, headers, record.partition, delay_s=delay_s
+            )
+            await delivery
+        except KafkaError as error:
+            details = [name for name in (TRACEBACK_HEADER, ERROR_HEADER) if new.get(name)]
+            if error.code not in TOO_LARGE or not details:
+                raise
+            await self._write(record, delay_s, {**new, details[0]: None})
+
+    def _new_producer(self, codec: CompressionName) -> CopyProducer:
+        return CopyProducer(
+            codec,
+            bootstrap_servers=self._feed.known_servers(),
+            connector=self._feed.consumer.connector,
+            wall_clock=lambda: time.time() + self._clock.ahead_s,
+        )
