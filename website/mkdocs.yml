@@ -86,6 +86,7 @@ nav:
       - Security: security.md
       - Tasks and queues: tasks.md
       - Periodic jobs: schedules.md
+      - When jobs fail: failed-jobs.md
       - How jobs reach workers: task-delivery.md
       - Django: django.md
       - FastAPI and SQLAlchemy: fastapi.md
