@@ -55,14 +55,14 @@ from .scan import (
     SCAN_WINDOW_BYTES,
     Expectations,
     Gaps,
-    find_batch,
     is_incomplete_write,
     is_torn,
     scan,
+    search_batch,
     walk,
 )
 from .segment import CLEANED_ENDING, INDEX_SUFFIXES, SWAP_ENDING, Segment
-from .steps import Stepwise
+from .steps import Pace, Stepwise, run_through
 
 log = logging.getLogger(__name__)
 
@@ -176,7 +176,7 @@ def load_segments(
     missing or damaged.
     """
     names = _list_names(files, directory)
-    if complete_swaps(files, directory, names):
+    if (yield from complete_swaps(files, directory, names)):
         names = files.list_directory(directory)
     segments = _segments_named(files, directory, names, index_interval_bytes, expected)
     if not segments:
@@ -318,7 +318,7 @@ def _recover(
     elif damage.offset < confirmed.end_offset:
         raise damage.error
     else:
-        truncate_unconfirmed(files, segments, damage, before_keeping)
+        yield from truncate_unconfirmed(files, segments, damage, before_keeping)
     for segment in segments[first:-1]:
         files.flush_now(segment.save())
         segment.rest()
@@ -409,22 +409,25 @@ def _begins_after_gap(segment: Segment) -> bool:
 
 def truncate_unconfirmed(
     files: Files, segments: list[Segment], damage: Damage, before_keeping: BeforeKeeping
-) -> None:
+) -> Stepwise[None]:
     """Truncate the log at the damage; first keep a copy, unless it is only a torn write."""
-    lost_bytes, file = bytes_after(segments, damage), segments[damage.segment_index].file
+    segment = segments[damage.segment_index]
+    lost_bytes, file = bytes_after(segments, damage), segment.file
     if file.has_failed:
         raise damage.error  # What cannot be read cannot be kept.
     position = damage.error.position
-    has_batches = _has_batches_after(segments, damage) or _has_only_wrong_epoch(file, damage)
-    if has_batches or not is_torn(file, position, damage.offset):
+    has_batches = yield from _has_batches_after(segments, damage)
+    has_batches = has_batches or _has_only_wrong_epoch(file, damage)
+    if has_batches or not (yield from is_torn(file, position, damage.offset)):
         goes_on = has_batches or damage.segment_index < len(segments) - 1
-        is_hole = goes_on and not is_incomplete_write(file, position, damage.offset)
+        is_hole = goes_on and not (yield from is_incomplete_write(file, position, damage.offset))
         before_keeping(damage._replace(is_hole=is_hole))
-        kept = ", ".join(truncate_at(files, segments, damage, keep=True))
+        copies = yield from copy_to_cut(files, segment, position)
+        kept = ", ".join(truncate_at(files, segments, damage, copies=copies))
         message = "%s; log recovery cut %d bytes that may contain records, and kept them as %s"
         log.error(message, damage.error, lost_bytes, kept)
     else:
-        truncate_at(files, segments, damage, keep=False)
+        truncate_at(files, segments, damage, copies=None)
         log.warning(
             "%s; log recovery truncated %d bytes of an incomplete write", damage.error, lost_bytes
         )
@@ -438,12 +441,14 @@ def _has_only_wrong_epoch(file: File, damage: Damage) -> bool:
     return False
 
 
-def _has_batches_after(segments: list[Segment], damage: Damage) -> bool:
+def _has_batches_after(segments: list[Segment], damage: Damage) -> Stepwise[bool]:
     """Return whether there is a valid batch after the damage, in any segment."""
     segment, *later = segments[damage.segment_index :]
-    return find_batch(segment.file, damage.error.position, damage.offset) is not None or any(
-        find_batch(one.file, -1, one.base_offset) is not None for one in later if one.size_bytes
-    )
+    found = yield from search_batch(segment.file, damage.error.position, damage.offset)
+    for one in later:
+        if found is None and one.size_bytes:
+            found = yield from search_batch(one.file, -1, one.base_offset)
+    return found is not None
 
 
 def bytes_after(segments: list[Segment], damage: Damage) -> int:
@@ -452,15 +457,18 @@ def bytes_after(segments: list[Segment], damage: Damage) -> int:
     return sum(bytes_of) - damage.error.position
 
 
-def truncate_at(files: Files, segments: list[Segment], damage: Damage, *, keep: bool) -> list[str]:
-    """Truncate the log at the damage; with `keep`, first copy the removed bytes to .cut files.
+def truncate_at(
+    files: Files, segments: list[Segment], damage: Damage, *, copies: list[str] | None
+) -> list[str]:
+    """Truncate the log at the damage, and return the paths of the .cut files.
 
-    Returns the paths of the copies. The damaged segment is truncated last: after a crash before
-    that, the next start finds the same damage and does the same again.
+    `copies` is the result of `copy_to_cut` for the damaged segment; the later segments become .cut
+    files too. With None, nothing is kept. The damaged segment is truncated last: after a crash
+    before that, the next start finds the same damage and does the same again.
     """
     segment, later = segments[damage.segment_index], segments[damage.segment_index + 1 :]
     position = damage.error.position
-    kept = _keep(files, segment, position, later) if keep else []
+    kept = [] if copies is None else copies + _rename_to_cut(files, segment, later)
     for one in later:
         one.delete()
     segment.file.truncate(position)
@@ -469,12 +477,9 @@ def truncate_at(files: Files, segments: list[Segment], damage: Damage, *, keep: 
     return kept
 
 
-def _keep(files: Files, segment: Segment, position: int, later: list[Segment]) -> list[str]:
-    """Move records out of the log: copy a segment's end, rename the `later` segments.
-
-    The copy and the renamed files end in .cut. The copy begins at `position`.
-    """
-    kept = copy_to_cut(files, segment, position)
+def _rename_to_cut(files: Files, segment: Segment, later: list[Segment]) -> list[str]:
+    """Move the segments after `segment` out of the log, and return their new paths."""
+    kept: list[str] = []
     for one in later:
         if one.size_bytes:
             path = free_path(files, one.path("cut"))
@@ -484,7 +489,7 @@ def _keep(files: Files, segment: Segment, position: int, later: list[Segment]) -
     return kept
 
 
-def copy_to_cut(files: Files, segment: Segment, position: int) -> list[str]:
+def copy_to_cut(files: Files, segment: Segment, position: int) -> Stepwise[list[str]]:
     """Copy a segment from `position` on to a flushed .cut file; return its path, if any."""
     if position >= segment.size_bytes:
         return []
@@ -492,7 +497,9 @@ def copy_to_cut(files: Files, segment: Segment, position: int) -> list[str]:
     copy = files.open(path, create=True)
     for piece_position in range(position, segment.size_bytes, SCAN_WINDOW_BYTES):
         copy.append([segment.file.pread(SCAN_WINDOW_BYTES, piece_position)])
-    files.flush_now([copy])
+        files.flush_now([copy])
+        if position + copy.size_bytes < segment.size_bytes:
+            yield segment.base_offset
     return [path]
 
 
@@ -521,10 +528,10 @@ def rewriting(files: Files, directory: str, base_offset: int) -> Generator[Segme
         if new.ending == CLEANED_ENDING:
             new.delete()
     files.fsync_directory(directory)
-    complete_swaps(files, directory, files.list_directory(directory))
+    run_through(complete_swaps(files, directory, files.list_directory(directory)))
 
 
-def complete_swaps(files: Files, directory: str, names: Sequence[str]) -> bool:
+def complete_swaps(files: Files, directory: str, names: Sequence[str]) -> Stepwise[bool]:
     """Complete the replacements of segments that a crash interrupted after step 2 (see `cleaner`).
 
     Returns whether there were any.
@@ -535,7 +542,7 @@ def complete_swaps(files: Files, directory: str, names: Sequence[str]) -> bool:
     found = [match for name in names if (match := _SEGMENT_FILE.fullmatch(name))]
     swapped = [match for match in found if match[2] == "log" and match[3]]
     for match in swapped:
-        _complete_swap(files, directory, int(match[1]), found)
+        yield from _complete_swap(files, directory, int(match[1]), found)
     return bool(swapped)
 
 
@@ -551,12 +558,12 @@ def abandon_swap(files: Files, directory: str) -> None:
 
 def _complete_swap(
     files: Files, directory: str, base_offset: int, found: list[re.Match[str]]
-) -> None:
+) -> Stepwise[None]:
     """Replace the old segments by the compacted one at `base_offset`: steps 3 and 4.
 
     See `cleaner` for the steps.
     """
-    end_offset = _end_offset(files, f"{directory}/{base_offset:020d}.log{SWAP_ENDING}")
+    end_offset = yield from _end_offset(files, f"{directory}/{base_offset:020d}.log{SWAP_ENDING}")
     for match in found:
         if not match[3] and base_offset <= int(match[1]) < end_offset:
             files.unlink(f"{directory}/{match[0]}")
@@ -567,12 +574,14 @@ def _complete_swap(
     files.fsync_directory(directory)
 
 
-def _end_offset(files: Files, path: str) -> int:
+def _end_offset(files: Files, path: str) -> Stepwise[int]:
     """Return the offset after the last batch of a .log file; CorruptLog if it has none."""
     file = files.open(path)
-    end_offset = -1
+    end_offset, pace = -1, Pace()
     for _, header in walk(file, 0, file.size_bytes, REPLAY_WINDOW_BYTES):
         end_offset = header.next_offset
+        if pace.ends_step(header.size_bytes):
+            yield end_offset
     if end_offset < 0:
         raise CorruptLog(path, 0, "the compacted segment has no valid batch")
     return end_offset

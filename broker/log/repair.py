@@ -43,6 +43,7 @@ from .offset_checkpoints import OffsetCheckpoints, directory_name
 from .recovery import (
     Damage,
     bytes_after,
+    copy_to_cut,
     find_damage,
     free_path,
     list_segments,
@@ -155,7 +156,9 @@ class LogRepair:
         if self._holes:
             kept += self._fill_holes()
         if self._damage is not None:
-            kept += truncate_at(self._files, self._segments, self._damage, keep=True)
+            segment = self._segments[self._damage.segment_index]
+            copies = run_through(copy_to_cut(self._files, segment, self._damage.error.position))
+            kept += truncate_at(self._files, self._segments, self._damage, copies=copies)
         if self._segments and missing_start(self._segments, self._confirmed):
             start_offset = self._segments[0].base_offset
             row = self._confirmed._replace(log_start_offset=start_offset, checksums=None)

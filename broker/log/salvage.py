@@ -20,6 +20,7 @@ from .index import NO_TIMESTAMP
 from .recovery import copy_to_cut, rewriting
 from .scan import MAX_OFFSET, Expectations
 from .segment import Batch, Segment
+from .steps import run_through
 
 
 class Skip(NamedTuple):
@@ -55,7 +56,7 @@ def find_holes(segments: Sequence[Segment], end_offset: int) -> dict[Segment, li
 def fill_holes(files: Files, segment: Segment, skips: Sequence[Skip]) -> list[str]:
     """Rewrite a segment with an empty batch for each hole; return the path of its copy, if any."""
     old, position = segment.file, 0
-    kept = copy_to_cut(files, segment, 0)
+    kept = run_through(copy_to_cut(files, segment, 0))
     with rewriting(files, os.path.dirname(old.path), segment.base_offset) as new:
         for hole, leader_epoch in (*skips, (None, 0)):
             while position < (old.size_bytes if hole is None else hole.position):

@@ -39,6 +39,7 @@ from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record, iterate
 from .blocks import LARGE_BATCH_BYTES, BlockChecksums
 from .files import CorruptLog, File
+from .steps import Pace, Stepwise, run_through
 
 MAX_OFFSET = 2**63 - 1
 WALK_WINDOW_BYTES = 8 * 1024
@@ -264,6 +265,13 @@ def _continue_crc(file: File, buffer: memoryview, position: int, count: int, che
 
 
 def find_batch(file: File, position: int, base_offset: int, within_bytes: int = 0) -> int | None:
+    """Run all steps of `search_batch`."""
+    return run_through(search_batch(file, position, base_offset, within_bytes))
+
+
+def search_batch(
+    file: File, position: int, base_offset: int, within_bytes: int = 0
+) -> Stepwise[int | None]:
     """Return the position of the first valid batch after `position`, or None.
 
     The batch has `base_offset` or a larger one. If one is found, the bytes before it are damage,
@@ -275,34 +283,39 @@ def find_batch(file: File, position: int, base_offset: int, within_bytes: int = 
     """
     window_bytes = within_bytes + HEADER_BYTES if within_bytes else _scan_window_bytes(file)
     window, tried = Window(file, window_bytes), Window(file, window_bytes)
-    cost_bytes = 0
+    cost_bytes, pace = 0, Pace()
     position += 1
     while len(data := bytes(window.view(position, window_bytes))) >= HEADER_BYTES:
         for index in _header_candidates(data):
             header = read_header(data, index)
-            cost_bytes += CANDIDATE_COST_BYTES
+            checked_bytes = 0
             rest_bytes = file.size_bytes - position - index
             if (
                 _defect(header, base_offset, -1, rest_bytes) is None
                 and header.base_offset - base_offset < MAX_BATCH_OFFSETS
             ):
-                cost_bytes += header.size_bytes
+                checked_bytes = header.size_bytes
                 if _crc_matches(tried, position + index, header):
                     return position + index
+            cost_bytes += CANDIDATE_COST_BYTES + checked_bytes
             if cost_bytes > MAX_SEARCH_BYTES:
                 return position + index
+            if pace.ends_step(checked_bytes):
+                yield base_offset
         if within_bytes:
             break
         position += len(data) - HEADER_BYTES + 1
+        if pace.ends_step(len(data)):
+            yield base_offset
     return None
 
 
-def is_incomplete_write(file: File, position: int, offset: int) -> bool:
+def is_incomplete_write(file: File, position: int, offset: int) -> Stepwise[bool]:
     """Return whether a crash explains the damage at `position`; `offset` is as in `is_torn`."""
-    return is_torn(file, position, offset) or _stops_early(file, position)
+    return (yield from is_torn(file, position, offset)) or (yield from _stops_early(file, position))
 
 
-def is_torn(file: File, position: int, offset: int) -> bool:
+def is_torn(file: File, position: int, offset: int) -> Stepwise[bool]:
     """Return whether a part of the batch at `position` has never been written to the disk.
 
     Such a part reads as zeros up to the end of its sector, which flipped bits do not. If the write
@@ -313,7 +326,8 @@ def is_torn(file: File, position: int, offset: int) -> bool:
     if len(head) < HEADER_BYTES:
         return True
     end = position + max(read_header(head).size_bytes, HEADER_BYTES)
-    end = min(end, find_batch(file, position, 0) or end)  # The length may be the damaged part.
+    following = yield from search_batch(file, position, 0)
+    end = min(end, following or end)  # The length may be the damaged part.
     if end > file.size_bytes:  # The file is too short, or only the length is wrong.
         rest = Window(file, _scan_window_bytes(file)).crc32c(position + CRC_END, file.size_bytes)
         return rest != read_header(head).crc
@@ -326,13 +340,13 @@ def is_torn(file: File, position: int, offset: int) -> bool:
     return False
 
 
-def _stops_early(file: File, position: int) -> bool:
+def _stops_early(file: File, position: int) -> Stepwise[bool]:
     """Return whether the batch at `position` is intact up to some byte, and only zeros follow.
 
     The size of a file can reach the disk before the end of its data, also within a sector. A valid
     batch ends with zeros too, so the checksum must show that the damage is where they are.
     """
-    if any(file.pread(1, file.size_bytes - 1)) or find_batch(file, position, 0) is not None:
+    if any(file.pread(1, file.size_bytes - 1)) or (yield from search_batch(file, position, 0)):
         return False  # This saves reading a large file into memory.
     rest = file.pread(file.size_bytes - position, position)
     header = read_header(rest)

@@ -17,6 +17,7 @@ from .recovery import (
     Confirmed,
     Damage,
     complete_swaps,
+    copy_to_cut,
     first_unconfirmed,
     list_segments,
     missing_start,
@@ -76,7 +77,7 @@ class UnloadedLog:
         expected = Expectations(confirmed.gaps)
         expected.has_right_epoch = self._has_right_epoch
         files.make_directory(directory)
-        complete_swaps(files, directory, files.list_directory(directory))
+        yield from complete_swaps(files, directory, files.list_directory(directory))
         segments = list_segments(files, directory, expected, interval_bytes)
         if not segments or missing_start(segments, confirmed):
             Segment.create(files, directory, confirmed.log_start_offset, interval_bytes, expected)
@@ -96,7 +97,7 @@ class UnloadedLog:
             if hole.start_offset >= self._min_end:
                 damage = Damage(index, hole.start_offset, hole.error(segment.path("log")))
                 with suppress(CorruptLog):
-                    truncate_unconfirmed(self._files, segments, damage, before_keeping)
+                    yield from truncate_unconfirmed(self._files, segments, damage, before_keeping)
                     segment.next_offset = hole.start_offset
                     yield from _find_holes(segment)
                     return True
@@ -144,18 +145,25 @@ class UnloadedLog:
             last.next_offset = log.written_offset = log.log_end_offset = end_offset
             run_through(_find_holes(last))
 
-    def cut_at(self, offset: int) -> list[str]:
+    def prepare_cut(self, offset: int) -> Stepwise[list[str]]:
+        """Copy the rest of the segment with `offset` for `cut_at`; the log stays as it is."""
+        segment = self.log.segment_of(offset)
+        position = segment.position_of(offset)
+        if segment.file.has_failed:
+            return []  # What cannot be read cannot be kept.
+        return (yield from copy_to_cut(self._files, segment, position))
+
+    def cut_at(self, offset: int, copies: list[str]) -> list[str]:
         """Move the batches from `offset` on to .cut files, and return their paths.
 
-        Lower the checkpoints first, and open the log again afterwards.
+        `copies` is the result of `prepare_cut`. Lower the checkpoints first, and open the log again
+        afterwards.
         """
         segments, segment = list(self.log.segments), self.log.segment_of(offset)
         position = segment.position_of(offset)
-        if segment.file.has_failed:
-            segment.file.truncate(position)  # What cannot be read cannot be kept.
         error = CorruptLog(segment.path("log"), position, "the leader has other records")
         damage = Damage(segments.index(segment), offset, error)
-        return truncate_at(self._files, segments, damage, keep=True)
+        return truncate_at(self._files, segments, damage, copies=copies)
 
 
 def _find_holes(segment: Segment, max_end: int | None = None) -> Stepwise[None]:

@@ -326,5 +326,5 @@ def is_too_large(records: Iterable[MetadataRecord]) -> bool:
 
 def _refuse_unless_torn(files: Files, damage: Damage) -> None:
     file, position = files.open(damage.error.path), damage.error.position
-    if not is_incomplete_write(file, position, damage.offset):
+    if not run_through(is_incomplete_write(file, position, damage.offset)):
         raise damage.error

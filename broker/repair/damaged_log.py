@@ -16,6 +16,7 @@ from ...protocol.primitives import ProtocolError
 from ..log.files import File, Files
 from ..log.log import Log
 from ..log.segment import Batch, Segment
+from ..log.steps import Result, Stepwise
 from ..log.unloaded import UnloadedLog
 from .copies import MAX_BYTES
 
@@ -106,6 +107,16 @@ class DamagedLog:
             self._work_bytes = 0
             await asyncio.sleep(0)
             self._check()
+
+    async def finish(self, steps: Stepwise[Result]) -> Result:
+        """Let other tasks run after each step, and return the result."""
+        self.held = ()
+        while True:
+            try:
+                next(steps)
+            except StopIteration as end:
+                return end.value
+            await self.count_work(STEP_BYTES)
 
     async def flush(self, files: Sequence[File | str]) -> None:
         """Make files of the log durable."""

@@ -13,6 +13,7 @@ from functools import partial
 
 from ...protocol.control import Batches, ReadBatches, Refused
 from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.steps import run_through
 from ..log.unloaded import UnloadedLog
 from ..raft.link import ControllerUnavailable
 from ..raft.metadata_log import REMEDY, MetadataLog
@@ -104,7 +105,7 @@ class MetadataRepair:
             return str(damage)
         await state.before_truncation(metadata, end_offset)
         if offset is not None:
-            unloaded.cut_at(offset)
+            unloaded.cut_at(offset, run_through(unloaded.prepare_cut(offset)))
         return None
 
     async def _latest_end(self) -> int | None:

@@ -40,7 +40,7 @@ from ..replica.partition import Partition
 from ..replica.problems import describe_damage
 from ..replica.store import PartitionStore
 from .copies import from_fetch_response
-from .damaged_log import DamagedLog, Source
+from .damaged_log import DamagedLog, LogChanged, Source
 from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start
 from .mending import FIRST_WARNING_S, Patience, mend, offset_to_cut
 
@@ -195,13 +195,17 @@ class ReplicaRepairs:
         if damaged.is_removed():
             return None
         if (offset := offset_to_cut(damaged)) is not None and self._may_cut(name, unloaded, offset):
+            try:
+                copies = await damaged.finish(unloaded.prepare_cut(offset))
+            except LogChanged:
+                return "the log has changed during the repair"
             self._store.checkpoints.lower(name, end_offset := offset)
             message = "%s: the leader lacks the records from offset %d on; they are now in %s"
             log.warning(
                 message,
                 directory_name(name),
                 offset,
-                ", ".join(unloaded.cut_at(offset)) or "no file",
+                ", ".join(unloaded.cut_at(offset, copies)) or "no file",
             )
         elif obstacle:
             return obstacle

@@ -181,7 +181,7 @@ class PartitionStore:
         StorageError if the directory belongs to another topic.
         """
         self._claim_directory(identity, is_replicated=is_replicated)
-        confirmed, claimed_start = self._expect(
+        confirmed, claimed_start = yield from self._expect(
             identity.log_name, config, is_replicated=is_replicated
         )
         options, name = log_options(config, self._flush), identity.log_name
@@ -309,7 +309,7 @@ class PartitionStore:
         from ..log.unloaded import UnloadedLog  # Imported on use, for a fast start.
 
         directory = self.directory(name)
-        confirmed, _ = self._expect(name, config, is_replicated=True)
+        confirmed, _ = yield from self._expect(name, config, is_replicated=True)
         unloaded = UnloadedLog(self._files, directory, confirmed, known_end or 0)
         epochs = LeaderEpochs(self._sound_epochs(directory, confirmed) or [])
         unloaded.saved_epoch_at = epochs.epoch_at
@@ -321,7 +321,7 @@ class PartitionStore:
 
     def _expect(
         self, name: TopicPartition, config: TopicConfig, *, is_replicated: bool
-    ) -> tuple[Confirmed, int | None]:
+    ) -> Stepwise[tuple[Confirmed, int | None]]:
         """Return what a log must contain, and its `Partition.claimed_start`."""
         row = self.checkpoints.find(name)
         # Version 0.4.0 could forget the gaps of its own compaction.
@@ -331,7 +331,7 @@ class PartitionStore:
         # Without a manifest, all segments are opened, and offsets between them count as holes.
         directory = self.directory(name)
         if self._files.exists(directory):
-            complete_swaps(self._files, directory, self._files.list_directory(directory))
+            yield from complete_swaps(self._files, directory, self._files.list_directory(directory))
         segments = list_segments(self._files, directory, Expectations())
         first_offset = segments[0].base_offset if segments else row.log_start_offset
         gaps = Gaps(row.gaps.within_segments, first_offset)

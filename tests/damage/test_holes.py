@@ -11,6 +11,7 @@ from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed, complete_swaps
 from minikafka.broker.log.repair import LogRepair
 from minikafka.broker.log.scan import NO_GAPS
+from minikafka.broker.log.steps import run_through
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import Record, build_batch
 
@@ -165,7 +166,7 @@ def test_a_power_failure_leaves_all_new_segments_or_none():
         await nodes.start(2)
         await nodes.until(lambda: is_repaired(nodes, 2))
         for files in map(SimulatedFiles, images):
-            complete_swaps(files, ORDERS, files.list_directory(ORDERS))
+            run_through(complete_swaps(files, ORDERS, files.list_directory(ORDERS)))
         assert set(map(stored, images)) == {damaged, intact}
 
     ThreeNodes().run(test)

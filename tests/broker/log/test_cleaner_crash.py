@@ -10,6 +10,7 @@ import pytest
 from minikafka.broker.log.files import CorruptLog, File, Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.recovery import complete_swaps
+from minikafka.broker.log.steps import run_through
 
 from .appending import PromptFiles
 from .compacting import append_pairs, compact, newest_values, records_in, round_of
@@ -167,5 +168,5 @@ def test_a_swap_file_without_valid_batches_is_refused(tmp_path):
 def test_without_swap_files_nothing_is_changed(tmp_path):
     fill(Files(), tmp_path).close(sync=True)
     names = sorted(path.name for path in tmp_path.iterdir())
-    assert not complete_swaps(Files(), str(tmp_path), names)
+    assert not run_through(complete_swaps(Files(), str(tmp_path), names))
     assert sorted(path.name for path in tmp_path.iterdir()) == names

@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.files import CorruptLog
+from minikafka.broker.log.files import CorruptLog, File
 from minikafka.broker.log.log import Log, LogOptions
+from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.log.steps import STEP_BYTES, run_through
 from minikafka.protocol.records import read_header
 
 from .appending import PromptFiles, two_records
@@ -316,3 +318,25 @@ def test_segments_below_the_log_start_may_be_missing(tmp_path):
     write(tmp_path, (0, two_records(0)), (4, two_records(4)), (6, two_records(6)))
     log = Log.open(PromptFiles(), str(tmp_path), OPTIONS, log_start_offset=5, recovery_point=1)
     assert (log.log_start_offset, log.log_end_offset) == (5, 8)
+
+
+@pytest.mark.parametrize("ending", [b"", two_records(8)], ids=["searched", "copied"])
+def test_a_long_damaged_end_is_read_in_short_steps(tmp_path, monkeypatch, ending):
+    read_bytes = [0]
+
+    def counting(read):
+        def count(file, wanted, position):
+            result = read(file, wanted, position)
+            read_bytes[-1] += result if isinstance(result, int) else len(result)
+            return result
+
+        return count
+
+    for name in ("pread", "pread_into"):
+        monkeypatch.setattr(File, name, counting(getattr(File, name)))
+    tail = bytes(20 * STEP_BYTES) + ending
+    directory = write(tmp_path, (0, VALID + tail))
+    steps = Log.load(PromptFiles(), directory, OPTIONS, Confirmed(6), lambda _: None, clean=False)
+    assert run_through(steps, lambda _: read_bytes.append(0)).log_end_offset == 6
+    assert [each.read_bytes() for each in tmp_path.glob("*.cut")] == [tail] * bool(ending)
+    assert max(read_bytes) < 6 * STEP_BYTES
