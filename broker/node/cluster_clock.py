@@ -3,12 +3,14 @@
     the system's clock is            deletes by age    timestamps come from
     not compared yet                 no                the system's clock
     near the time of the cluster     yes               the system's clock
+    set back since the comparison    no                the time of the cluster
     far from it                      no                the time of the cluster
 
 A wrong timestamp would outlast the fault: the next leader would delete records or committed offsets
 that seem to be a week old. So the node continues the cluster's time with its monotonic clock. That
 also shows a jump of the system's clock before the next heartbeat, and serves while the controller
-finds no majority (`controller/clocks.py`).
+finds no majority (`controller/clocks.py`). A jump ahead is believed until the next comparison: the
+machine may have been suspended, and a timestamp that is too new loses nothing.
 
 A controller of 0.3.0 or earlier compares nothing. The node then trusts its clock, unless it already
 knows better.
@@ -18,7 +20,7 @@ import logging
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ..controller.clocks import UNKNOWN_TIME, is_near
+from ..controller.clocks import MAX_SKEW_MS, UNKNOWN_TIME, is_near
 from ..runtime.process import WallClock
 
 MAX_SILENCE_S = 60.0
@@ -44,7 +46,6 @@ class ClusterClock(WallClock):
     """The system's clock, or the time of the cluster while that clock is wrong."""
 
     def __init__(self, system: WallClock) -> None:
-        self.now_ms = system.now_ms  # Not a method, to save each Produce request a call.
         self.before_comparing: Callable[[], None] = lambda: None
         """Called while `now_ms` is still what it was since the last comparison."""
         self._system = system
@@ -54,6 +55,15 @@ class ClusterClock(WallClock):
         self._began_s = system.steady_s()
         self._warned_s: float | None = None
 
+    def now_ms(self) -> int:
+        """Return the time for timestamps, in milliseconds since 1970."""
+        system_ms = self._system.now_ms()
+        if self._agreed is None:
+            return system_ms
+        cluster_ms = self._agreed.offset_ms + self._system.steady_s() * 1000
+        is_wrong = self._is_corrected or system_ms < cluster_ms - MAX_SKEW_MS
+        return round(cluster_ms) if is_wrong else system_ms
+
     def steady_s(self) -> float:
         """Return seconds to measure durations."""
         return self._system.steady_s()
@@ -61,6 +71,10 @@ class ClusterClock(WallClock):
     def is_trusted(self) -> bool:
         """Return whether the system's clock is known to be near the time of the cluster."""
         return self._agreed is not None and is_near(self.read().offset_ms, self._agreed.offset_ms)
+
+    def awaits_comparison(self) -> bool:
+        """Return whether the node has just started, and will soon know if its clock is right."""
+        return self._agreed is None and self.steady_s() < self._began_s + MAX_SILENCE_S
 
     def read(self) -> Reading:
         """Return the system's clock, for a heartbeat."""
@@ -75,13 +89,7 @@ class ClusterClock(WallClock):
             self._agreed = Reading(cluster_time_ms, sent.steady_s)
             self._is_corrected = not is_near(sent.time_ms, cluster_time_ms)
         self._is_corrected &= not self.is_trusted()
-        self.now_ms = self._cluster_time_ms if self._is_corrected else self._system.now_ms
         self._log_state()
-
-    def _cluster_time_ms(self) -> int:
-        if self._agreed is None:
-            return self._system.now_ms()
-        return round(self._agreed.offset_ms + self.steady_s() * 1000)
 
     def _log_state(self) -> None:
         now_s = self.steady_s()
@@ -90,9 +98,8 @@ class ClusterClock(WallClock):
                 log.info("the clock of this node agrees with the cluster again")
             self._warned_s = None
             return
-        is_starting = self._agreed is None and now_s < self._began_s + MAX_SILENCE_S
         has_warned = self._warned_s is not None and now_s < self._warned_s + WARNING_INTERVAL_S
-        if not (is_starting or has_warned):
+        if not (self.awaits_comparison() or has_warned):
             self._warned_s = now_s
             log.warning(
                 "%s, so this node deletes nothing by age and compacts no logs; synchronize the "
@@ -103,6 +110,6 @@ class ClusterClock(WallClock):
     def _problem(self) -> str:
         if self._agreed is None:
             return "no majority of the nodes has clocks that agree"
-        ahead_s = (self._system.now_ms() - self._cluster_time_ms()) / 1000
+        ahead_s = (self.read().offset_ms - self._agreed.offset_ms) / 1000
         side = "ahead of" if ahead_s > 0 else "behind"
         return f"the clock is {abs(ahead_s):.0f} s {side} the time of the cluster"

@@ -42,6 +42,10 @@ class WallClock:
         """Return whether data may be deleted by this clock; only a cluster can know better."""
         return True
 
+    def awaits_comparison(self) -> bool:
+        """Return whether the node has just started, and will soon know if its clock is right."""
+        return False
+
 
 class _Period(NamedTuple):
     """The time between two jumps of a clock, in milliseconds of `WallClock.steady_s`."""

@@ -77,6 +77,8 @@ class DeadLetters:
         name = self._parts.group_config(key.group_id).errors_deadletterqueue_topic_name
         if not name:
             return Written(runs[-1].end_offset, 0)
+        if self._parts.clock.awaits_comparison():
+            return None  # Retention would delete a letter whose timestamp is days behind.
         topic = await self._find_topic(name)
         if isinstance(topic, str):
             return self._failed(key, source, name, topic)

@@ -26,9 +26,11 @@ def test_nothing_expires_before_the_first_comparison(caplog):
     compare(clock, UNKNOWN_TIME)
     assert expiration.before_ms(DAY_MS) < 0
     assert WARNING not in caplog.text
+    assert clock.awaits_comparison()
     system.advance(int(MAX_SILENCE_S * 1000))
     compare(clock, UNKNOWN_TIME)
     assert WARNING in caplog.text
+    assert not clock.awaits_comparison()
     compare(clock, system.now + MAX_SKEW_MS)
     assert expiration.before_ms(DAY_MS) == system.now - DAY_MS
 
@@ -149,3 +151,23 @@ def test_a_follower_that_starts_with_a_wrong_clock_keeps_tombstones_and_producer
         assert [(each.offset, each.value) for each in iterate(batch)] == [(10, None)]
 
     ThreeNodes(log_flush_offset_checkpoint_interval_ms=1000).run(test)
+
+
+def test_a_clock_that_is_set_back_stamps_nothing_before_the_cluster_agrees():
+    system = SetClock()
+    clock, right_ms = ClusterClock(system), system.now
+    compare(clock, right_ms)
+    system.now -= 8 * DAY_MS
+    assert clock.now_ms() == right_ms
+    compare(clock, UNKNOWN_TIME)
+    assert clock.now_ms() == right_ms
+    compare(clock, system.now)
+    assert clock.now_ms() == system.now
+
+
+def test_a_node_that_was_suspended_knows_the_time_at_once():
+    system = SetClock()
+    clock = ClusterClock(system)
+    compare(clock, system.now)
+    system.now += DAY_MS
+    assert clock.now_ms() == system.now

@@ -99,6 +99,19 @@ async def test_a_record_waits_while_its_topic_is_unusable(queue, caplog, name, c
     assert (await queue.stored()).start_offset == 1
 
 
+async def test_a_dead_letter_waits_until_the_clock_is_compared(queue, monkeypatch):
+    await queue.served.create(DEAD, **ENABLED)
+    await queue.configure(errors_deadletterqueue_topic_name=DEAD)
+    await queue.produce(1)
+    clock, answers = parts_of(queue.served.node).clock, [False, True]
+    monkeypatch.setattr(clock, "awaits_comparison", answers.pop)
+    a = await queue.member("a")
+    assert await a.take() == [(0, 0, 1)]
+    assert await a.ack((0, 0, REJECT)) is ErrorCode.NONE
+    assert (await queue.stored()).start_offset == 1
+    assert (answers, await letters(queue.served)) == ([], [(None, None, headers(0))])
+
+
 async def test_a_dead_letter_waits_for_the_stored_state(queue):
     await queue.served.create(DEAD, **ENABLED)
     await queue.configure(errors_deadletterqueue_topic_name=DEAD)
