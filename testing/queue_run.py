@@ -17,6 +17,7 @@ from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.clock import Clock
 from ..client.work.forwarder import Forwarders
+from ..client.work.handler import Pause, Postpone, decision_of
 from ..client.work.real_time import monotonic_s
 from ..client.work.runners import Threads
 from ..tasks.job_record import job_in
@@ -26,6 +27,9 @@ from .kafka import WAIT_S
 
 STOP_TIMEOUT_S: Final = 0.1
 """When a run ends, no task runs, and one that waits for the test never will."""
+MAX_PROBES: Final = 5
+SHORT_PAUSE_S: Final = 1.0
+"""After a `Pause` that asks for no more time than this, a run probes at once."""
 
 T = TypeVar("T")
 
@@ -153,14 +157,10 @@ class _KitWorker(QueueWorker):
     """Leaves the calls, the lifespan, the outbox and the ticks to the test."""
 
     def __init__(self, queue: Queue, clock: Clock, calls: SimpleQueue[Call]) -> None:
-        def hand_over(record: ConsumerRecord) -> None:
-            calls.put(call := Call(queue, record, copy_context(), Future()))
-            call.ended.result()
-
         super().__init__(
             queue,
             concurrency=Threads(1),
-            handler=hand_over,
+            handler=functools.partial(_hand_over, queue, calls),
             stop_timeout_s=STOP_TIMEOUT_S,
             commit_interval_ms=1,
             sends_ticks=False,
@@ -169,6 +169,19 @@ class _KitWorker(QueueWorker):
 
     async def _open_application(self, stack: contextlib.AsyncExitStack) -> None:
         return None
+
+
+def _hand_over(queue: Queue, calls: SimpleQueue[Call], record: ConsumerRecord) -> None:
+    """Let the test call a task. A pause that lasts would block the run, so it postpones the job."""
+    after_s = None
+    for _ in range(1 + MAX_PROBES):
+        calls.put(call := Call(queue, record, copy_context(), Future()))
+        if not isinstance(pause := decision_of(call.ended.exception()), Pause):
+            return call.ended.result()
+        if (after_s := pause.after_s) and after_s > SHORT_PAUSE_S:
+            break
+        record = ConsumerRecord._make(record)  # The task may have changed its parsed arguments.
+    raise Postpone(after_s=after_s or SHORT_PAUSE_S)
 
 
 def run_in_kit_loop(coroutine: Coroutine[Any, Any, T], context: Context | None = None) -> T:

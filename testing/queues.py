@@ -33,6 +33,7 @@ from ..tasks.outbox.service import PUBLISHERS
 from ..tasks.queue import Queue
 from ..tasks.sending import close_senders
 from ..tasks.worker.scheduler import Scheduler
+from .environment import variables_for
 from .kafka import Kafka
 from .queue_run import Run, run_in_kit_loop
 from .queue_run import RunResult as RunResult
@@ -53,15 +54,18 @@ class Queues:
         self._began_ms, self._began_ahead_s = self._cluster.now_ms(), clock.ahead_s
         self._clock = _StandingClock(clock)
         self._outer: QueueCluster | None = None
+        self._variables = contextlib.ExitStack()
 
     def __enter__(self) -> Self:
-        """Redirect all queues, also those with an address of their own."""
+        """Redirect all queues, also those with an address of their own, and the environment."""
+        self._variables.enter_context(variables_for(self._kafka.client_config))
         self._outer, Overrides.for_all = Overrides.for_all, self._cluster
         return self
 
     def __exit__(self, *error: object) -> None:
         """Close the connections of the queues, and let them use their own clusters again."""
         Overrides.for_all = self._outer
+        self._variables.close()
         close_senders(self._cluster)
 
     def enqueued(self, queue: Queue) -> list[Job]:
@@ -91,8 +95,9 @@ class Queues:
     def run(self, queue: Queue, *others: Queue, timeout_s: float = 60.0) -> RunResult:
         """Run the jobs of these queues, one at a time, until none is due; also the new ones.
 
-        A task's exception is logged, and not raised. Delayed jobs, retries and ticks wait until the
-        clock is advanced. Raises TimeoutError if jobs are still due after `timeout_s`.
+        A task's exception is logged, and not raised. Delayed jobs, retries, ticks and jobs that
+        keep raising `Pause` wait until the clock is advanced. Raises TimeoutError if jobs are still
+        due after `timeout_s`.
 
         Async tasks share one event loop, in which each run enters and leaves the lifespans.
         """

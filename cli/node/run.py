@@ -26,13 +26,13 @@ from ...protocol.errors import KafkaError
 from ...testing.broker import SECURE, BrokerFailed
 from ...testing.cluster import Cluster
 from ...testing.cluster_server import serve
+from ...testing.environment import ADDRESS_VARIABLES
 from ...testing.faults import Redelivery
 from ..client_config import VARIABLE
 from ..failure import Failure
 from .node_options import build_config, read_pairs
 from .secure_option import secure_option
 
-ADDRESS_VARIABLES: Final = ("KAFKA_BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVERS", "MINIKAFKA_BOOTSTRAP")
 FAULTS_VARIABLE: Final = "MINIKAFKA_FAULTS"
 SIGNALS: Final = (
     signal.SIGINT,
