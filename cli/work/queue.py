@@ -169,7 +169,7 @@ def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
     help=f"One of {', '.join(STATES)}; repeatable.",
 )
 @click.option("--task", metavar="NAME", help="Only the jobs of this task.")
-@click.option("--id", "job_id", metavar="ID", help="Only the job with this id.")
+@click.option("--id", "job_id", metavar="ID", help="Only jobs whose id starts with this.")
 @click.option(
     "--search", "text", metavar="TEXT", help="Only jobs with this in task, arguments or error."
 )

@@ -7,6 +7,7 @@ A job that moves is in two places for a moment, and a search takes longer than t
 each job once, in the place where the job has come furthest.
 """
 
+import json
 import re
 from collections import Counter
 from collections.abc import Collection, Container, Iterable
@@ -32,6 +33,8 @@ _TIMES: Final = re.compile(
     rb'(?:,"origin":"[^"]*+")?+\}(?![],} ])'
 )
 """The start and the end of a usual envelope, whose digits contain most short numbers."""
+_ID_START: Final = re.compile("(?![0-9]{6,7}$)[0-9a-f-]{6,}")
+"""A text that is unlikely to start the id of another job by chance."""
 
 
 class FoundJob(NamedTuple):
@@ -67,17 +70,20 @@ class JobQuery:
     ) -> None:
         """Raises ValueError for an unknown state.
 
-        `text` is a part of the task, the arguments or the error, in upper or lower case, or else
-        the whole id. It does not split a number: 17 is no part of 170.
+        `job_id` is an id or its start. `text` is a part of the task, the arguments or the error, in
+        upper or lower case. It does not split a number: 17 is no part of 170. It may also be an id,
+        or at least its first six characters; eight, if these are all digits.
         """
         if unknown := set(states).difference(STATES):
             raise ValueError(f"state must be one of {', '.join(STATES)}, not {min(unknown)!r}")
         self.states = frozenset(states or STATES)
-        self._task, self._job_id, self._text = task, job_id, text or ""
-        self._pattern = re.compile(_whole(self._text, re.escape(self._text.lower())))
+        self._task, self.job_id, self._text = task, job_id, text or ""
+        lower = self._text.lower()
+        forms = {lower, json.dumps(lower, ensure_ascii=False)[1:-1]}  # Arguments are shown as JSON.
+        self._pattern = re.compile("|".join(_whole(each, re.escape(each)) for each in forms))
         self._names = [each.encode() for each in re.findall(r"\w+", f"{task or ''} {job_id or ''}")]
         self._words = [_in_bytes(each).search for each in re.findall(r"\w+", self._text)]
-        self._may_be_id = re.fullmatch("[0-9a-f]{32}", self._text) is not None
+        self._id_start = lower if _ID_START.fullmatch(lower) else None
 
     def may_be_in(self, data: bytes) -> bool:
         """Return False only if no job in these bytes can match.
@@ -90,10 +96,12 @@ class JobQuery:
             if data.find(name) < 0:
                 return False
         data = data.lower()
+        if self._id_start and b'"' + self._id_start.encode() in data:
+            return True
         for word in self._words:
             if not (word(data) and word(_TIMES.sub(b"", data))):
                 return False
-        data = data if self._may_be_id else _ID.sub(b"", _TIMES.sub(b"", data))
+        data = _ID.sub(b"", _TIMES.sub(b"", data))
         return all(word(data) for word in self._words)
 
     def may_match(self, record: ConsumerRecord) -> bool:
@@ -107,11 +115,14 @@ class JobQuery:
     def matches(self, job: FoundJob) -> bool:
         """Return whether a job meets the conditions other than the state."""
         texts = job.task or "", job.arguments, job.error
-        return (
-            self._task in (None, job.task)
-            and self._job_id in (None, job.job_id)
-            and (self._text == job.job_id or any(self._pattern.search(e.lower()) for e in texts))
-        )
+        job_id = job.job_id or ""
+        if self._task not in (None, job.task):
+            return False
+        if self.job_id is not None and not (self.job_id and job_id.startswith(self.job_id)):
+            return False
+        if self._text == job_id or (self._id_start and job_id.lower().startswith(self._id_start)):
+            return True
+        return any(self._pattern.search(each.lower()) for each in texts)
 
 
 class Search:
@@ -169,6 +180,8 @@ class Search:
         letters = (job for origin, job in self._letters.items() if origin not in self._resent)
         found = sorted((*self._found, *letters), key=_advance)
         jobs = [*{_identity(each): each for each in found}.values()]
+        if self.query.job_id:  # In another program, one id may be the start of another.
+            jobs = [each for each in jobs if each.job_id == self.query.job_id] or jobs
         jobs.sort(key=lambda each: (STATES.index(each.state), each.time_ms))
         return jobs[: self._limit], max([len(jobs), *self._counts.values()]) > self._limit
 

@@ -38,9 +38,25 @@ def test_a_text_is_looked_for_in_what_the_user_sees(value):
     retry = record(value, DELAY, headers=FAILED)
     for text in "17", '17, "GRÜßE', 'to="김철', "firm", "Server Down", JOB.id:
         assert find(retry, text=text, task="confirm", job_id=JOB.id), text
-    for text in "7", "1", "version", "99", ".*", "\udcff", JOB.id[:20]:
+    for text in "7", "1", "version", "99", ".*", "\udcff", JOB.id[1:20]:
         assert not find(retry, text=text), text
-    assert not find(retry, task="firm") + find(retry, job_id="17") + find(retry, states=["delayed"])
+    assert not find(retry, task="firm") + find(retry, job_id="z") + find(retry, states=["delayed"])
+
+
+@pytest.mark.parametrize("text", ['say "no"', "C:\\new\\17", "two\nlines", '"'])
+def test_a_text_is_found_although_json_escapes_it(text):
+    assert find(record(Job.create("a", [f"<{text}>"]).envelope), text=text)
+
+
+def test_the_start_of_an_id_finds_its_job_unless_it_is_likely_to_mean_something_else():
+    ids = "12345678".ljust(32, "9"), "abcdef".ljust(32, "0"), "7", "70"
+    jobs = [record(JOB.repeated(each, JOB.enqueued_at).envelope) for each in ids]
+
+    def found(**conditions) -> list[int]:
+        return [ids.index(each.job_id) for each in find(*jobs, **conditions)]
+
+    assert [found(text=e) for e in ("12345678", "ABCDEF", "123456", "abc")] == [[0], [1], [], []]
+    assert [found(job_id=each) for each in ("12", "7", "b", "")] == [[0], [2], [], []]
 
 
 @given(st.lists(st.text('aBnß17Ж김 "\\\n\x01') | st.integers(), min_size=1), st.data())
