@@ -18,6 +18,7 @@ from ..client.options.config import parse_servers
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
+from ..client.work.failure_report import drop_outer_frames
 from ..client.work.handler import Pause, Postpone, Retry, current_attempt, decision_of
 from ..client.work.service import default_client_id
 from ..tasks.cluster import Overrides
@@ -138,6 +139,7 @@ class DjangoQueue(Queue):
             if self._asks_for_later(error, job):  # Django would mail FAILED to the admins.
                 self._finish(result, status=Status.READY, finished_at=None)
                 raise
+            drop_outer_frames(error)
             path = f"{type(error).__module__}.{type(error).__qualname__}"
             failure = base.TaskError(exception_class_path=path, traceback=traceback.format_exc())
             self._finish(result, status=Status.FAILED, errors=[failure])

@@ -15,6 +15,7 @@ queue       Queue, which applications declare
 task        Task, which makes jobs
 functions   inspects the function of a task
 job         one call of a task, and its envelope
+arguments   what JSON can carry
 job_record  a record with its parsed job
 cluster     where a queue finds its brokers
 sending     writes jobs

@@ -2,24 +2,21 @@
 
 import functools
 import json
-import math
 import os
 import random
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from ..client.delay.steps import MAX_DELAY_DAYS
 from ..client.queues.envelope import VERSION, parse_envelope
 from ..client.work.handler import Reject
+from .arguments import check_argument
 from .cluster import now_s
 
 MAX_ENVELOPE_BYTES: Final = 1_000_000
 """Leaves room for the headers of a retry below Kafka's default `max.message.bytes`."""
-MAX_DEPTH: Final = 64
-MAX_INTEGER_BITS: Final = 14_000
-"""Python converts no integer with more than 4,300 digits."""
 
 
 class InvalidJob(Reject, ValueError):
@@ -72,8 +69,7 @@ class Job:
         job = cls(job_id, task, list(args), dict(kwargs), now, due, dict(metadata or {}), b"")
         job.origin = origin
         for name, value in job._arguments(names):
-            if (problem := _why_not_json(value, MAX_DEPTH)) is not None:
-                raise TypeError(f"{task}(): argument {name}{problem}")
+            check_argument(task, name, value)
         job.envelope = job._encoded()
         if len(job.envelope) > MAX_ENVELOPE_BYTES:  # The origin takes no room from the arguments.
             job.origin = ""
@@ -146,31 +142,6 @@ def _due_time(run_after: object, now: datetime) -> datetime:
     if run_after > timedelta(days=MAX_DELAY_DAYS):
         raise ValueError(f"run_after must be within {MAX_DELAY_DAYS} days, not in {run_after}")
     return now + max(run_after, timedelta())
-
-
-def _why_not_json(value: object, depth: int) -> str | None:
-    """Return the path to a part that JSON would refuse or change, and the reason; or None."""
-    if value is None or isinstance(value, str):
-        return None
-    if isinstance(value, int):
-        return None if value.bit_length() <= MAX_INTEGER_BITS else " has too many digits"
-    if isinstance(value, float):
-        return None if math.isfinite(value) else f" is {value}, which JSON does not have"
-    if isinstance(value, dict):
-        parts = cast("dict[object, object]", value).items()
-        for key, _ in parts:
-            if not isinstance(key, str):
-                return f" has the key {key!r}, but the keys of JSON are strings"
-    elif isinstance(value, list | tuple):
-        parts = enumerate(cast("Sequence[object]", value))
-    else:
-        return f" is of type {type(value).__name__}, which is not JSON: pass an id or a string"
-    if not depth:
-        return f" is nested more than {MAX_DEPTH} times, or contains itself"
-    for key, part in parts:
-        if (problem := _why_not_json(part, depth - 1)) is not None:
-            return f"[{key!r}]{problem}" if depth > MAX_DEPTH - 4 else problem
-    return None
 
 
 _encode: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode

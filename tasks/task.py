@@ -146,7 +146,8 @@ class Task(Generic[P, R]):
         """Return a job that is not sent, for `Queue.enqueue_many` or an outbox.
 
         Raises TypeError for arguments that do not fit the function or are not JSON, and ValueError
-        if they exceed 1 MB or `run_after` is invalid.
+        if they exceed 1 MB or `run_after` is invalid. Warns of an argument that would lose its
+        type, such as a StrEnum.
         """
         if self._transaction is not None:
             raise ValueError(

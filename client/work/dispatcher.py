@@ -23,7 +23,7 @@ from ..producer import Producer
 from ..record import ProducerRecord
 from .clock import Clock
 from .dead_letters.writing import LetterWriter
-from .failure_report import LoggedNote, describe, drop_frames, report_of
+from .failure_report import LoggedNote, describe, drop_frames, drop_outer_frames, report_of
 from .handler import (
     CannotStartHandler,
     Handler,
@@ -345,6 +345,7 @@ class Dispatcher(Generic[W]):
 
     def _failed(self, work: W, error: BaseException) -> None:
         """Retry the record, send it to the dead-letter topic, or stop the worker."""
+        drop_outer_frames(error)
         if isinstance(error, HandlerTimeout) and not work.is_overdue:
             self.statistics.overdue += 1
         attempts, decision = work.failures + 1, decision_of(error)

@@ -5,6 +5,7 @@ outlives the failed call holds a `FailureReport`, and `drop_frames` frees the re
 """
 
 import traceback
+from types import FrameType
 from typing import Final, NamedTuple
 
 from .handler import HandlerFailed
@@ -16,6 +17,10 @@ MAX_FRAMES: Final = 50
 """The number of innermost frames that a traceback has of each error."""
 MAX_CAUSES: Final = 3
 _GAP: Final = " [...] "
+_MACHINERY: Final = (
+    *(f"minikafka.{each}." for each in ("client", "tasks", "testing", "django_backend")),
+    *("asyncio.", "concurrent.", "contextlib.", "asgiref.", "django.tasks.", "django_tasks."),
+)
 
 
 class FailureReport(NamedTuple):
@@ -33,6 +38,7 @@ def report_of(error: BaseException) -> FailureReport:
     """Return the report of an exception, also of one that was raised in a handler process."""
     if isinstance(error, HandlerFailed):
         return FailureReport(describe(error), error.traceback)
+    drop_outer_frames(error)
     try:
         parts = traceback.format_exception(error, limit=-MAX_FRAMES)
     except Exception:  # noqa: BLE001 - the attributes of the exception are the user's code
@@ -55,6 +61,19 @@ def describe(error: BaseException) -> str:
         return _headline(error)
     shown = (_shorten(_headline(each), MAX_PART_BYTES) for each in (error, *causes[-MAX_CAUSES:]))
     return "; caused by ".join(text.removesuffix(": ") for text in shown)
+
+
+def is_machinery(frame: FrameType) -> bool:
+    """Return whether a frame is in the code that enqueues jobs or calls handlers."""
+    return f"{frame.f_globals.get('__name__')}.".startswith(_MACHINERY)
+
+
+def drop_outer_frames(error: BaseException) -> None:
+    """Let the traceback of an exception begin in the user's code, if it has reached any."""
+    first = error.__traceback__
+    while first is not None and is_machinery(first.tb_frame):
+        first = first.tb_next
+    BaseException.with_traceback(error, first or error.__traceback__)
 
 
 def drop_frames(error: BaseException) -> None:

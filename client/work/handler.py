@@ -16,6 +16,8 @@ import math
 import reprlib
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
+from datetime import timedelta
+from enum import Enum
 from functools import partial
 from typing import Final, cast
 
@@ -48,12 +50,17 @@ class _Wait(Exception):
 
     after_s: float | None = None
 
-    def __init__(self, *message: object, after_s: float | None = None) -> None:
+    def __init__(self, *message: object, after_s: float | timedelta | None = None) -> None:
         """Wait `after_s` seconds, or with None the usual backoff; raises ValueError for NaN or inf.
 
-        A negative time counts as 0. If the worker stops or gives up the partition before, the next
-        worker does not wait.
+        The time may be a timedelta, and needs no keyword if it is the only argument. A negative
+        time counts as 0. If the worker stops or gives up the partition before, the next worker does
+        not wait.
         """
+        if after_s is None and self.after_s is None and len(message) == 1:
+            after_s = _as_delay(message[0])
+        if isinstance(after_s, timedelta):
+            after_s = after_s.total_seconds()
         if after_s is not None:
             if not math.isfinite(after_s):
                 raise ValueError(f"after_s must be a finite number of seconds, not {after_s}")
@@ -61,10 +68,17 @@ class _Wait(Exception):
         super().__init__(*message)
 
 
+def _as_delay(value: object) -> float | timedelta | None:
+    """Return a number or a timedelta; a member of an enum, such as HTTPStatus, is no time."""
+    is_code = isinstance(value, bool | Enum)
+    return value if isinstance(value, int | float | timedelta) and not is_code else None
+
+
 class Retry(_Wait):
     """Raise this in a handler to set the time until the next attempt; `max_attempts` applies.
 
-    `Retry(after_s=30)` waits for 30 seconds, and `Retry()` for the usual backoff.
+    `Retry(30)` and `Retry("busy", after_s=30)` wait for 30 seconds, and `Retry()` for the usual
+    backoff. The time may be a timedelta.
     """
 
 

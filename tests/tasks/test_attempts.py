@@ -1,14 +1,18 @@
 """What a job remembers of its earlier calls, postponing, and the log of finished jobs."""
 
+import asyncio
 import base64
 import logging
 import random
+from datetime import timedelta
+from http import HTTPStatus
+from traceback import format_tb
 
 import pytest
 
 from minikafka.client.queues import attempts
 from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics
-from minikafka.tasks import Postpone, QueueWorker, current_attempt
+from minikafka.tasks import Pause, Postpone, QueueWorker, Retry, current_attempt
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.service import metrics
 from minikafka.tasks.worker.delayed_retries import DelayedRetries
@@ -37,6 +41,30 @@ def test_a_postponed_job_uses_no_attempt_and_logs_no_warning(
     about_job = [each for each in caplog.records if job.id in each.getMessage()]
     assert [each.levelno for each in about_job] == [logging.DEBUG] * 4
     assert "hunter2" not in caplog.text
+
+
+@pytest.mark.parametrize("kind", [Retry, Postpone, Pause])
+def test_a_lone_number_or_timedelta_is_the_delay(kind):
+    minute = timedelta(minutes=1)
+    delayed = kind(60), kind(60.0), kind(minute), kind(503, after_s=minute)
+    assert {each.after_s for each in delayed} == {60}
+    assert {e.after_s for e in (kind("60"), kind(503, "busy"), kind(HTTPStatus.GONE))} == {None}
+
+
+def test_tracebacks_begin_in_the_task(queue, queues, caplog):
+    @queue.task(max_attempts=1)
+    def plain() -> None:
+        raise OSError
+
+    @queue.task(max_attempts=1, timeout_s=0.01)
+    async def slow() -> None:
+        await asyncio.Event().wait()
+
+    queue.enqueue_many([plain.job(), slow.job()])
+    queues.run(queue)
+    stored = [each.traceback.splitlines()[1] for each in queues.dead_letters(queue)]
+    logged = [format_tb(each.exc_info[2])[0] for each in caplog.records if each.exc_info]
+    assert [__file__ in each for each in stored + logged] == [True] * 4
 
 
 def noise(size: int) -> str:

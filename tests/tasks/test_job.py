@@ -1,8 +1,10 @@
 """Envelopes, and the arguments that fit into them."""
 
 import json
+from collections import Counter
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from http import HTTPMethod, HTTPStatus
 
 import pytest
 
@@ -38,6 +40,16 @@ def test_a_job_survives_its_envelope():
     }
     assert send.job(7).run_after is None
     assert send.job(7).id != send.job(7).id
+
+
+@pytest.mark.parametrize(
+    "value", [Counter("a"), [{"a": HTTPStatus.OK}], {HTTPMethod.GET: 1}, mail.limits]
+)
+def test_an_argument_that_loses_its_type_gets_a_warning_at_the_line_of_the_call(value):
+    with pytest.warns(UserWarning, match="user_id") as caught:
+        job = send.job(value, (True, None))
+    assert [each.filename for each in caught] == [__file__]
+    assert Job.parse(job.envelope).args[0] == json.loads(json.dumps(value))
 
 
 def test_another_language_needs_only_three_members():
