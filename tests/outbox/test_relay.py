@@ -22,7 +22,7 @@ from minikafka.testing import Queues
 from ..django_backend.project import calls
 from ..effort import reduced
 from ..waiting import DEADLINE_S, block_until, until
-from .applications import DATABASE_ERRORS, RollBack, errors
+from .applications import DATABASE_ERRORS, RollBack, errors, with_cases
 
 both_stores = pytest.mark.long_except("*django-postgres*", "*session-*asyncpg*")
 
@@ -261,3 +261,15 @@ def test_a_missing_table_or_permission_names_its_remedy(app, caplog):
     sweeper.keep_sweeping(app.queue.relay, mock.Mock(is_set=iter([False] * 3 + [True]).__next__))
     [error] = errors(caplog)
     assert remedy in error
+
+
+@with_cases("django-sqlite")
+def test_the_jobs_and_events_of_another_backend_stay_for_its_cluster(app, sent):
+    app.leave(1)
+    app.commit_events(2)
+    app.sql("UPDATE minikafka_outbox SET backend = 'other'")
+    theirs = app.rows()
+    app.leave(3)
+    app.drain()
+    app.drain_events()
+    assert (sent(), app.rows()) == ([3], theirs)

@@ -4,6 +4,7 @@ import asyncio
 import gc
 import subprocess
 import sys
+from datetime import timedelta
 from functools import partial
 
 import pytest
@@ -112,3 +113,24 @@ def test_a_dropped_queue_closes_its_connections(shared_broker: Broker, name: str
     del queue
     gc.collect()
     block_until(lambda: all(each.is_closed for each in connections))
+
+
+@pytest.mark.parametrize("count", [4, 5, 9])
+def test_a_list_that_is_sent_in_parts_is_stored_whole(queue, shared_broker, monkeypatch, count):
+    monkeypatch.setattr("minikafka.tasks.sending.MAX_UNCONFIRMED", 4)
+    jobs = [Job.create("note", [number]) for number in range(count)]
+    queue.enqueue_many(jobs)
+    values = [each.value for each in shared_broker.records(queue.names.topic)]
+    assert sorted(values) == sorted(job.envelope for job in jobs)
+
+
+def test_each_error_belongs_to_its_job_whichever_is_stored_first(queue, shared_broker):
+    shared_broker.create_topic(queue.names.topic, configs={"max.message.bytes": "2000"})
+    note, sender = queue.task(lambda text: None, name="note"), queue._sender(DEADLINE_S)
+    jobs = [
+        note.job("y" * 3000),
+        note.using(run_after=timedelta(days=1)).job("b"),
+        note.job("x" * 3000),
+    ]
+    errors = sender.background.run(sender.send_each(jobs))
+    assert [each is None for each in errors] == [False, True, False]
