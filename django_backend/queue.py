@@ -21,6 +21,7 @@ from ..client.work.delayed_retries import Limits
 from ..client.work.failure_report import drop_outer_frames
 from ..client.work.handler import Pause, Postpone, Retry, current_attempt, decision_of
 from ..client.work.service import default_client_id
+from ..tasks.blocked_loop import watched
 from ..tasks.cluster import Overrides
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
@@ -132,7 +133,7 @@ class DjangoQueue(Queue):
         signals.task_started.send_robust(type(self._backend), task_result=result)
         context = [base.TaskContext(task_result=result)] if task.takes_context else []
         try:
-            value = task.func(*context, *job.args, **job.kwargs)
+            value = watched(task.func(*context, *job.args, **job.kwargs), job.task)
             if is_unfinished(value):  # This way, its queries use the connections of this thread.
                 value = async_to_sync(finish)(value, self.limits_of(job.task).timeout_s)
         except BaseException as error:

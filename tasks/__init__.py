@@ -23,6 +23,7 @@ rounds      sends those of concurrent `aenqueue` calls together
 timing      when a schedule ticks
 schedule    which of its ticks are due
 lifespan    opens and closes what tasks need
+blocked_loop warns of an async task that blocks
 kit_brokers tells the brokers of the test kit from real ones
 worker/     runs jobs, and sends ticks
 outbox/     sends the jobs that a database transaction has committed

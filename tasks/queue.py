@@ -21,6 +21,7 @@ from ..client.queues.names import QueueNames
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
+from .blocked_loop import watched
 from .cluster import Overrides, QueueCluster, find_cluster
 from .functions import are_siblings, have_same_source
 from .job import Job
@@ -70,6 +71,9 @@ class Queue:
     welcome.enqueue(7)
     ```
     """
+
+    started_workers = 0
+    """How many workers in this process have read the schedules, and would miss a new one."""
 
     @suggest_keywords
     def __init__(
@@ -209,7 +213,7 @@ class Queue:
             raise UnknownTask(f"{self!r} has no task {job.task!r:.200} in this worker")
         if job.origin and job.origin != task.origin:
             _warn_of_other_origin(task.name, job.origin[:200], task.origin)
-        return task.func(*job.args, **job.kwargs)
+        return watched(task.func(*job.args, **job.kwargs), task.name)
 
     def living(self) -> AbstractAsyncContextManager[None]:
         """Return the lifespan as a worker enters it, in the event loop of the async tasks."""

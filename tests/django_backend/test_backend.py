@@ -1,6 +1,7 @@
 """The backend in this process, with SQLite and PostgreSQL."""
 
 import asyncio
+import itertools
 import sys
 import threading
 import uuid
@@ -21,7 +22,7 @@ from minikafka.django_backend.framework import base, signals, task_backends
 from minikafka.django_backend.models import OutboxJob
 from minikafka.django_backend.schedules import schedule
 from minikafka.django_backend.task_modules import import_tasks
-from minikafka.tasks import Job, UnknownTask, kit_brokers
+from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers
 from minikafka.tasks.outbox.sweeper import keep_sweeping
 from minikafka.tasks.sending import close_senders
 from minikafka.testing import Queues
@@ -319,6 +320,14 @@ def test_the_command_refuses_wrong_options(options):
     with pytest.raises(CommandError) as raised:
         call_command("minikafka_worker", *options)
     assert raised.value.returncode == 2
+
+
+def test_an_async_task_that_blocks_the_shared_loop_is_named(database, monkeypatch, caplog, queues):
+    monkeypatch.setattr(blocked_loop, "monotonic_s", itertools.count().__next__)
+    monkeypatch.setattr(blocked_loop, "_windows", {})
+    project.aquery.using(queue_name="blocking").enqueue(database)
+    queues.run(task_backends[database].queue("blocking"))
+    assert project.aquery.module_path in caplog.text
 
 
 def test_the_migrations_match_the_model(database):
