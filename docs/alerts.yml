@@ -103,6 +103,13 @@ groups:
           max by (outbox, queue) (minikafka_worker_outbox_oldest_age_seconds) > 60
           or max by (outbox) (minikafka_worker_outbox_count_age_seconds) > 60
         for: 5m
+      # So does this one. Its second half uses the last values of a queue whose workers are all gone.
+      - alert: TicksAreNotSent
+        expr: |
+          time() - min by (group, schedule) (minikafka_worker_next_tick_timestamp_seconds) > 60
+          or time() - max by (group, schedule) (max_over_time(minikafka_worker_next_tick_timestamp_seconds[8d])) > 60
+          unless on (group) minikafka_worker_in_flight
+        for: 5m
       - alert: LocksExpire
         expr: sum by (group) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
         for: 15m

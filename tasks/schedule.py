@@ -3,6 +3,9 @@
 The stored state belongs to the name of a schedule, and its ticks only move forward. So workers with
 different code can run together: each sends the ticks of its own schedules, and keeps the state of
 the others. A schedule that is new, or has another timing than the stored one, has missed nothing.
+
+A tick that passes without any worker is an outage, and is sent later. If it passes under a worker
+that lacks the schedule, and no other sends it, that worker stores the schedule as switched off.
 """
 
 import hashlib
@@ -11,13 +14,14 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from ..client.queues.ticks import ScheduleState
+from ..client.queues.ticks import OVERDUE_MS, SWITCHED_OFF, ScheduleState
 from .job import Job
 from .timing import Timing, latest_tick, ticks_between
 
 MAX_NAME_LENGTH: Final = 200
 OUTAGE_MS: Final = 3000
 """If a running worker is less late than this, as after a takeover, it leaves out no tick."""
+MIN_GRACE_MS: Final = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +43,11 @@ class Schedule:
         key = f"{self.model.queue} {tick_ms} {self.name}".encode()
         return self.model.repeated(hashlib.sha256(key).hexdigest()[:32], time_of(tick_ms))
 
+    def state(self, settled_ms: int, last_tick_ms: int | None) -> ScheduleState:
+        """Return the state to store when no tick up to `settled_ms` remains to be sent."""
+        timing, next_ms = str(self.timing), self.timing.after(settled_ms)
+        return ScheduleState(self.name, self.model.task, timing, settled_ms, last_tick_ms, next_ms)
+
     def is_like(self, other: "Schedule") -> bool:
         """Return whether both are the same declaration, as when a factory of apps runs twice."""
         one, two = (
@@ -58,10 +67,17 @@ class Plan(NamedTuple):
 
 
 def plan(
-    schedules: Iterable[Schedule], stored: Mapping[str, ScheduleState], since_ms: int, now_ms: int
+    schedules: Iterable[Schedule],
+    stored: Mapping[str, ScheduleState],
+    since_ms: int,
+    now_ms: int,
+    started_ms: int = 0,
 ) -> Plan:
-    """Return the ticks that are due; `since_ms` is the worker's start, or its last plan."""
+    """Return the ticks that are due; `since_ms` is the worker's last plan, or `started_ms`."""
     kept = {name: each for name, each in stored.items() if not each.is_forgotten(now_ms)}
+    for name, each in kept.items():  # The next loop replaces those of this worker's schedules.
+        if not each.is_switched_off and switch_off_ms(each, started_ms) <= now_ms:
+            kept[name] = each._replace(timing=each.timing + SWITCHED_OFF)
     result = Plan([], kept, {})
     for schedule in schedules:
         name, timing, old = schedule.name, schedule.timing, stored.get(schedule.name)
@@ -75,10 +91,17 @@ def plan(
                 result.missed[name] = first_ms, ticks[0]
             result.jobs.extend(map(schedule.job_at, ticks))
             settled_ms = last_ms = ticks[-1]
-        result.states[name] = ScheduleState(
-            name, schedule.model.task, str(timing), settled_ms, last_ms, timing.after(settled_ms)
-        )
+        result.states[name] = schedule.state(settled_ms, last_ms)
     return result
+
+
+def switch_off_ms(state: ScheduleState, started_ms: int) -> int:
+    """Return when a worker that lacks a schedule switches it off, unless its tick is sent.
+
+    The grace, a tenth of the time between two ticks, lets a worker that has it restart.
+    """
+    grace_ms = max(MIN_GRACE_MS, min((state.next_tick_ms - state.settled_ms) // 10, OVERDUE_MS))
+    return max(state.next_tick_ms, started_ms) + grace_ms
 
 
 def time_of(tick_ms: int) -> datetime:

@@ -210,6 +210,7 @@ class Task(Generic[P, R]):
         of the task by default, so a second schedule of a task needs one.
 
         Raises ValueError or TypeError for an invalid part, also as `job` does for the arguments.
+        Raises RuntimeError if the queue's worker in this process has already started.
         """
         timing = timing_of(cron, every, timezone)
         if not isinstance(args, list | tuple):
@@ -225,6 +226,11 @@ class Task(Generic[P, R]):
             raise ValueError(
                 f"{self.queue!r} already has a schedule {new.name!r}: give one of them another "
                 "name, with schedule(name=...)"
+            )
+        if self._owner.started_workers and new.name not in self._owner.schedules:
+            raise RuntimeError(
+                f"the schedule {new.name!r} comes too late, because the worker of {self.queue!r} "
+                "has started: declare it in a module that the worker imports at its start"
             )
         self._owner.schedules[new.name] = new
 

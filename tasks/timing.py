@@ -26,6 +26,7 @@ _ALIASES: Final = {
     "@yearly": "0 0 1 1 *",
     "@annually": "0 0 1 1 *",
 }
+_RANGE_TO_SUNDAY: Final = re.compile(r"(?i)\b([1-6]|mon|tue|wed|thu|fri|sat)-(?:sun|0)\b")
 _UNITS_MS: Final = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000, "ms": 1}
 _ANY_TIME: Final = datetime(2000, 1, 1, tzinfo=UTC)
 
@@ -121,6 +122,7 @@ def _checked_expression(cron: object) -> str:
         raise ValueError(
             f"cron={cron!r} must have the five fields {', '.join(_FIELDS)}; for seconds, use every"
         )
+    parts[-1] = _RANGE_TO_SUNDAY.sub(r"\1-7", parts[-1])
     for (field, longest), part in zip(_FIELDS.items(), parts, strict=True):
         if not _fires(" ".join(part if each == field else "*" for each in _FIELDS)):
             raise ValueError(f"cron={cron!r} has an invalid {field}: {part!r}")

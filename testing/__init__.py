@@ -12,6 +12,7 @@ kafka           the methods that Broker and Cluster share: topics and records
 client          the client behind them
 queues          sends the jobs of an application to such a broker, lists them and runs them
 queue_run       one such run: workers that hand each job to the test
+queue_ticks     the ticks of schedules in such a run
 environment     the variables through which the application finds that broker
 broker          one broker: started, paused, stopped or killed; child is its process
 cluster         several brokers that know each other

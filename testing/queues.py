@@ -32,11 +32,11 @@ from ..tasks.outbox.relay import Relay
 from ..tasks.outbox.service import PUBLISHERS
 from ..tasks.queue import Queue
 from ..tasks.sending import close_senders
-from ..tasks.worker.scheduler import Scheduler
 from .environment import variables_for
 from .kafka import Kafka
 from .queue_run import Run, run_in_kit_loop
 from .queue_run import RunResult as RunResult
+from .queue_ticks import KitScheduler
 from .state import ControlledKafka
 
 JUMP_S: Final = 1.0
@@ -51,7 +51,9 @@ class Queues:
         clock = kafka.clock if isinstance(kafka, ControlledKafka) else REAL_CLOCK
         connector = connector_of(security_options_of(kafka.client_config))
         self._cluster = QueueCluster(kafka.bootstrap_servers, connector, clock)
-        self._began_ms, self._began_ahead_s = self._cluster.now_ms(), clock.ahead_s
+        self._began_ahead_s = clock.ahead_s
+        self._ticked_ms: dict[str, int] = {}
+        """For each queue, how far the test had advanced the clock at its last run."""
         self._clock = _StandingClock(clock)
         self._outer: QueueCluster | None = None
         self._variables = contextlib.ExitStack()
@@ -142,14 +144,11 @@ class Queues:
         return list(dict.fromkeys(queues))
 
     async def _send_ticks(self, queue: Queue) -> None:
-        """Only an advance of the clock counts, so that no tick falls into a test by chance."""
-        now_ms = self._began_ms + round((self._cluster.clock.ahead_s - self._began_ahead_s) * 1000)
-        scheduler = Scheduler(queue, lambda: now_ms, self._began_ms)
-        try:
-            if scheduler.next_tick_ms <= now_ms:
-                await scheduler.send_due(now_ms)
-        finally:
-            await scheduler.close()
+        began_ms = int((self._clock.start_s + self._began_ahead_s) * 1000)
+        before_ms = self._ticked_ms.get(queue.name, 0)
+        ahead_ms = round((self._cluster.clock.ahead_s - self._began_ahead_s) * 1000)
+        await KitScheduler(queue, began_ms, before_ms, ahead_ms).send_and_close()
+        self._ticked_ms[queue.name] = ahead_ms
 
     def _send_events(self) -> None:
         if Overrides.for_all is not self._cluster:
@@ -189,6 +188,8 @@ class _StandingClock:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
+        self.start_s = time.time()
+        """The time of this process at the start of the test, or after its last jump."""
         self._catch_up()
 
     @property
@@ -200,7 +201,8 @@ class _StandingClock:
 
     def follow(self) -> None:
         """Catch up after an advance, or a jump as with time-machine. A real clock just runs."""
-        has_jumped = time.time() - monotonic_s() > self._offset_s + JUMP_S
+        if has_jumped := abs(time.time() - monotonic_s() - self._offset_s) > JUMP_S:
+            self.start_s = time.time()
         if has_jumped or self._clock.ahead_s != self._advance_s or self._clock is REAL_CLOCK:
             self._catch_up()
 

@@ -13,6 +13,9 @@ from typing import Final, NamedTuple, get_type_hints
 OVERDUE_MS: Final = 60_000
 FORGET_MS: Final = 7 * 24 * 3600 * 1000
 """A schedule whose tick no worker has sent for so long counts as removed."""
+SWITCHED_OFF: Final = ", switched off"
+"""Ends the timing of a schedule that the workers lack. Workers of 0.5.0 would drop a new field, but
+keep this, and take it for a changed timing, which has missed nothing."""
 
 
 class ScheduleState(NamedTuple):
@@ -27,9 +30,14 @@ class ScheduleState(NamedTuple):
     last_tick_ms: int | None
     next_tick_ms: int
 
+    @property
+    def is_switched_off(self) -> bool:
+        """Whether its tick has passed while only workers without this schedule ran."""
+        return self.timing.endswith(SWITCHED_OFF)
+
     def is_overdue(self, now_ms: int) -> bool:
         """Return whether no worker has sent the next tick, although it is long due."""
-        return now_ms > self.next_tick_ms + OVERDUE_MS
+        return now_ms > self.next_tick_ms + OVERDUE_MS and not self.is_switched_off
 
     def is_forgotten(self, now_ms: int) -> bool:
         """Return whether this schedule counts as removed, unless a worker has it."""

@@ -14,6 +14,7 @@ from ...hosting.exposition import Family, Page, format_labels
 from ...hosting.page_server import PROMETHEUS_TEXT
 from ...transport.http_server import Response
 from ..outbox.backlog import Backlog
+from ..worker.queue_worker import QueueWorker
 
 PERCENTILES: Final = (50, 99)
 
@@ -41,6 +42,12 @@ SIDE_FAILURES: Final = _family(
 )
 WAIT: Final = _family("wait_seconds", "summary", "time from reading a record to its first call")
 WORK: Final = _family("work_seconds", "summary", "duration of the calls of the handler")
+NEXT_TICK: Final = Family(
+    "minikafka_worker_next_tick_timestamp_seconds",
+    "gauge",
+    "time of the first tick of a schedule that no worker has sent",
+    ("group", "schedule"),
+)
 OUTBOX_ROWS: Final = Family(
     "minikafka_worker_outbox_rows",
     "gauge",
@@ -104,6 +111,9 @@ def _add_worker(metrics: Page, worker: Worker, group: str) -> None:
     for (task, error, attempt), count in statistics.task_failures.items():
         labels = format_labels(group=group, task=task, error=error, attempt=attempt)
         metrics.add(TASK_FAILURES, count, labels)
+    if isinstance(worker, QueueWorker):
+        for schedule, tick_ms in worker.next_ticks_ms.items():
+            metrics.add(NEXT_TICK, tick_ms // 1000, format_labels(group=group, schedule=schedule))
     _add_summary(metrics, WAIT, statistics.wait, group)
     _add_summary(metrics, WORK, statistics.work, group)
 

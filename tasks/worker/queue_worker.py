@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from collections.abc import AsyncGenerator, Generator
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
@@ -118,6 +119,25 @@ class QueueWorker(Worker):
         self._scheduler: Scheduler | None = None
         self._sweeping: asyncio.Task[None] | None = None
 
+    @property
+    def next_ticks_ms(self) -> dict[str, int]:
+        """For each schedule that this worker sends, the first unsent tick, in ms since 1970."""
+        if self._scheduler is None or self._is_stopping():
+            return {}
+        return self._scheduler.next_ticks_ms
+
+    def _is_stopping(self) -> bool:
+        """Also after `run` has ended, because the process may still wait for another queue."""
+        has_stopped = self._stopped_s > 0 and self._dispatcher.idle.is_set()
+        return has_stopped or self._dispatcher.is_stopping
+
+    async def _has_ever_had_schedules(self) -> bool:
+        """Use the list of topics: the ACLs may forbid a request for this one."""
+        queue = self.queue
+        return (
+            bool(queue.schedules) or queue.names.schedule_topic in await self.upkeep.list_topics()
+        )
+
     def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
         retries = partial(DelayedRetries, self._read_job, settings.clock, settings.random)
         settings = replace(settings, retries=retries, deletes_finished=True)
@@ -133,15 +153,18 @@ class QueueWorker(Worker):
             await self.upkeep.start()
             await self.upkeep.prepare()
             await self._open_application(self._application)
+            if self._sends_ticks:
+                self._application.enter_context(_refusing_schedules(self.queue))
+            needs_scheduler = self._sends_ticks and await self._has_ever_had_schedules()
             await super()._start()
         except BaseException:
             await self.upkeep.close()
             await self._close_application()
             raise
         self._sweeping = asyncio.create_task(self.upkeep.keep_sweeping())
-        if self._sends_ticks and self.queue.schedules:
+        if needs_scheduler:
             now_ms = self.queue.cluster.now_ms
-            self._scheduler = Scheduler(self.queue, now_ms, since_ms=now_ms())
+            self._scheduler = Scheduler(self.queue, now_ms, now_ms(), self._is_stopping)
             self._scheduler.start(self._dispatcher.supervisor)
 
     async def _close_parts(self) -> None:
@@ -191,7 +214,25 @@ class QueueWorker(Worker):
 
 def for_child(queue: Queue, handler: Handler) -> Handler:
     """Return a handler with which a child process also enters the lifespan of the queue."""
-    return handler if queue.lifespan is None else LivingHandler(handler, queue.living)
+    if queue.lifespan is None and handler != queue.handle:  # The queue may not be picklable.
+        return handler
+    return LivingHandler(handler, partial(_in_child, queue))
+
+
+@contextlib.asynccontextmanager
+async def _in_child(queue: Queue) -> AsyncGenerator[None]:
+    with _refusing_schedules(queue):  # The parent sends the ticks, and enters no lifespan.
+        async with queue.living():
+            yield
+
+
+@contextlib.contextmanager
+def _refusing_schedules(queue: Queue) -> Generator[None]:
+    queue.started_workers += 1
+    try:
+        yield
+    finally:
+        queue.started_workers -= 1
 
 
 def _handler_of(queue: Queue, concurrency: Concurrency) -> Handler:

@@ -17,7 +17,7 @@ fenced waits twice as long, so that on a slow cluster the workers stop interrupt
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from random import Random
 from typing import Final
 
@@ -30,7 +30,7 @@ from ...client.work.supervisor import SideTask, Supervisor
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..queue import Queue
-from ..schedule import plan, time_of
+from ..schedule import Plan, plan, switch_off_ms, time_of
 
 log = logging.getLogger("minikafka.client.worker")
 
@@ -55,14 +55,23 @@ _FENCED: Final = frozenset(
 
 
 class Scheduler:
-    """Sends the ticks of one queue, which has at least one schedule."""
+    """Sends the ticks of one queue, and switches off the schedules that no worker has."""
 
-    def __init__(self, queue: Queue, now_ms: Callable[[], int], since_ms: int) -> None:
+    def __init__(
+        self,
+        queue: Queue,
+        now_ms: Callable[[], int],
+        since_ms: int,
+        is_stopping: Callable[[], bool] = lambda: False,
+    ) -> None:
         """`now_ms` is the clock. A new schedule begins with its first tick after `since_ms`."""
         self._queue = queue
         self._cluster = queue.cluster
         self._now_ms = now_ms
-        self._since_ms = since_ms
+        self._since_ms = self._started_ms = since_ms
+        self._is_stopping = is_stopping
+        self._states: dict[str, ScheduleState] = {}
+        """The last ones that it has read or written. They tell when to look, not what to send."""
         self._partition = TopicPartition(queue.names.schedule_topic, 0)
         self._reader: Reader | None = None
         self._producer: CopyProducer | None = None
@@ -71,9 +80,13 @@ class Scheduler:
         self._random = Random()
 
     @property
-    def next_tick_ms(self) -> int:
-        """The first tick of any schedule that this worker has not seen to."""
-        return min(each.timing.after(self._since_ms) for each in self._queue.schedules.values())
+    def next_ticks_ms(self) -> dict[str, int]:
+        """For each schedule, the first tick that is not known to be sent."""
+        stored = {(each.name, each.timing): each.settled_ms for each in self._states.values()}
+        return {
+            name: each.timing.after(stored.get((name, str(each.timing)), self._since_ms))
+            for name, each in self._queue.schedules.items()
+        }
 
     def start(self, supervisor: Supervisor) -> None:
         """Send the ticks from now on; `supervisor` reports the failures."""
@@ -110,11 +123,20 @@ class Scheduler:
         task = SideTask(f"send the periodic jobs of queue {name!r}", f"--worker --queue {name}")
         while True:
             if await supervisor.run(task, self._see_to_ticks()):
-                tick_ms = self.next_tick_ms
-                while (left_ms := tick_ms - self._now_ms()) > 0:
+                if (look_ms := self._next_look_ms()) is None:
+                    return await self._disconnect()
+                while (left_ms := look_ms - self._now_ms()) > 0:
                     await asyncio.sleep(min(left_ms, TURN_MS) / 1000)
             else:
                 await asyncio.sleep(supervisor.backoff_s(task))
+
+    def _next_look_ms(self) -> int | None:
+        own = self._queue.schedules
+        times_ms = [each.timing.after(self._since_ms) for each in own.values()]
+        for name, state in self._states.items():
+            if name not in own and not state.is_switched_off:
+                times_ms.append(switch_off_ms(state, self._started_ms))
+        return min(times_ms, default=None)
 
     async def _see_to_ticks(self) -> None:
         """Return when this worker or another one has sent the ticks that are due now."""
@@ -123,6 +145,8 @@ class Scheduler:
             now_ms, was_sender = self._now_ms(), self._producer is not None
             if not was_sender:
                 await asyncio.sleep(self._random.uniform(1, 2) * patience_ms / 1000)
+            while self._is_stopping():  # The next workers may lack the task.
+                await asyncio.sleep(TURN_MS / 1000)
             try:
                 return await self.send_due(now_ms)
             except KafkaError as error:
@@ -132,8 +156,12 @@ class Scheduler:
                 patience_ms = min(2 * patience_ms, MAX_PATIENCE_MS)
 
     async def _is_behind(self, now_ms: int) -> bool:
-        stored = await self._read()
-        return plan(self._queue.schedules.values(), stored, self._since_ms, now_ms).states != stored
+        self._states = await self._read()
+        return self._plan(self._states, now_ms).states != self._states
+
+    def _plan(self, stored: Mapping[str, ScheduleState], now_ms: int) -> Plan:
+        own = self._queue.schedules.values()
+        return plan(own, stored, self._since_ms, now_ms, self._started_ms)
 
     async def _take_over(self) -> CopyProducer:
         self._producer = CopyProducer(
@@ -158,11 +186,12 @@ class Scheduler:
         barrier = await producer.send_and_wait(topic, b"", b"barrier", partition=0)
         stored = await self._read(barrier.offset)
         now_ms = self._now_ms()  # Only now, because the cluster may have been down.
-        due = plan(self._queue.schedules.values(), stored, self._since_ms, now_ms)
+        due = self._plan(stored, now_ms)
         for job in due.jobs:
             await producer.send(self._queue.names.topic, job.envelope)
         await producer.send(topic, encode_states(due.states.values()), b"state", partition=0)
         await producer.commit_transaction()
+        self._states = due.states
         for name, ticks in due.missed.items():
             text = "schedule %r has missed its ticks since %s, and sends only that of %s"
             log.warning(text, name, *map(time_of, ticks))

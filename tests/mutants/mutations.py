@@ -1617,6 +1617,50 @@ MUTATIONS = (
         "tests/client/work/shares/test_queue.py",
     ),
     _mutation(
+        "sending: only the first part of a long list is stored",
+        "tasks/sending.py",
+        "start : start + MAX_UNCONFIRMED",
+        "start:MAX_UNCONFIRMED",
+        "tests/tasks/test_sending.py::test_a_list_that_is_sent_in_parts_is_stored_whole",
+    ),
+    _mutation(
+        "sending: errors are in the order of completion",
+        "tasks/sending.py",
+        "[errors[n] for n in range(len(jobs))]",
+        "list(errors.values())",
+        "tests/tasks/test_sending.py::test_each_error_belongs_to_its_job_whichever_is_stored_first",
+    ),
+    _mutation(
+        "sending: a relay takes the rows of another backend",
+        "tasks/outbox/database.py",
+        "self._with_backend(columns)\n        tests",
+        "columns\n        tests",
+        "tests/outbox/test_relay.py"
+        "::test_the_jobs_and_events_of_another_backend_stay_for_its_cluster",
+    ),
+    _mutation(
+        "schedules: a failed send settles its tick",
+        "tasks/worker/scheduler.py",
+        "await self._disconnect()  # The next",
+        "self._since_ms = now_ms; await self._disconnect()  # The next",
+        "tests/tasks/test_scheduler.py::test_the_first_tick_of_a_schedule_outlasts_a_failed_send",
+    ),
+    _mutation(
+        "schedules: the states of other workers are dropped",
+        "tasks/schedule.py",
+        "Plan([], kept, {})",
+        "Plan([], {}, {})",
+        "tests/tasks/test_schedule.py",
+    ),
+    _mutation(
+        "schedules: a stopping worker sends ticks",
+        "tasks/worker/scheduler.py",
+        "while self._is_stopping():",
+        "while False:",
+        "tests/queue_sim/test_ticks.py"
+        "::test_a_worker_sends_no_tick_while_it_waits_for_its_last_job",
+    ),
+    _mutation(
         "schedules: a worker that takes over does not read the last tick",
         "tasks/worker/scheduler.py",
         "stored = await self._read(barrier.offset)",

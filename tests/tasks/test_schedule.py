@@ -54,7 +54,15 @@ def test_a_change_of_the_clocks_gives_the_same_ticks_from_every_minute(cron, day
 
 @pytest.mark.parametrize(
     ("cron", "days"),
-    [("0 0 * * 0", [4]), ("@weekly", [4]), ("0 0 2 * MON", [2, 5]), ("@daily", [2, 3, 4, 5])],
+    [
+        ("0 0 * * 0", [4]),
+        ("@weekly", [4]),
+        ("0 0 2 * MON", [2, 5]),
+        ("@daily", [2, 3, 4, 5]),
+        ("0 0 * * SAT-sun", [3, 4]),
+        ("0 0 * * 1,6-0", [3, 4, 5]),
+        ("0 0 * * sun-sun", [4]),
+    ],
 )
 def test_days_mean_what_they_do_in_cron_and_the_zone_is_utc(cron, days):
     found = ticks_between(timing_of(cron, None, None), ms("2026-01-01T00"), ms("2026-01-05T00"))
@@ -140,7 +148,7 @@ def test_a_changed_schedule_has_missed_nothing_and_shares_its_ticks_with_the_old
 
 def test_a_worker_keeps_the_state_of_other_schedules_for_a_while_and_sends_nothing():
     stored = plan(schedules(cron="@daily"), {}, 0, 0).states
-    assert plan([], stored, 0, 2 * DAY) == ([], stored, {})
+    assert plan([], stored, 0, DAY) == ([], stored, {})
     assert plan([], stored, 0, 2 * DAY + FORGET_MS) == ([], {}, {})
 
 
@@ -160,3 +168,21 @@ def test_a_schedule_stays_with_its_function_if_a_factory_makes_another():
     for region in "eu", "us", "us":
         declare(region)
     assert [queue.call(each.job_at(0)) for each in queue.schedules.values()] == ["eu", "us"]
+
+
+@pytest.mark.parametrize(
+    ("started", "stopped", "is_off"),
+    [
+        (0, DAY + 59_999, False),
+        (0, DAY + 60_000, True),
+        (DAY + HOUR, DAY + HOUR + 59_999, False),
+        (DAY + HOUR, DAY + HOUR + 60_000, True),
+    ],
+)
+def test_a_schedule_is_off_when_a_worker_without_it_has_waited_in_vain(started, stopped, is_off):
+    daily, now = schedules(cron="@daily"), DAY + 2 * HOUR
+    stored = plan([], plan(daily, {}, 0, 0).states, started, stopped, started).states
+    assert plan([], stored, stopped, stopped, started).states == stored
+    assert stored["report"].is_overdue(now) is not is_off
+    assert ticks(plan(daily, stored, now, now, now)) == ([] if is_off else [DAY])
+    assert ticks(plan(daily, stored, 0, now)) == [DAY]  # by a worker that was only cut off

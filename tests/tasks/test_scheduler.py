@@ -2,15 +2,21 @@
 
 import asyncio
 import contextlib
-from datetime import timedelta
+import time
+from datetime import UTC, datetime, timedelta
 
 import pytest
+import time_machine
 
 from minikafka import KafkaError, TopicPartition
 from minikafka.client.copies import CopyProducer
 from minikafka.client.reading import Reader, Scan
+from minikafka.client.work.calls import HandlerCall
 from minikafka.tasks import Job, Queue, QueueWorker, current_job
+from minikafka.tasks.service.metrics import NEXT_TICK, page
+from minikafka.tasks.worker.queue_worker import for_child
 from minikafka.tasks.worker.scheduler import Scheduler
+from minikafka.testing import Queues
 
 from ..client.queue_admin import test_admin
 from ..client.queue_admin.test_admin import now_ms
@@ -127,3 +133,62 @@ def test_only_the_clock_of_the_kit_makes_ticks(any_queue, queues, shared_broker)
     assert queues.run(any_queue).done == 0
     shared_broker.clock.advance(days=3)
     assert [queues.run(any_queue).done for _ in range(2)] == [1, 0]
+
+
+@pytest.mark.parametrize("before_tick_s", [30, 270])
+def test_no_tick_falls_into_a_test_by_chance(name, shared_broker, before_tick_s):
+    queue, clock, counts = Queue(name, partitions=1), shared_broker.clock, []
+    queue.task(print).schedule(cron="*/5 * * * *")
+    clock.advance(seconds=-(time.time() + clock.ahead_s + before_tick_s) % 300)
+    with Queues(shared_broker) as queues:
+        for minutes in 4, 1, 4:
+            clock.advance(minutes=minutes)
+            counts.append(queues.run(queue).done)
+    assert counts == [0, 1, 0]
+
+
+def test_ticks_and_delays_follow_a_test_that_travels_to_the_past(name, broker):
+    queue, seen = Queue(name, partitions=1), []
+    task = queue.task(lambda: seen.append(current_job().run_after), name="note")
+    task.schedule(cron="0 6 * * *")
+    five, six, seven = (datetime(2020, 2, 3, hour, tzinfo=UTC) for hour in (5, 6, 7))
+    with Queues(broker) as queues, time_machine.travel(five) as traveller:
+        task.using(run_after=seven).enqueue()
+        broker.clock.advance(hours=1)
+        queues.run(queue)
+        assert seen == [six]
+        traveller.shift(timedelta(hours=1))
+        queues.run(queue)
+        assert seen == [six, seven]
+
+
+async def test_the_first_tick_of_a_schedule_outlasts_a_failed_send(hourly, monkeypatch):
+    monkeypatch.setattr(Scheduler, "_take_over", lambda _: 1 / 0)
+    with pytest.raises(ZeroDivisionError):
+        await hourly.send(hourly.one, 1)
+    assert hourly.one.next_ticks_ms == {"print": hourly.now}
+    monkeypatch.undo()
+    await hourly.send(hourly.one, 1)
+    assert hourly.one.next_ticks_ms == {"print": hourly.now + HOUR}
+    assert await hourly.sent_until(1) == [1]
+
+
+async def test_a_worker_has_the_schedules_of_its_lifespan_and_refuses_later_ones(queue):
+    task = queue.task(print)
+    queue.lifespan = lambda: contextlib.nullcontext(task.schedule(cron="@yearly"))
+    async with QueueWorker(queue) as worker:
+        task.schedule(cron="@yearly")
+        with pytest.raises(RuntimeError):
+            task.schedule(cron="@yearly", name="late")
+        _, chunks, *_ = await page({"g": worker}, {}, "/metrics")
+        lines = b"".join(chunks).decode().splitlines()
+        [sample] = [each for each in lines if each.startswith(NEXT_TICK.name)]
+        assert time.gmtime(float(sample.split()[-1]))[1:6] == (1, 1, 0, 0, 0)
+    task.schedule(cron="@yearly", name="for the next worker")
+
+
+def test_a_child_process_refuses_a_schedule_that_its_parent_cannot_see():
+    task = Queue("mail").task(print)
+    call = HandlerCall(for_child(task.queue, task.queue.handle))
+    with contextlib.closing(call), pytest.raises(RuntimeError):
+        task.schedule(cron="@daily")

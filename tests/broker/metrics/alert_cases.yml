@@ -171,6 +171,27 @@ tests:
         exp_samples:
           - {labels: '{alertname="OutboxIsStuck", outbox="stuck"}', value: 1}
           - {labels: '{alertname="OutboxIsStuck", outbox="unread"}', value: 1}
+  - name: schedules that tick, that are stuck, that were removed, and whose workers are gone
+    interval: 1m
+    input_series:
+      - series: 'minikafka_worker_in_flight{group="mail"}'
+        values: 0x20
+      - series: 'minikafka_worker_next_tick_timestamp_seconds{group="mail", schedule="ticks"}'
+        values: 60+60x20
+      - series: 'minikafka_worker_next_tick_timestamp_seconds{group="mail", schedule="stuck"}'
+        values: 300x20
+      - series: 'minikafka_worker_next_tick_timestamp_seconds{group="mail", schedule="removed"}'
+        values: 300x2
+      - series: 'minikafka_worker_next_tick_timestamp_seconds{group="gone", schedule="due"}'
+        values: 300x2
+      - series: 'minikafka_worker_next_tick_timestamp_seconds{group="gone", schedule="later"}'
+        values: 9000x2
+    promql_expr_test:
+      - expr: 'count by (alertname, schedule) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TicksAreNotSent", schedule="stuck"}', value: 1}
+          - {labels: '{alertname="TicksAreNotSent", schedule="due"}', value: 1}
   - name: a single node grows to three after half an hour
     interval: 1m
     input_series:
