@@ -376,7 +376,8 @@ class ShareConsumer(Client[ShareParts]):
             may_fetch = False
             # Wait for a fetch even after the deadline: its records would be locked for nothing.
             until_ms = max(deadline_ms, min(overdue_ms, fetcher.fetching_until_ms()))
-            pause_ms = max(network.settings.retry_backoff_ms, 1)
+            fetching_ms = fetcher.fetching_until_ms() - now_ms  # Its response ends the wait.
+            pause_ms = max(network.settings.retry_backoff_ms, fetching_ms, 1)
             has_update = await fetcher.updated.wait(min(until_ms, now_ms + pause_ms))
             if (
                 not (has_update or fetcher.buffer or fetcher.errors)

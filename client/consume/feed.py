@@ -60,6 +60,13 @@ class PartitionFeed(Feed):
         self._subscription.limit(counts)
         self._wake()  # A waiting `getmany` may have records now.
 
+    def set_pace(self, fetch_wait_ms: int | None = None, heartbeat_ms: int | None = None) -> None:
+        """Send fewer requests while no records are expected; without arguments, end that."""
+        running = self._require_running()
+        running.fetcher.quiet_wait_ms = fetch_wait_ms
+        if running.group is not None:
+            running.group.set_heartbeat_interval(heartbeat_ms)
+
     def leaving(self) -> set[TopicPartition]:
         """Return the partitions that the group wants back."""
         group = self._require_running().group

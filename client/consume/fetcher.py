@@ -136,6 +136,11 @@ class Fetcher:
         self._settings = settings
         self.split_batches = iterate_batches
         """A search replaces this, to skip batches as if compaction had removed them."""
+        self.quiet_wait_ms: int | None = None
+        """A longer wait for a consumer that expects no records. Such a poll is cancelled as soon
+        as it lacks a wanted partition or position, which costs its connection."""
+        self._quiet_polls: dict[int, tuple[Connection, list[_RequestedPartition]]] = {}
+        self._cancelled_leaders: set[int] = set()
         self._wakeup = Wakeup(network.loop)
         self._busy_leaders: set[int] = set()
         self._turns = count(1)
@@ -299,6 +304,11 @@ class Fetcher:
                         state.retry_at_ms = now_ms + MAX_BACKOFF_MS
             elif leader not in self._busy_leaders:
                 by_leader.setdefault(leader, []).append(state)
+            else:
+                self._cancel_quiet_poll(leader)
+        for leader, (_, asked) in list(self._quiet_polls.items()):
+            if any(each.seeks != each.state.seeks for each in asked):
+                self._cancel_quiet_poll(leader)
         for leader, all_states in by_leader.items():
             states = self._checked(leader, all_states)
             limit_bytes = self._settings.max_partition_fetch_bytes
@@ -309,6 +319,12 @@ class Fetcher:
             connection = self._connection(leader, with_room) if with_room else None
             if connection is not None:
                 self._fetch(leader, connection, with_room, is_long_poll=not is_beside_full)
+
+    def _cancel_quiet_poll(self, leader: int) -> None:
+        if leader in self._quiet_polls:
+            connection, _ = self._quiet_polls.pop(leader)
+            self._cancelled_leaders.add(leader)
+            connection.abort("replaced by a newer fetch")
 
     def _is_full(self) -> bool:
         return (
@@ -416,7 +432,7 @@ class Fetcher:
         states = sorted(states, key=lambda state: state.last_turn)
         settings = self._settings
         has_ids = self._network.metadata.have_ids(state.name.topic for state in states)
-        wait_ms = settings.fetch_max_wait_ms if is_long_poll else 0
+        wait_ms = (self.quiet_wait_ms or settings.fetch_max_wait_ms) if is_long_poll else 0
         try:
             answer = connection.submit(
                 self._request(states, wait_ms),
@@ -430,6 +446,8 @@ class Fetcher:
             state.checked_epoch = leader_epoch(self._network.metadata, state)
         asked = {state.name: _RequestedPartition(state, state.seeks) for state in states}
         self._mark_in_flight(leader, asked)
+        if wait_ms > settings.fetch_max_wait_ms:
+            self._quiet_polls[leader] = connection, list(asked.values())
         answer.add_done_callback(self._network.watch(connection, asked, wait_ms).end)
         answer.add_done_callback(partial(self._fetch_done, leader, asked))
 
@@ -492,10 +510,13 @@ class Fetcher:
         if self._task is None or not self._task.is_running:
             return False  # This client has closed the connection.
         self._busy_leaders.discard(leader)
+        self._quiet_polls.pop(leader, None)
+        is_intended = leader in self._cancelled_leaders
+        self._cancelled_leaders.discard(leader)
         for each in asked.values():
             each.state.is_in_flight = False
         if answer.cancelled() or error is not None:
-            self._fetch_later(asked, error)
+            self._fetch_later({} if is_intended else asked, error)
             return False
         return True
 

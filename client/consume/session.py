@@ -22,7 +22,7 @@ import inspect
 import logging
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 from typing import Final, Literal
 
@@ -315,6 +315,13 @@ class GroupSession:
             self._driver.start()
         effects = self._driver.member.subscribe(topics, self._network.now_ms())
         self._driver.perform(effects)
+
+    def set_heartbeat_interval(self, interval_ms: int | None) -> None:
+        """Change the interval of a classic member; None stands for that of the options."""
+        if self._driver is not None:
+            usual = self._settings.member
+            interval_ms = interval_ms or usual.heartbeat_interval_ms
+            self._driver.member.settings = replace(usual, heartbeat_interval_ms=interval_ms)
 
     def _new_member(self) -> ClassicMember | ConsumerMember:
         settings = self._settings

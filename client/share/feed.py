@@ -4,6 +4,7 @@ A worker takes records as bytes and deserializes them itself, because a dead let
 """
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -11,6 +12,7 @@ from ...protocol.api.share_acknowledge import ACCEPT, RELEASE
 from ...protocol.api.share_fetch import RECORD_LIMIT
 from ...protocol.errors import ErrorCode, KafkaError
 from ..consume.subscription import Deserializer
+from ..errors import ClientNotRunning
 from ..feed import Feed, Reader
 from ..group.driver import MembershipDriver
 from ..network.network import Network
@@ -97,6 +99,12 @@ class ShareFeed(Feed):
         network, driver, _, _ = self._require_running()
         topics = () if is_retiring else tuple(self.consumer.subscription())
         driver.perform(driver.member.subscribe(topics, network.now_ms()))
+
+    async def wait_for_fetch(self) -> None:
+        """Wait until the fetch in flight ends, if there is one, or the cluster changes."""
+        if (running := self._running()) is not None:
+            with suppress(ClientNotRunning):
+                await running.fetcher.updated.wait(running.fetcher.fetching_until_ms())
 
     async def take_fetched(self) -> list[ShareRecord]:
         """Return all records that are fetched or under way, for a worker that pauses or stops."""

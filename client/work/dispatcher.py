@@ -21,7 +21,7 @@ from ..feed import Feed
 from ..network.network import Signal
 from ..producer import Producer
 from ..record import ProducerRecord
-from .clock import Clock
+from .clock import REAL_CLOCK, Clock
 from .dead_letters.writing import LetterWriter
 from .failure_report import LoggedNote, describe, drop_frames, drop_outer_frames, report_of
 from .handler import (
@@ -103,7 +103,7 @@ class Source(Protocol):
         ...
 
     async def turn(self) -> None:
-        """Take a few records and dispatch them; wait for at most TURN_MS."""
+        """Take a few records and dispatch them; wait for TURN_MS, or longer if it is quiet."""
         ...
 
     async def end_run(self) -> None:
@@ -213,6 +213,12 @@ class Dispatcher(Generic[W]):
         """Start no more handlers in this run, or in the next one if there is none."""
         self.is_stopping = True
         self._feed.interrupt()
+
+    @property
+    def waits_only_for_records(self) -> bool:
+        """Whether nothing has to be checked often: no pause, no `until`, and no test's clock."""
+        is_real = self._settings.clock is REAL_CLOCK
+        return is_real and self._until is None and not self.pauses.is_paused
 
     def check(self, now_s: float) -> None:
         """Do what is due although no handler has ended."""

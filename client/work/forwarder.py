@@ -49,7 +49,8 @@ from ..producer import CompressionName
 from ..queues.attempts import is_retry
 from ..reading import Reader
 from ..record import ConsumerRecord, OffsetAndMetadata
-from .clock import Clock
+from .clock import REAL_CLOCK, Clock
+from .quiet import QUIET_TURN_MS, Quiet
 from .retry_now import LastRequest
 from .supervisor import SideTask, Supervisor
 
@@ -58,7 +59,7 @@ log = logging.getLogger("minikafka.client.delay.forwarder")
 CLIENT_ID: Final = "minikafka-forwarder"
 MEMBER_CLIENT_ID: Final = f"{CLIENT_ID}-prompt"
 """The others take over the steps of a killed worker at once; see protocol/prompt_members."""
-LOOK_EVERY_S: Final = 0.5
+LOOK_EVERY_S: Final = 0.75
 LOOK_PER_TOPIC_S: Final = 0.005
 """A worker with very many topics looks less often."""
 LOOK_AFTER_DENIAL_S: Final = 60.0
@@ -67,6 +68,10 @@ DELETE_EVERY_S: Final = 1.0
 RESTART_S: Final = 1.0
 TURN_MS: Final = 100
 """The longest time until a forwarder notices that the clock has jumped."""
+QUIET_FETCH_MS: Final = 5000
+QUIET_HEARTBEAT_MS: Final = 800
+"""Shorter than the time that a prompt member has after a lost connection."""
+QUIET_CHECK_S: Final = 10.0
 TIMEOUT_MS: Final = 30_000
 PURGE_CHECK_MS: Final = 1000
 """Short, because a step whose leader is down must not hold up the others."""
@@ -217,6 +222,7 @@ class Forwarder(RebalanceListener):
         self._topic_id = b""
         self._outage_count = 0
         self._is_stopping = False
+        self._quiet = Quiet()
 
     async def run(self) -> None:
         """Forward jobs until `stop` is called or the delay topic is deleted; raises KafkaError."""
@@ -300,10 +306,21 @@ class Forwarder(RebalanceListener):
         if waiting != (paused := consumer.paused() & steps):
             consumer.pause(*waiting)
             consumer.resume(*paused - waiting)
-        batches = await consumer.getmany(min([TURN_MS, *self._waits_ms()]))
+        turn_ms = QUIET_TURN_MS if self._quiet.is_quiet else TURN_MS
+        batches = await consumer.getmany(min([turn_ms, *self._waits_ms()]))
+        self._set_pace(has_news=bool(batches) or steps != consumer.assignment())
         for step, records in batches.items():
             if _is_step(step) and not self._rewinds(step):
                 self._held.setdefault(step, deque()).extend(records)
+
+    def _set_pace(self, *, has_news: bool) -> None:
+        """Send fewer requests while no record arrives or leaves, unless a test sets the clock."""
+        leaves_soon = any(each <= QUIET_FETCH_MS + QUIET_TURN_MS for each in self._waits_ms())
+        is_busy = has_news or leaves_soon or self._clock is not REAL_CLOCK
+        if self._quiet.note(asyncio.get_running_loop().time(), is_busy=is_busy):
+            self._feed.set_pace(QUIET_FETCH_MS, QUIET_HEARTBEAT_MS)
+        else:
+            self._feed.set_pace()
 
     def _rewinds(self, step: TopicPartition) -> bool:
         """Read a step from its start if its committed offset is that of a deleted topic."""
@@ -414,7 +431,10 @@ class Forwarder(RebalanceListener):
     async def _keep_deleting(self, network: Network) -> None:
         """Delete apart from moving, because Kafka responds only when all replicas have done so."""
         while await self._delete_moved(network):
+            check_s = network.loop.time() + QUIET_CHECK_S
             await asyncio.sleep(DELETE_EVERY_S)
+            while self._quiet.is_quiet and network.loop.time() < check_s:
+                await asyncio.sleep(DELETE_EVERY_S)
 
     async def _delete_moved(self, network: Network) -> bool:
         """Try to delete the records that were moved; return False if the delay topic is gone."""

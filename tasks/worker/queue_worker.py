@@ -14,6 +14,7 @@ from ...client.work.delayed_retries import Limits
 from ...client.work.dispatcher import Source, WorkSettings
 from ...client.work.handler import Handler, is_async, may_be_async
 from ...client.work.queue import Work
+from ...client.work.quiet import QUIET_TURN_MS
 from ...client.work.runners import Concurrency, Processes, Tasks, Threads
 from ...client.work.service import (
     HANDLERS,
@@ -94,7 +95,12 @@ class QueueWorker(Worker):
             "allow_auto_create_topics": False,
         }
         consumer = (
-            ShareConsumer(names.topic, metadata_max_age_ms=METADATA_AGE_MS, **options)
+            ShareConsumer(
+                names.topic,
+                metadata_max_age_ms=METADATA_AGE_MS,
+                fetch_max_wait_ms=QUIET_TURN_MS,
+                **options,
+            )
             if queue.share
             else service_consumer(
                 [names.topic], options, group_protocol, stop_timeout_s, session_timeout_s

@@ -33,6 +33,7 @@ from ..dead_letters.writing import LetterWriter
 from ..dispatcher import LAST_COMMIT_S, RETIRE_AFTER_S, TURN_MS, Dispatcher, WorkSettings, log
 from ..failure_report import drop_frames
 from ..handler import TooManyDeliveries
+from ..quiet import QUIET_TURN_MS, Quiet
 from ..real_time import monotonic_s
 from ..runners import slots_of
 from ..stalls import StallLog
@@ -82,6 +83,7 @@ class ShareSource:
         self._timer: asyncio.TimerHandle | None = None
         self._backlog = backlog.Backlog()
         self._stalls = StallLog()
+        self._quiet = Quiet()
         self._window = DEFAULT_WINDOW
         self._is_retiring = False
         self._linger_until_ms = 0
@@ -118,7 +120,11 @@ class ShareSource:
         while self._queue.running and await self.dispatcher.news.wait(self._linger_until_ms):
             pass
         if wanted := self._wanted():
-            self._admit(chain(*(await self._consumer.getmany(TURN_MS, wanted)).values()))
+            if self._queue.in_flight or not self.dispatcher.waits_only_for_records:
+                self._end_quiet()
+            else:
+                self._quiet.note(monotonic_s(), is_busy=False)
+            self._admit(chain(*(await self._consumer.getmany(self._turn_ms, wanted)).values()))
         else:
             self._admit(await self.feed.take_fetched())
             if not self._wanted() and not self.dispatcher.is_stopping:
@@ -165,10 +171,23 @@ class ShareSource:
         task = SideTask(f"configure the share group {group_id!r}", f"--worker --group {group_id}")
         while True:
             await asyncio.sleep(max(supervisor.backoff_s(task), TURN_MS / 1000))
+            if self._quiet.is_quiet:
+                await self.feed.wait_for_fetch()
             if self.feed.needs_preparing():
                 lifetime = self.feed.lifetime()
                 if await supervisor.run(task, self._prepare_again()):
                     self.feed.prepared = lifetime
+
+    @property
+    def _turn_ms(self) -> int:
+        return QUIET_TURN_MS if self._quiet.is_quiet else TURN_MS
+
+    def _end_quiet(self) -> None:
+        was_quiet, now_s = self._quiet.is_quiet, monotonic_s()
+        self._quiet.note(now_s, is_busy=True)
+        if was_quiet and self._timer is not None:
+            self._timer.cancel()
+            self._keep_locks(now_s)
 
     def _wanted(self) -> int:
         pauses = self.dispatcher.pauses
@@ -177,6 +196,7 @@ class ShareSource:
     def _admit(self, records: Iterable[ShareRecord]) -> None:
         if records := list(records):
             self._linger_until_ms = int(_loop_time_s() * 1000) + LINGER_MS
+            self._end_quiet()
         self._backlog.take(records)
         if self._settings.deletes_finished:
             records = [each for each in records if not self._reject_unreadable(each)]
@@ -245,9 +265,10 @@ class ShareSource:
     def _keep_locks(self, last_s: float) -> None:
         """Renew locks, and drop the records whose locks are lost; repeats until `close`."""
         consumer, queue, now_s = self._consumer, self._queue, monotonic_s()
-        self._timer = asyncio.get_running_loop().call_later(TURN_MS / 1000, self._keep_locks, now_s)
+        loop = asyncio.get_running_loop()
+        self._timer = loop.call_later(self._turn_ms / 1000, self._keep_locks, now_s)
         lock_s = (consumer.lock_timeout_ms or 0) / 1000
-        if 0 < lock_s < now_s - last_s:
+        if 0 < lock_s < now_s - last_s and not self._quiet.is_quiet:
             log.warning(
                 f"no lock was renewed while {BLOCKED_LOOP}; move such work to another process "
                 f"(--processes), or raise the group config share.record.lock.duration.ms",
@@ -266,7 +287,9 @@ class ShareSource:
     async def _watch_backlog(self, coordinator: Coordinator) -> None:
         while True:
             await asyncio.sleep(backlog.CHECK_EVERY_S)
-            await self._check_backlog(coordinator)
+            # A queue's records do not expire, and a worker without any stalls no partition.
+            if not (self._quiet.is_quiet and self._settings.deletes_finished):
+                await self._check_backlog(coordinator)
 
     async def _check_backlog(self, coordinator: Coordinator) -> None:
         """Report records that were deleted before their delivery, and stalled partitions."""
