@@ -414,7 +414,9 @@ class Producer(Client["_Running"]):
             if partition is None:
                 count = len(known.partitions)
                 partition = self._partitioner.partition(topic, key, count, known.available)
-            job = delay_steps.Job(topic, partition, key, value, _pairs(headers or ()), due_ms)
+            job = delay_steps.DelayedRecord(
+                topic, partition, key, value, _pairs(headers or ()), due_ms
+            )
             running.delay_topics.check_size(job, waits_in, self._settings.compression)
             step, pairs = delay_steps.enter_step(job, now_ms)
             record = (waits_in.name, step, now_ms, key, value, pairs)

@@ -52,6 +52,7 @@ from .work.retries import RetriesInMemory
 from .work.runners import Concurrency, Inline, require_fitting, slots_of
 from .work.shares.source import ShareSource
 from .work.statistics import WorkStatistics as WorkStatistics
+from .work.supervisor import Supervisor
 
 log = logging.getLogger(__name__)
 
@@ -137,11 +138,12 @@ class Worker:
         require_fitting(concurrency, handler)
         random = random or Random()
         backoff = Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random)
+        self.statistics = WorkStatistics()
         settings = WorkSettings(
             handler=handler,
             concurrency=concurrency,
             max_in_flight=max_in_flight,
-            retries=lambda _feed, _supervisor: RetriesInMemory(max_attempts, backoff),
+            max_attempts=max_attempts,
             backoff=backoff,
             dead_letter_topic=dead_letter_topic,
             producer=producer,
@@ -153,23 +155,30 @@ class Worker:
             clock=clock,
             order_by_key=order_by_key,
             isolation_level=isolation_level,
+            statistics=self.statistics,
+            supervisor=Supervisor(self._count_side_failure),
         )
         self._source = self._new_source(consumer, settings)
         self._dispatcher = self._source.dispatcher
-        self.statistics = self._dispatcher.statistics
         self._stop_timeout_s = stop_timeout_s
         self._stopped_s = 0.0
         """When the last run began to stop."""
-        self._forwarders = Forwarders(self._source.feed, clock, self._dispatcher.supervisor)
+        self._forwarders = self._new_forwarders(clock)
         self._starting = SharedStart(self._start)
         self._start_task: asyncio.Task[object] | None = None
         self._closing: asyncio.Task[None] | None = None
 
     def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
-        """Return the source of records; the worker of a queue passes other settings to it."""
+        retries = RetriesInMemory(settings.max_attempts, settings.backoff)
         if isinstance(consumer, ShareConsumer):
-            return ShareSource(consumer, settings)
-        return PartitionSource(consumer, settings)
+            return ShareSource(consumer, settings, retries)
+        return PartitionSource(consumer, settings, retries)
+
+    def _new_forwarders(self, clock: Clock) -> Forwarders:
+        return Forwarders(self._source.feed, clock, self._dispatcher.supervisor)
+
+    def _count_side_failure(self) -> None:
+        self.statistics.side_failures += 1
 
     async def start(self) -> "Worker":
         """Start the consumer, and the tasks, threads or processes."""

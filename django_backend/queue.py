@@ -25,7 +25,7 @@ from ..tasks.blocked_loop import watched
 from ..tasks.cluster import Overrides
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
-from ..tasks.lifespan import Lifespan, living
+from ..tasks.lifespan import Lifespan, in_lifespan
 from ..tasks.outbox.relay import Relay, never_held_us
 from ..tasks.outbox.store import Entry
 from ..tasks.queue import Queue, UnknownTask
@@ -110,7 +110,7 @@ class DjangoQueue(Queue):
 
     def living(self) -> AbstractAsyncContextManager[None]:
         """Return the lifespan, in the event loop that Django's tasks share."""
-        return living(self.lifespan, shared_loop())
+        return in_lifespan(self.lifespan, shared_loop())
 
     def limits_of(self, task: str) -> Limits:
         """Return the limits of the queue, changed by those in the task's decorator."""

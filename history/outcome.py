@@ -41,8 +41,3 @@ def outcome_of(errors: Iterable[str | None]) -> Outcome:
     if None in attempts:
         return "ok"
     return "fail" if attempts and REFUSED.issuperset(attempts) else "info"
-
-
-def outcome_of_abort(abort_error: str | None) -> Outcome:
-    """Return the outcome of an aborted transaction: `fail` only if the abort was acknowledged."""
-    return "fail" if abort_error is None else "info"

@@ -10,7 +10,6 @@ them while it is imported, as `load_dotenv()` does.
 """
 
 import os
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -25,7 +24,7 @@ from ..client.options.config_file import (
 )
 from ..client.options.security import connector_of
 from ..client.options.security_options import SecurityOptions, security_options_of
-from ..client.work.clock import REAL_CLOCK, Clock
+from ..client.work.clock import REAL_CLOCK, Clock, time_s
 from ..transport.connector import Connector
 
 
@@ -44,7 +43,7 @@ class QueueCluster:
 
     def now_ms(self) -> int:
         """Return the ms since 1970 by this cluster's clock."""
-        return int((time.time() + self.clock.ahead_s) * 1000)
+        return int(time_s(self.clock) * 1000)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,4 +100,4 @@ def find_cluster(servers: str | list[str] | None, security: SecurityOptions) -> 
 def now_s() -> float:
     """Return the seconds since 1970; in a test, by the clock of its broker."""
     forced = Overrides.for_all
-    return time.time() if forced is None else time.time() + forced.clock.ahead_s
+    return time_s(REAL_CLOCK if forced is None else forced.clock)

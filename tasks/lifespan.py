@@ -26,7 +26,7 @@ def require_lifespan(lifespan: object) -> None:
 
 
 @contextlib.asynccontextmanager
-async def living(
+async def in_lifespan(
     lifespan: Lifespan | None, loop: asyncio.AbstractEventLoop | None = None
 ) -> AsyncGenerator[None]:
     """Keep a lifespan open during the block, in this event loop or in that of another thread.
@@ -37,18 +37,18 @@ async def living(
         yield
         return
     key = lifespan, loop or asyncio.get_running_loop()
-    life = _lives[key] = _lives.get(key) or _Life(*key)
-    life.user_count += 1
+    shared = _open[key] = _open.get(key) or _SharedLifespan(*key)
+    shared.user_count += 1
     try:
-        await life.opened()
+        await shared.opened()
         yield
     finally:
-        life.user_count -= 1
-        if not life.user_count:
-            await _lives.pop(key).close()
+        shared.user_count -= 1
+        if not shared.user_count:
+            await _open.pop(key).close()
 
 
-class _Life:
+class _SharedLifespan:
     """A task that enters and leaves a lifespan; task groups need both to happen in one task."""
 
     def __init__(self, lifespan: Lifespan, loop: asyncio.AbstractEventLoop) -> None:
@@ -80,4 +80,4 @@ class _Life:
             await asyncio.shield(asyncio.wrap_future(self._closing))
 
 
-_lives: Final[dict[tuple[Lifespan, asyncio.AbstractEventLoop], _Life]] = {}
+_open: Final[dict[tuple[Lifespan, asyncio.AbstractEventLoop], _SharedLifespan]] = {}

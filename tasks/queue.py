@@ -26,7 +26,7 @@ from .cluster import Overrides, QueueCluster, find_cluster
 from .functions import are_siblings, have_same_source
 from .job import Job
 from .job_record import job_in
-from .lifespan import Lifespan, living, require_lifespan
+from .lifespan import Lifespan, in_lifespan, require_lifespan
 from .outbox.session_outbox import Destination, SessionOutbox
 from .schedule import Schedule
 from .sending import Sender, queue_topic, sender_of
@@ -217,7 +217,7 @@ class Queue:
 
     def living(self) -> AbstractAsyncContextManager[None]:
         """Return the lifespan as a worker enters it, in the event loop of the async tasks."""
-        return living(self.lifespan)
+        return in_lifespan(self.lifespan)
 
     def limits_of(self, task: str) -> Limits:
         """Return the attempts, backoff and time limit of a task, also of an unknown one."""

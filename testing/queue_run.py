@@ -157,6 +157,7 @@ class _KitWorker(QueueWorker):
     """Leaves the calls, the lifespan, the outbox and the ticks to the test."""
 
     def __init__(self, queue: Queue, clock: Clock, calls: SimpleQueue[Call]) -> None:
+        self._delay_clock = clock
         super().__init__(
             queue,
             concurrency=Threads(1),
@@ -165,7 +166,9 @@ class _KitWorker(QueueWorker):
             commit_interval_ms=1,
             sends_ticks=False,
         )
-        self._forwarders = Forwarders(self._source.feed, clock, self._dispatcher.supervisor)
+
+    def _new_forwarders(self, clock: Clock) -> Forwarders:
+        return super()._new_forwarders(self._delay_clock)
 
     async def _open_application(self, stack: contextlib.AsyncExitStack) -> None:
         return None

@@ -26,7 +26,7 @@ from ..client.work.dead_letters.letter import DeadLetter, parse_letter
 from ..client.work.real_time import monotonic_s
 from ..tasks.cluster import Overrides, QueueCluster
 from ..tasks.job import InvalidJob, Job
-from ..tasks.lifespan import living
+from ..tasks.lifespan import in_lifespan
 from ..tasks.outbox.event_relay import EventRelay
 from ..tasks.outbox.relay import Relay
 from ..tasks.outbox.service import PUBLISHERS
@@ -123,7 +123,7 @@ class Queues:
         run, background = Run(queues, self._clock, self._has_more, timeout_s), background_loop()
         async with contextlib.AsyncExitStack() as stack:
             for each in queues:
-                await stack.enter_async_context(living(each.lifespan))
+                await stack.enter_async_context(in_lifespan(each.lifespan))
             stack.push_async_callback(lambda: background.arun(run.close()))
             await background.arun(run.start())
             while not run.is_over:

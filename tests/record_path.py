@@ -84,7 +84,7 @@ JOB = [
     *steps("broker", "produce.handle", "Window.acquire"),
     *steps("worker", "Dispatcher.dispatch", "Job.parse", "Queue.call"),
     *steps("broker", "Window.acknowledge", "ShareShard.begin_write"),
-    *steps("worker", "Upkeep.sweep"),
+    *steps("worker", "Upkeep.delete_finished"),
 ]
 
 

@@ -11,7 +11,7 @@ tls_server           the server's side of TLS, between a socket and its protocol
 errors               the errors of connections
 connection           the client's side: sends requests, and matches the responses to them
 control_connection   the same for the control port
-outbox               sends bytes and parts of files, in order
+send_buffer          sends bytes and parts of files, in order
 closed_peers         detects closed connections from which nothing is read
 shared_port          detects that another program uses a port on all interfaces
 addresses            addresses as text, and whether they are local

@@ -55,7 +55,7 @@ from ..protocol.primitives import ProtocolError, skip_tags
 from ..protocol.schema import schema_of
 from .errors import CannotConnect, KafkaTimeout, NetworkException, UnsupportedByCluster
 from .framing import FrameBuffers, FrameReceiver
-from .outbox import join_neighbours
+from .send_buffer import join_neighbours
 
 MAX_RESPONSE_BYTES: Final = 128 << 20
 MAX_WAITING_REQUESTS: Final = 1000

@@ -25,7 +25,7 @@ from ...protocol.api import ApiKey, api_name
 from ...protocol.header import REQUEST_START, RequestStart, decode_client_id, decode_request_start
 from ...protocol.primitives import ProtocolError
 from ...transport.framing import FrameBuffers, FrameReceiver
-from ...transport.outbox import Chunk, Outbox, SocketOutbox, TransportOutbox
+from ...transport.send_buffer import Chunk, SendBuffer, SocketSendBuffer, TransportSendBuffer
 from ..requests.api import RECORDS, SMALL_REQUEST_BYTES
 from ..requests.dispatcher import Dispatcher
 from ..requests.exchange import Exchange, Route, Session
@@ -75,7 +75,7 @@ class Connection(asyncio.BufferedProtocol):
         self._buffer_bytes = 0
         self._has_ready_responses = False
         self._transport: asyncio.Transport
-        self._outbox: Outbox
+        self._send_buffer: SendBuffer
 
     def get_buffer(self, sizehint: int) -> memoryview:
         """Called by asyncio: return the buffer for the next bytes of the socket."""
@@ -198,7 +198,7 @@ class Connection(asyncio.BufferedProtocol):
             if exchange is flow.blocking:
                 flow.blocking = None
         if ready and not self._transport.is_closing():
-            self._outbox.send(ready)
+            self._send_buffer.send(ready)
         if (flow.blocking is None and self._receiver.is_holding) or flow.is_paused:
             flow.check()
 
@@ -212,12 +212,12 @@ class Connection(asyncio.BufferedProtocol):
         if socket is not None:
             self.descriptor = socket.fileno()
         if socket is not None and transport.get_extra_info("ssl_object") is None:
-            self._outbox = SocketOutbox(
+            self._send_buffer = SocketSendBuffer(
                 self._loop, self._transport, self.flow.check, self._refused_from
             )
         else:
-            self._outbox = TransportOutbox(self._transport, self.flow.check)
-        self.flow.open(self._transport, self._outbox, self._handle_held_frames)
+            self._send_buffer = TransportSendBuffer(self._transport, self.flow.check)
+        self.flow.open(self._transport, self._send_buffer, self._handle_held_frames)
         if not self._on_open(self):
             self._transport.abort()
 
@@ -230,11 +230,11 @@ class Connection(asyncio.BufferedProtocol):
 
     def pause_writing(self) -> None:
         """Called by asyncio when the buffer of the transport is full."""
-        self._outbox.pause()
+        self._send_buffer.pause()
 
     def resume_writing(self) -> None:
         """Called by asyncio when the buffer of the transport has space again."""
-        self._outbox.resume()
+        self._send_buffer.resume()
 
     @property
     def is_closing(self) -> bool:
@@ -260,7 +260,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def close_if_overdue(self, now: float, max_idle_s: float, frame_timeout_s: float) -> None:
         """Close the connection if it is idle, or if a request or a response takes too long."""
-        flow, timeouts, unsent_bytes = self.flow, self._timeouts, self._outbox.size_bytes
+        flow, timeouts, unsent_bytes = self.flow, self._timeouts, self._send_buffer.size_bytes
         is_waiting = flow.is_paused or bool(flow.exchanges)
         if reason := timeouts.why_stuck(now, frame_timeout_s, is_read=not flow.is_paused):
             self.fail(reason)

@@ -20,7 +20,7 @@ from collections import deque
 from collections.abc import Callable
 
 from ...transport.framing import FrameBuffers, FrameReceiver
-from ...transport.outbox import Outbox
+from ...transport.send_buffer import SendBuffer
 from ..requests.exchange import Exchange
 from .scheduler import Scheduler
 from .timeouts import Timeouts
@@ -65,21 +65,21 @@ class Flow:
         self._is_waiting_for_room = False
         self._is_queued = False
         self._transport: asyncio.Transport
-        self._outbox: Outbox
+        self._send_buffer: SendBuffer
         self._handle_held: Callable[[], None] | None = None
 
     def open(
-        self, transport: asyncio.Transport, outbox: Outbox, handle_held: Callable[[], None]
+        self, transport: asyncio.Transport, send_buffer: SendBuffer, handle_held: Callable[[], None]
     ) -> None:
         """Begin to control a socket; `handle_held` is called in each turn."""
-        self._transport, self._outbox, self._handle_held = transport, outbox, handle_held
+        self._transport, self._send_buffer, self._handle_held = transport, send_buffer, handle_held
 
     def close(self) -> None:
         """Cancel the waiting requests of a closed connection, and release all buffers."""
         for exchange in self.exchanges:
             if exchange.cancel is not None:
                 exchange.cancel()
-        self._outbox.close()
+        self._send_buffer.close()
         self._receiver.release()
         self.exchanges.clear()
         self.blocking = None
@@ -133,7 +133,7 @@ class Flow:
             self._wait_for_room(self._buffers.wait)
         elif self._scheduler.context.replicas.is_full:
             self._wait_for_room(self._scheduler.context.replicas.wait_for_room)
-        elif len(self.exchanges) > MAX_EXCHANGES or self._outbox.size_bytes > MAX_UNSENT_BYTES:
+        elif len(self.exchanges) > MAX_EXCHANGES or self._send_buffer.size_bytes > MAX_UNSENT_BYTES:
             self.pause_reading()
         elif receiver.has_held_frames or self.run_length >= MAX_RUN:
             self.pause_reading()
@@ -149,7 +149,7 @@ class Flow:
 
     def _report_memory(self) -> None:
         """Tell the server when the memory used by this connection has changed."""
-        memory_bytes = self._receiver.held_bytes + self._outbox.memory_bytes
+        memory_bytes = self._receiver.held_bytes + self._send_buffer.memory_bytes
         if self.blocking is not None:
             memory_bytes += self.blocking.memory_bytes
         if memory_bytes != self.memory_bytes:

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 from ...protocol.codec import Decoder, Encoder, encode_in_steps
 from ...protocol.header import encode_response
 from ...protocol.lazy_dataclass import dataclass
-from ...transport.outbox import Chunk
+from ...transport.send_buffer import Chunk
 from ..runtime.steps import finish
 from .api import Api
 from .permissions import FULL_ACCESS, Access

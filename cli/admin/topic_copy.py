@@ -63,7 +63,7 @@ Groups = Mapping[Group, Offsets]
 """The committed offsets of each group, or the start offsets of a share group."""
 
 
-class Progress(NamedTuple):
+class CopyProgress(NamedTuple):
     """The next offset to copy, and the offset that its record will get."""
 
     source: int
@@ -129,7 +129,7 @@ class PartitionCopy:
 
     def __init__(
         self,
-        saved: Progress,
+        saved: CopyProgress,
         destination_end: int,
         committed: Iterable[int],
         *,
@@ -167,7 +167,7 @@ class PartitionCopy:
             return False
         self._count += 1
         copied = self._count - self._count_at_saved
-        self.progress = Progress(offset + 1, self._saved.destination + copied)
+        self.progress = CopyProgress(offset + 1, self._saved.destination + copied)
         return self.progress.destination > self.end
 
     def translate(self, offset: int) -> int:
@@ -333,7 +333,7 @@ async def _prepare(
     copies: Copies = {}
     for each in partitions:
         end = ends[each].offset
-        progress = Progress(starts[each], end)
+        progress = CopyProgress(starts[each], end)
         if each in saved:
             progress = _parse_progress(saved[each], each.topic, source_ids[each.topic])
         elif end > 0:
@@ -365,7 +365,7 @@ async def _last_records(bootstrap: Bootstrap, ends: Mapping[TopicPartition, int]
     return found
 
 
-def _parse_progress(saved: OffsetAndMetadata, topic: str, source_id: str) -> Progress:
+def _parse_progress(saved: OffsetAndMetadata, topic: str, source_id: str) -> CopyProgress:
     """Return the stored progress; raises Failure if it belongs to another source topic.
 
     `source_id` is the cluster id and the topic id; older versions stored only the cluster id.
@@ -376,7 +376,7 @@ def _parse_progress(saved: OffsetAndMetadata, topic: str, source_id: str) -> Pro
             f"topic {topic} at the destination was copied from another cluster, or the topic was "
             "created again at the source: delete it at the destination first"
         )
-    return Progress(int(offset), saved.offset)
+    return CopyProgress(int(offset), saved.offset)
 
 
 async def _commit(

@@ -61,11 +61,9 @@ from ...protocol.api.list_partition_reassignments import (
 from ...protocol.errors import ErrorCode
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
-from ...transport.errors import NetworkException
-from ..errors import KafkaTimeout
 from ..network import requests
 from ..network.metadata import by_topic
-from ..network.network import CONNECT_MS, CONTROLLER, Network
+from ..network.network import CONTROLLER, Network
 from ..network.outcome import Outcome, partition_outcome, raise_error, raise_first, topic_outcome
 from ..network.reactions import ADMIN
 from ..network.requests import PartitionResults, partition_results, query_leaders
@@ -83,9 +81,6 @@ _ChangeTopics = Callable[[Connection, int, Set[str | None]], Awaitable[tuple[int
 
 HIGH_WATERMARK: Final = -1
 """The offset that deletes all records."""
-
-MAX_CHECK_AGE_MS: Final = 1000
-"""How long the id of a topic counts as known, for a request that can only name the topic."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -390,39 +385,6 @@ async def delete_records(
         return partition_results(results, ADMIN)
 
     return await query_leaders(network, "DeleteRecords", offsets, timeout_ms, query_leader)
-
-
-async def delete_records_once(
-    network: Network,
-    leader: int,
-    offsets: Mapping[TopicPartition, int],
-    topic_id: bytes,
-    outage_count: int,
-    checked_ms: int,
-    timeout_ms: int,
-) -> None:
-    """Delete finished records of one topic with a single request; raises KafkaError.
-
-    Only minikafka checks `topic_id`. Elsewhere, a later request could hit other records at the same
-    offsets. So could one after an outage: `outage_count` is that from before the offsets were read.
-    `checked_ms` is the network's time from before the last check of the topic's id. The request has
-    to follow within MAX_CHECK_AGE_MS, because this process may have been suspended since.
-    """
-    connection = await network.connection(leader, CONNECT_MS)
-    if network.outage_count != outage_count:
-        raise NetworkException("the connections were lost after the offsets had been read")
-    if (age_ms := network.now_ms() - checked_ms) > MAX_CHECK_AGE_MS:
-        raise KafkaTimeout(f"the topic was checked {age_ms} ms ago, and may be another one now")
-    request = delete_records_request(offsets, timeout_ms)
-    for each in request.topics:
-        each.expected_id = topic_id
-    with network.watch(connection, offsets):
-        response = await connection.request(request, DeleteRecordsResponse, timeout_ms)
-    raise_first(
-        partition_outcome(topic.name, each.partition_index, each.error_code, None)
-        for topic in response.topics
-        for each in topic.partitions
-    )
 
 
 def delete_records_request(

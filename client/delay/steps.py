@@ -49,7 +49,7 @@ MAX_TOPIC_LENGTH: Final = 249
 _TICKET: Final = re.compile(rb"due=(\d{1,15}) leave=(\d{1,15}) partition=(\d{1,9})")
 
 
-class Job(NamedTuple):
+class DelayedRecord(NamedTuple):
     """A serialized record for a partition of `topic`, and its due time in ms since 1970."""
 
     topic: str
@@ -88,7 +88,7 @@ def due_time_ms(delay_s: object, at: object, now_s: float) -> int:
 
 
 def enter_step(
-    job: Job, now_ms: int, longest: int = STEP_COUNT - 1
+    job: DelayedRecord, now_ms: int, longest: int = STEP_COUNT - 1
 ) -> tuple[int, Sequence[RecordHeader]]:
     """Return the step for a job that is not due, and the job's headers with a ticket for it."""
     shortest_steps = max((job.due_ms - now_ms) // SHORTEST_STEP_MS, 1)
@@ -98,7 +98,7 @@ def enter_step(
     return step, (*job.headers, (HEADER, ticket))
 
 
-def next_record(job: Job, now_ms: int, longest: int = STEP_COUNT - 1) -> ProducerRecord:
+def next_record(job: DelayedRecord, now_ms: int, longest: int = STEP_COUNT - 1) -> ProducerRecord:
     """Return the record that moves a job on: to its topic if it is due, or else into a step."""
     if job.due_ms <= now_ms:
         return ProducerRecord(job.topic, job.value, job.key, job.headers, job.partition)
@@ -106,13 +106,13 @@ def next_record(job: Job, now_ms: int, longest: int = STEP_COUNT - 1) -> Produce
     return ProducerRecord(delay_topic_of(job.topic), job.value, job.key, headers, step)
 
 
-def job_of(record: ConsumerRecord, topic: str) -> Job | None:
+def job_of(record: ConsumerRecord, topic: str) -> DelayedRecord | None:
     """Return the job in a record of the delay topic of `topic`; None if it has no valid ticket."""
     ticket = _ticket_of(record)
     if ticket is None:
         return None
     due_ms, _, partition = ticket
-    return Job(topic, partition, record.key, record.value, record.headers[:-1], due_ms)
+    return DelayedRecord(topic, partition, record.key, record.value, record.headers[:-1], due_ms)
 
 
 def wait_ms(record: ConsumerRecord, now_ms: int) -> int:

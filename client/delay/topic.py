@@ -29,7 +29,7 @@ from ..network.network import Network
 from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import retry
 from ..produce.accumulator import record_bytes
-from .steps import PARTITION_COUNT, Job, delay_topic_of
+from .steps import PARTITION_COUNT, DelayedRecord, delay_topic_of
 
 SEGMENT_BYTES: Final = 16 << 20
 """Small, because deleted records free the disk only in whole segments."""
@@ -73,7 +73,7 @@ class DelayTopics:
         self._ready[topic] = ready
         return ready
 
-    def check_size(self, job: Job, waits_in: DelayTopic, compression: int) -> None:
+    def check_size(self, job: DelayedRecord, waits_in: DelayTopic, compression: int) -> None:
         """Raise MESSAGE_TOO_LARGE for a job that could not reach its topic when it is due."""
         size_bytes = HEADER_BYTES + record_bytes(job.key, job.value, job.headers)
         if size_bytes > MAX_JOB_BYTES:

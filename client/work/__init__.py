@@ -16,6 +16,7 @@ forwarder         moves the delayed jobs that are due to their topics
 retry_now         asks the forwarders to make retries due at once
 service           the defaults of a worker that runs as a service
 progress          how far a group of either kind has come
+deleting          deletes finished records, and no others at the same offsets
 runners           run it in the event loop, in threads or in processes
 handler_process   one such process
 stalls            the warning about a partition that only waits for retries

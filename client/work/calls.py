@@ -177,7 +177,7 @@ class LoadedByChild(NamedTuple):
         return self.load, ()
 
 
-class LivingHandler(NamedTuple):
+class HandlerWithLifespan(NamedTuple):
     """A handler for child processes, each of which calls it within one `lifespan()`."""
 
     handler: Handler
@@ -196,7 +196,7 @@ class HandlerCall:
         self._handler = handler
         self._context = worker_context()
         self._runner = asyncio.Runner()
-        self._lifespan = handler.lifespan() if isinstance(handler, LivingHandler) else None
+        self._lifespan = handler.lifespan() if isinstance(handler, HandlerWithLifespan) else None
         if self._lifespan is not None:
             self._runner.run(self._lifespan.__aenter__())
 

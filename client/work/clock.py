@@ -1,5 +1,6 @@
 """The clock for a worker's delays and backoff, which a test can advance."""
 
+import time
 from contextlib import AbstractContextManager, nullcontext
 from typing import Final, Protocol
 
@@ -15,6 +16,11 @@ class Clock(Protocol):
     def keep_sessions(self, group_id: str | None) -> AbstractContextManager[object]:
         """Within a `with` block, do not let an advance end the sessions of this group."""
         ...
+
+
+def time_s(clock: Clock) -> float:
+    """Return the seconds since 1970 by this clock."""
+    return time.time() + clock.ahead_s
 
 
 class _RealClock:

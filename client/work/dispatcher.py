@@ -63,12 +63,12 @@ LAST_COMMIT_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkSettings:
-    """The options of a `Worker`."""
+    """The options of a `Worker`, and what all its parts share."""
 
     handler: Handler
     concurrency: Concurrency
     max_in_flight: int
-    retries: Callable[[Feed, Supervisor], RetryPolicy]
+    max_attempts: int
     backoff: Backoff
     """Between the probes of an outage."""
     dead_letter_topic: str | None
@@ -81,6 +81,8 @@ class WorkSettings:
     clock: Clock
     order_by_key: bool | None
     isolation_level: IsolationLevel | None
+    statistics: WorkStatistics
+    supervisor: Supervisor
     deletes_finished: bool = False
     """Whether workers delete the finished records from their topic, as those of a queue do."""
 
@@ -123,6 +125,7 @@ class Dispatcher(Generic[W]):
         settings: WorkSettings,
         feed: Feed,
         queue: WorkQueue[W],
+        retries: RetryPolicy,
         on_ended: Callable[[W], None],
         keep: Callable[[W, list[ProducerRecord], bool], object] | None = None,
     ) -> None:
@@ -130,7 +133,7 @@ class Dispatcher(Generic[W]):
 
         With `exactly_once`, `keep` gets the output of a record, and whether it is its dead letter.
         """
-        self.statistics = WorkStatistics()
+        self.statistics = settings.statistics
         self.pauses = Pauses(queue, settings.backoff)
         self.waits = Waits()
         self.news: Signal
@@ -140,7 +143,7 @@ class Dispatcher(Generic[W]):
         """Set between two runs."""
         self.idle.set()
         self.runner: Runner | None = None
-        self.supervisor = Supervisor(self._count_side_failure)
+        self.supervisor = settings.supervisor
         self.letters: LetterWriter | None = None
         if (topic := settings.dead_letter_topic) is not None:
             self.letters = LetterWriter(
@@ -150,7 +153,7 @@ class Dispatcher(Generic[W]):
                 self.supervisor,
                 may_point=not settings.deletes_finished,
             )
-        self.retries = settings.retries(feed, self.supervisor)
+        self.retries = retries
         self._writes: set[asyncio.Task[Any]] = set()
         """The dead letters and retries that are being written."""
         self._settings = settings
@@ -228,9 +231,6 @@ class Dispatcher(Generic[W]):
     def count_in_flight(self) -> None:
         """Update the statistics after records were added or removed."""
         self.statistics.in_flight = self._queue.in_flight
-
-    def _count_side_failure(self) -> None:
-        self.statistics.side_failures += 1
 
     def dispatch(self) -> None:
         """Start the handlers of all records that may start now."""

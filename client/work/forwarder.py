@@ -12,7 +12,7 @@ delay topic has no retention. Deleting frees the disk, and keeps the progress wh
 expire: reading then starts at the first record that is left.
 
 A delay topic may be deleted and created again at any moment, with new jobs at the old offsets. So a
-commit has the topic's id as metadata, and a request to delete is not repeated without a new check.
+commit has the topic's id as metadata, and deleting has checks of its own (see deleting).
 
 Until a delay topic exists, the only cost is a Metadata request every LOOK_EVERY_S. After an error,
 the forwarder leaves its steps to the other workers. A new one continues at the committed offsets,
@@ -22,23 +22,21 @@ after a backoff (see work/supervisor), and skips the records that this worker ha
 import asyncio
 import contextlib
 import logging
-import time
 from collections import deque
 from collections.abc import AsyncGenerator, Collection, Coroutine
 from random import Random
 from typing import Final, NamedTuple
 
-from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.errors import ErrorCode, KafkaError, UnknownTopicOrPartition
 from ...protocol.topic_partition import TopicPartition
 from ..administration.permissions import denied_operations
 from ..administration.side_topics import look_up
-from ..administration.topics import delete_records_once
 from ..consume.session import RebalanceListener
 from ..consumer import Consumer
 from ..copies import Copier, CopyProducer, is_refusal
 from ..delay import steps as delay_steps
 from ..delay import topic as delay_topic
-from ..delay.steps import Job
+from ..delay.steps import DelayedRecord
 from ..feed import Feed
 from ..lifecycle.tasks import all_of
 from ..network.network import Network, NetworkSettings
@@ -49,7 +47,8 @@ from ..producer import CompressionName
 from ..queues.attempts import is_retry
 from ..reading import Reader
 from ..record import ConsumerRecord, OffsetAndMetadata
-from .clock import REAL_CLOCK, Clock
+from .clock import REAL_CLOCK, Clock, time_s
+from .deleting import SeenTopic, see_topic
 from .quiet import QUIET_TURN_MS, Quiet
 from .retry_now import LastRequest
 from .supervisor import SideTask, Supervisor
@@ -216,11 +215,9 @@ class Forwarder(RebalanceListener):
         self._moved: dict[TopicPartition, int] = {}
         """For each step, the offset below which all records are written to their next place."""
         self._deleted: dict[TopicPartition, int] = {}
-        self._epochs: dict[TopicPartition, int] = {}
-        """The leader epoch of each step at the last check."""
-        self._leaders: dict[int, int] = {}
+        self._seen: SeenTopic
+        """The delay topic at the last check."""
         self._topic_id = b""
-        self._outage_count = 0
         self._is_stopping = False
         self._quiet = Quiet()
 
@@ -231,6 +228,7 @@ class Forwarder(RebalanceListener):
             network = await stack.enter_async_context(_connect(self._feed))
             await self._check_permissions(network)
             self._topic_id = await delay_topic.repair(network, self._name, TIMEOUT_MS)
+            self._seen = await see_topic(network, self._name)
             stack.push_async_callback(self._close_consumer)
             stack.push_async_callback(self._copier.close)
             stack.push_async_callback(self._request.close)
@@ -275,7 +273,7 @@ class Forwarder(RebalanceListener):
                 await self._consumer.close()
 
     def _now_ms(self) -> int:
-        return int((time.time() + self._clock.ahead_s) * 1000)
+        return int(time_s(self._clock) * 1000)
 
     async def _keep_moving(self, network: Network) -> None:
         while not self._is_stopping:
@@ -296,7 +294,7 @@ class Forwarder(RebalanceListener):
 
     @property
     def _has_requests(self) -> bool:
-        return self._leaders.get(delay_steps.REQUESTS, -1) >= 0
+        return (self._name, delay_steps.REQUESTS) in self._seen.leaders
 
     async def _read(self) -> None:
         """Read the steps that hold no records; wait until a held record can leave, at most."""
@@ -377,7 +375,9 @@ class Forwarder(RebalanceListener):
         starts = {step.partition: each.offset for step, each in found.items()}
         return [each for each in records if each.offset >= starts.get(each.partition, 0)]
 
-    async def _move_one(self, record: ConsumerRecord, job: Job | None, count: int) -> None:
+    async def _move_one(
+        self, record: ConsumerRecord, job: DelayedRecord | None, count: int
+    ) -> None:
         """Write a record to its next place, or park it; its topic has `count` partitions."""
         if job is None:
             await self._park(record, "send_later() did not write it")
@@ -419,7 +419,7 @@ class Forwarder(RebalanceListener):
     async def _commit(self, offsets: dict[TopicPartition, int]) -> None:
         """Commit with leader epochs, so that the next owner notices a truncation (KIP-320)."""
         with_epochs = {
-            step: OffsetAndMetadata(offset, self._topic_id.hex(), self._epochs[step])
+            step: OffsetAndMetadata(offset, self._topic_id.hex(), self._seen.epochs[step])
             for step, offset in offsets.items()
         }
         try:
@@ -438,15 +438,14 @@ class Forwarder(RebalanceListener):
 
     async def _delete_moved(self, network: Network) -> bool:
         """Try to delete the records that were moved; return False if the delay topic is gone."""
-        checked_ms = network.now_ms()
         try:
             if not await self._check_topic(network):
                 return False
-            by_leader: dict[int, dict[TopicPartition, int]] = {}
-            for step, end in self._moved.items() - self._deleted.items():
-                if end and (leader := self._leaders[step.partition]) >= 0:
-                    by_leader.setdefault(leader, {})[step] = end
-            await all_of(self._delete(network, *each, checked_ms) for each in by_leader.items())
+            ends = {step: end for step, end in self._moved.items() - self._deleted.items() if end}
+            deleted = await self._seen.delete_below(ends)
+            self._deleted |= deleted
+            below = {step.partition: end for step, end in deleted.items()}
+            self._remembered -= {e for e in self._remembered if e.offset < below.get(e.step, 0)}
         except KafkaError as error:
             if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
                 raise
@@ -455,16 +454,6 @@ class Forwarder(RebalanceListener):
             self._supervisor.failed(task, error)
         return True
 
-    async def _delete(
-        self, network: Network, leader: int, ends: dict[TopicPartition, int], checked_ms: int
-    ) -> None:
-        await delete_records_once(
-            network, leader, ends, self._topic_id, self._outage_count, checked_ms, TIMEOUT_MS
-        )
-        self._deleted |= ends
-        below = {step.partition: end for step, end in ends.items()}
-        self._remembered -= {e for e in self._remembered if e.offset < below.get(e.step, 0)}
-
     async def _check_topic(self, network: Network) -> bool:
         """Return False if the delay topic was deleted; read steps with a new leader again.
 
@@ -472,25 +461,17 @@ class Forwarder(RebalanceListener):
         not be deleted. The consumer does not notice that a paused step was truncated. Of the
         records that are read again, `_move` skips those that this worker has moved.
         """
-        found = (await look_up(network, [self._name], TIMEOUT_MS))[self._name]
-        if found.error_code == int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION):
+        try:
+            now = await see_topic(network, self._name)
+        except UnknownTopicOrPartition:
             return False
-        raise_first([topic_outcome(self._name, found.error_code, None)])
-        epochs = {
-            TopicPartition(self._name, each.partition_index): each.leader_epoch
-            for each in found.partitions
-        }
-        changed = {step for step, _ in self._epochs.items() - epochs.items()}
-        if network.outage_count != self._outage_count:  # A restored backup can repeat an epoch.
-            self._outage_count, changed = network.outage_count, set(self._epochs)
-        self._epochs = epochs
-        self._leaders = {each.partition_index: each.leader_id for each in found.partitions}
+        changed, self._seen = self._seen.epochs.keys() - self._seen.unchanged_in(now), now
         for step in changed:
             for offsets in (self._held, self._moved, self._deleted):
                 offsets.pop(step, None)
         for step in changed & self._consumer.assignment():
             self._consumer.seek(step, 0)  # Not seek_to_beginning: nothing may happen in between.
-        return found.topic_id == self._topic_id
+        return now.topic_id == self._topic_id
 
 
 def _is_step(partition: TopicPartition) -> bool:

@@ -10,9 +10,7 @@ A worker also writes a copy to give back a job that it has not started (see job_
 copy keeps its attempt, and a second header has the deliveries that the job has used so far.
 """
 
-import time
 from collections.abc import Callable, Coroutine, Mapping
-from random import Random
 from typing import Any, ClassVar, Final
 
 from ...client.copies import TOO_LARGE, Copier, CopyProducer
@@ -30,12 +28,13 @@ from ...client.queues.attempts import (
     retry_headers,
 )
 from ...client.record import ConsumerRecord
-from ...client.work.clock import Clock
+from ...client.work.clock import time_s
 from ...client.work.delayed_retries import Limits
+from ...client.work.dispatcher import WorkSettings
 from ...client.work.failure_report import report_of
 from ...client.work.pauses import Backoff
 from ...client.work.queue import Work
-from ...client.work.supervisor import SideTask, Supervisor
+from ...client.work.supervisor import SideTask
 from ...protocol.errors import KafkaError
 
 MAX_DELAY_S: Final = MAX_DELAY_DAYS * 24 * 3600
@@ -50,19 +49,14 @@ class DelayedRetries:
     TRACES_FIRST_FAILURE: ClassVar[bool] = True
 
     def __init__(
-        self,
-        read_job: Callable[[Work], Limits],
-        clock: Clock,
-        random: Random,
-        feed: Feed,
-        supervisor: Supervisor,
+        self, read_job: Callable[[Work], Limits], feed: Feed, settings: WorkSettings
     ) -> None:
         """`read_job` sets `Work.job`, and returns the limits of that job."""
         self._read_job = read_job
-        self._random = random
+        self._random = settings.random
         self._feed = feed
-        self._clock = clock
-        self._supervisor = supervisor
+        self._clock = settings.clock
+        self._supervisor = settings.supervisor
         self._copier = Copier(self._new_producer)
 
     def prepare(self, work: Work) -> None:
@@ -120,5 +114,5 @@ class DelayedRetries:
             codec,
             bootstrap_servers=self._feed.known_servers(),
             connector=self._feed.consumer.connector,
-            wall_clock=lambda: time.time() + self._clock.ahead_s,
+            wall_clock=lambda: time_s(self._clock),
         )

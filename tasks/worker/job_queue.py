@@ -25,7 +25,7 @@ from ...client.work.shares.queue import ShareQueue, ShareWork
 AHEAD_S: Final = 0.05
 MAX_AHEAD: Final = 200
 MAX_AHEAD_BYTES: Final = 4 << 20
-MAX_UNCONFIRMED: Final = 500
+MAX_REPEATED: Final = 500
 """Beyond one for each slot, a crash repeats at most so many finished jobs."""
 HOLD_S: Final = 0.25
 LONG_S: Final = 5.0
@@ -59,7 +59,7 @@ class JobQueue(ShareQueue):
             return 0
         sizes = [size for began_s, size in self._recent if began_s > now_s - AHEAD_S]
         ahead = min(len(sizes), MAX_AHEAD_BYTES // max([1, *sizes])) if self._can_spare_one else 0
-        room = min(self.room, free + MAX_UNCONFIRMED) - self._unconfirmed
+        room = min(self.room, free + MAX_REPEATED) - self._unconfirmed
         return max(min(free + ahead, room), 0)
 
     def done(self, work: ShareWork) -> None:

@@ -9,14 +9,15 @@ It differs from that of a plain `Worker` in three ways:
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from typing import Final, cast
 
 from ...client.queues.attempts import earlier_deliveries_of
 from ...client.record import ShareRecord
+from ...client.share.acquired import UnreadableRecord
 from ...client.share_consumer import ShareConsumer
-from ...client.work.dispatcher import WorkSettings
+from ...client.work.dispatcher import WorkSettings, log
 from ...client.work.real_time import monotonic_s
 from ...client.work.shares.queue import ShareWork
 from ...client.work.shares.source import ShareSource
@@ -39,13 +40,14 @@ class JobSource(ShareSource):
         self,
         consumer: ShareConsumer,
         settings: WorkSettings,
+        retries: DelayedRetries,
         prepare_queue: Callable[[], Awaitable[None]],
     ) -> None:
         """`prepare_queue` sets up topic and group again, if the cluster may have lost them."""
-        super().__init__(consumer, settings)
+        super().__init__(consumer, settings, retries)
         self.feed.read_everywhere(MAX_AHEAD_BYTES)
         self._jobs = cast(JobQueue, self._queue)
-        self._retries = cast(DelayedRetries, self.dispatcher.retries)
+        self._retries = retries
         self._prepare_queue = prepare_queue
         self._short: list[ShareWork] = []
         """The finished jobs whose acceptance waits for `_accept_timer`."""
@@ -67,6 +69,18 @@ class JobSource(ShareSource):
         # A job for a later probe would only be given back.
         soon_s = monotonic_s() + self._settings.clock.ahead_s + HOLD_S
         return super()._wanted() if self.dispatcher.pauses.first_try_at_s <= soon_s else 0
+
+    def _admit(self, records: Iterable[ShareRecord]) -> None:
+        super()._admit([each for each in records if not self._reject_unreadable(each)])
+
+    def _reject_unreadable(self, record: ShareRecord) -> bool:
+        """Let the broker copy such a record: a letter cannot point to one that will be deleted."""
+        if not isinstance(record, UnreadableRecord):
+            return False
+        log.error("%s; the broker writes the dead letter of offset %d", record.error, record.offset)
+        self._consumer.acknowledge(record, "reject")
+        self.dispatcher.statistics.failed += 1
+        return True
 
     def _new_work(self, record: ShareRecord) -> ShareWork:
         return ShareWork(record, monotonic_s(), earlier_deliveries_of(record))

@@ -9,10 +9,11 @@ from typing import Any, Final
 
 from ...client.consumer import Consumer, GroupProtocol
 from ...client.share_consumer import ShareConsumer
-from ...client.work.calls import LivingHandler, LoadedByChild
+from ...client.work.calls import HandlerWithLifespan, LoadedByChild
 from ...client.work.delayed_retries import Limits
 from ...client.work.dispatcher import Source, WorkSettings
 from ...client.work.handler import Handler, is_async, may_be_async
+from ...client.work.partitions.source import PartitionSource
 from ...client.work.queue import Work
 from ...client.work.quiet import QUIET_TURN_MS
 from ...client.work.runners import Concurrency, Processes, Tasks, Threads
@@ -33,7 +34,7 @@ from .job_source import JobSource
 from .scheduler import Scheduler
 from .upkeep import Upkeep
 
-LAST_SWEEP_S: Final = 3.0
+LAST_DELETION_S: Final = 3.0
 CLOSE_APPLICATION_S: Final = 30.0
 """The time limit for leaving the lifespan."""
 METADATA_AGE_MS: Final = 5000
@@ -123,7 +124,7 @@ class QueueWorker(Worker):
         self._application = contextlib.AsyncExitStack()
         self._sends_ticks = sends_ticks
         self._scheduler: Scheduler | None = None
-        self._sweeping: asyncio.Task[None] | None = None
+        self._deleting: asyncio.Task[None] | None = None
 
     @property
     def next_ticks_ms(self) -> dict[str, int]:
@@ -145,14 +146,15 @@ class QueueWorker(Worker):
         )
 
     def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
-        retries = partial(DelayedRetries, self._read_job, settings.clock, settings.random)
-        settings = replace(settings, retries=retries, deletes_finished=True)
+        settings = replace(settings, deletes_finished=True)
+        feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
+        retries = DelayedRetries(self._read_job, feed, settings)
         if isinstance(consumer, ShareConsumer):
-            return JobSource(consumer, settings, lambda: self.upkeep.prepare())
-        return super()._new_source(consumer, settings)
+            return JobSource(consumer, settings, retries, lambda: self.upkeep.prepare())
+        return PartitionSource(consumer, settings, retries)
 
     async def _start(self) -> None:
-        if self._sweeping is not None:
+        if self._deleting is not None:
             return
         self._start_task = asyncio.current_task()
         try:
@@ -167,23 +169,23 @@ class QueueWorker(Worker):
             await self.upkeep.close()
             await self._close_application()
             raise
-        self._sweeping = asyncio.create_task(self.upkeep.keep_sweeping())
+        self._deleting = asyncio.create_task(self.upkeep.keep_deleting())
         if needs_scheduler:
             now_ms = self.queue.cluster.now_ms
             self._scheduler = Scheduler(self.queue, now_ms, now_ms(), self._is_stopping)
             self._scheduler.start(self._dispatcher.supervisor)
 
     async def _close_parts(self) -> None:
-        sweeping, self._sweeping = self._sweeping, None
-        if sweeping is None:
+        deleting, self._deleting = self._deleting, None
+        if deleting is None:
             return await super()._close_parts()
-        sweeping.cancel()
+        deleting.cancel()
         try:
             await super()._close_parts()
-            await asyncio.wait([sweeping])
-            deadline_s = asyncio.get_running_loop().time() + LAST_SWEEP_S
+            await asyncio.wait([deleting])
+            deadline_s = asyncio.get_running_loop().time() + LAST_DELETION_S
             async with self._dispatcher.waits.until(deadline_s):
-                await self.upkeep.sweep()
+                await self.upkeep.delete_finished()
         finally:
             try:
                 if self._scheduler is not None:
@@ -222,7 +224,7 @@ def for_child(queue: Queue, handler: Handler) -> Handler:
     """Return a handler with which a child process also enters the lifespan of the queue."""
     if queue.lifespan is None and handler != queue.handle:  # The queue may not be picklable.
         return handler
-    return LivingHandler(handler, partial(_in_child, queue))
+    return HandlerWithLifespan(handler, partial(_in_child, queue))
 
 
 @contextlib.asynccontextmanager

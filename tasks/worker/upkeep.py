@@ -18,11 +18,9 @@ from ...client.administration import share_offsets
 from ...client.administration.configs import ConfigResource, ConfigSource
 from ...client.administration.durability import keep_all, make_durable, set_config
 from ...client.administration.side_topics import ensure_topic
-from ...client.administration.topics import delete_records_once
 from ...client.group.coordinator import Coordinator
-from ...client.lifecycle.tasks import all_of
-from ...client.network.metadata import NO_LEADER
 from ...client.network.network import ANY_NODE
+from ...client.work.deleting import see_topic
 from ...client.work.progress import Progress, group_kind, progress_of
 from ...client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
 from ...client.work.supervisor import SideTask, Supervisor
@@ -35,14 +33,14 @@ log = logging.getLogger("minikafka.client.worker")
 
 RAISED: Final = {WINDOW: "4000", LIMIT: "10"}
 """The highest values that brokers accept by default."""
-SWEEP_EVERY_S: Final = 10.0
+DELETE_EVERY_S: Final = 10.0
 
 
 class Upkeep(AdminClient):
     """An admin client for one queue."""
 
     def __init__(self, queue: Queue, supervisor: Supervisor) -> None:
-        """`supervisor` reports the failures of `sweep`."""
+        """`supervisor` reports the failures of `delete_finished`."""
         super().__init__(**queue.cluster.options)
         self._queue = queue
         self._supervisor = supervisor
@@ -64,50 +62,31 @@ class Upkeep(AdminClient):
         if self._queue.share:
             await self._configure_share_group()
 
-    async def keep_sweeping(self) -> None:
-        """Call `sweep` every SWEEP_EVERY_S."""
+    async def keep_deleting(self) -> None:
+        """Call `delete_finished` every DELETE_EVERY_S."""
         while True:
-            await asyncio.sleep(SWEEP_EVERY_S)
-            await self.sweep()
+            await asyncio.sleep(DELETE_EVERY_S)
+            await self.delete_finished()
 
-    async def sweep(self) -> None:
+    async def delete_finished(self) -> None:
         """Delete the finished jobs; a failure is only reported."""
         name = self._queue.name
         task = SideTask(f"delete the finished jobs of queue {name!r}", f"--worker --queue {name}")
-        await self._supervisor.run(task, self._sweep())
+        await self._supervisor.run(task, self._delete_finished())
 
     async def progress(self, is_share: bool) -> dict[TopicPartition, Progress]:
         """Return how far the group has come in each partition."""
         return await progress_of(self, self._group, self._topic, is_share)
 
-    async def _sweep(self) -> None:
-        await ensure_topic(self._require_running(), self._queue.topic, self._timeout_ms)
-        await self._delete_finished(self._queue.share, needs_leaders=self._queue.share)
-
-    async def _delete_finished(
-        self, is_share: bool, *, needs_leaders: bool = False
-    ) -> dict[TopicPartition, Progress]:
-        network = self._require_running()
-        outage_count = network.outage_count
-        [before] = await self.describe_topics([self._topic])
-        epochs = await self._state_epochs() if needs_leaders else {}
-        progress = await self.progress(is_share)
-        checked_ms = network.now_ms()
-        [after] = await self.describe_topics([self._topic])
-        offsets = {name: each.start for name, each in progress.items() if each.start > each.first}
-        if offsets and before.id == after.id:  # In a new topic, these would be other jobs.
-            by_leader: dict[int, dict[TopicPartition, int]] = {}
-            for name, offset in offsets.items():
-                now = after.partitions[name.partition]
-                if now.leader != NO_LEADER and epochs.get(name) in (None, now.leader_epoch):
-                    by_leader.setdefault(now.leader, {})[name] = offset
-            await all_of(
-                delete_records_once(
-                    network, *each, before.id, outage_count, checked_ms, self._timeout_ms
-                )
-                for each in by_leader.items()
-            )
-        return progress
+    async def _delete_finished(self) -> None:
+        network, is_share = self._require_running(), self._queue.share
+        await ensure_topic(network, self._queue.topic, self._timeout_ms)
+        seen = await see_topic(network, self._topic)
+        epochs = await self._state_epochs() if is_share else {}
+        starts = _starts_in(await self.progress(is_share))
+        for name, _ in epochs.items() - seen.epochs.items():
+            starts.pop(name, None)
+        await seen.delete_below(starts)
 
     async def _state_epochs(self) -> dict[TopicPartition, int]:
         """Return the epoch of the last leader that has read the share group's state.
@@ -136,7 +115,11 @@ class Upkeep(AdminClient):
         if kind.member_count:
             text = f"{old}: stop its {kind.member_count} workers first"
             raise KafkaError.of(ErrorCode.NON_EMPTY_GROUP, text)
-        progress = await self._delete_finished(kind.is_share)
+        seen = await see_topic(self._require_running(), self._topic)
+        progress = await self.progress(kind.is_share)
+        if await seen.delete_below(starts := _starts_in(progress)) != starts:
+            text = f"{old}, and a partition is changing its leader: start this worker again"
+            raise KafkaError.of(ErrorCode.LEADER_NOT_AVAILABLE, text)
         if count := sum(each.finished_count for each in progress.values()):
             raise KafkaError.of(
                 ErrorCode.NON_EMPTY_GROUP,
@@ -166,3 +149,8 @@ class Upkeep(AdminClient):
                 log.warning("%s keeps %s=%s: %s", group, name, entry.value, error)
         if COPY in found and found[COPY].value != "true":
             await set_config(network, group, COPY, "true", self._timeout_ms)
+
+
+def _starts_in(progress: dict[TopicPartition, Progress]) -> dict[TopicPartition, int]:
+    """Return the group's start in the partitions that have records below it."""
+    return {name: each.start for name, each in progress.items() if each.start > each.first}

@@ -85,7 +85,7 @@ def envelope_seeds() -> Iterator[bytes]:
 
 def header_seeds() -> Iterator[bytes]:
     failure = Failure("ValueError: no", 3, "worker", "line 1")
-    job = steps.Job("orders", 1, None, None, [(ATTEMPT_HEADER, b"2")], _NOW_MS + 3000)
+    job = steps.DelayedRecord("orders", 1, None, None, [(ATTEMPT_HEADER, b"2")], _NOW_MS + 3000)
     for record in (
         *copies_of("dead", _RECORD, failure),
         *pointers_to("dead", _RECORD, failure),

@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.history.outcome import outcome_of, outcome_of_abort
+from minikafka.history.outcome import outcome_of
 
 
 @pytest.mark.parametrize(
@@ -44,8 +44,3 @@ def test_one_attempt_with_unknown_outcome_means_info():
     assert outcome_of(["NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS"]) == "info"
     assert outcome_of(["NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS"]) == "fail"
     assert outcome_of([]) == "info"
-
-
-def test_an_aborted_transaction_failed_only_if_the_abort_was_acknowledged():
-    assert outcome_of_abort(None) == "fail"
-    assert outcome_of_abort("NETWORK_EXCEPTION") == "info"

@@ -24,6 +24,6 @@ async def test_finished_jobs_are_deleted_although_the_start_offset_trails_them(s
     close_senders(queue.cluster)
     async with QueueWorker(queue) as worker:
         await worker.run(until=lambda statistics: statistics.done == 20)
-        await worker.upkeep.sweep()
+        await worker.upkeep.delete_finished()
         progress = await worker.upkeep.progress(True)
     assert sum(each.first for each in progress.values()) == 20

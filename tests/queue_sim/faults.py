@@ -1,7 +1,7 @@
 """The faults of a run. Each is a coroutine that returns when its fault is over.
 
 A kill at a random moment hardly ever falls between two steps that are a millisecond apart. So two
-faults widen such gaps: `lose_writes` and `replace_topic_in_sweep`.
+faults widen such gaps: `lose_writes` and `replace_topic_before_deletion`.
 """
 
 import asyncio
@@ -102,16 +102,16 @@ async def delete_topic(world: QueueWorld, random: Random) -> None:
     await delete(world, random.choice(list(_contents(world))))
 
 
-async def replace_topic_in_sweep(world: QueueWorld, random: Random) -> None:
+async def replace_topic_before_deletion(world: QueueWorld, random: Random) -> None:
     """Suspend the workers before they delete finished jobs, and put new jobs at these offsets."""
     await replace_topic_at(world, random.choice((ASKS_FOR_PROGRESS, CHECKS_THE_TOPIC)))
 
 
 async def replace_topic_at(world: QueueWorld, moment: Moment) -> None:
-    """Do so at a given moment of their sweep."""
+    """Do so at a given moment before the deletion."""
     for worker in (workers := [each for each in world.workers if each.is_working]):
         pause_at(worker, moment)
-    await asyncio.sleep(world.setup.sweep_every_s + FROZEN_S)
+    await asyncio.sleep(world.setup.delete_every_s + FROZEN_S)
     await delete(world, world.names.topic)
     sender = SenderProgram(world)
     await sender.send(*(world.job(duration_s=0.02) for _ in range(min(len(world.jobs) + 20, 300))))
@@ -164,5 +164,5 @@ CLUSTER_FAULTS = (
     reset_connections,
     empty_cluster,
     delete_topic,
-    replace_topic_in_sweep,
+    replace_topic_before_deletion,
 )

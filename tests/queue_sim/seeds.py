@@ -36,7 +36,7 @@ def draw_setup(seed: int) -> Setup:
         share=random.random() < 0.8,
         partitions=random.choice((1, 2, 2, 4)),
         slots=random.choice((2, 4, 10)),
-        sweep_every_s=random.choice((2, 5)),
+        delete_every_s=random.choice((2, 5)),
         jitter_s=random.choice((0, 0.002, 0.01)),
         has_schedule=random.random() < 0.5,
     )

@@ -39,7 +39,7 @@ class Setup:
     share: bool = True
     partitions: int = 2
     slots: int = 4
-    sweep_every_s: float = 2.0
+    delete_every_s: float = 2.0
     jitter_s: float = 0.0
     has_schedule: bool = False
     checks_topic_ids: bool = False

@@ -12,7 +12,7 @@ import pytest
 
 from minikafka import Producer, ShareConsumer
 from minikafka.protocol.api import ApiKey
-from minikafka.tasks import Job
+from minikafka.tasks import Job, QueueWorker
 
 from .faults import (
     ASKS_FOR_PROGRESS,
@@ -34,11 +34,12 @@ both_groups = pytest.mark.parametrize("share", [True, False], ids=["share", "con
 
 
 def play(
-    story: Callable[[QueueWorld], Awaitable[None]], share: bool = True, sweep_every_s: float = 1
+    story: Callable[[QueueWorld], Awaitable[None]], share: bool = True, delete_every_s: float = 1
 ) -> None:
-    setup = Setup(share=share, partitions=1, sweep_every_s=sweep_every_s, patience_s=PATIENCE_S)
+    setup = Setup(share=share, partitions=1, delete_every_s=delete_every_s, patience_s=PATIENCE_S)
     world = QueueWorld(setup)
-    assert world.play(story) == []
+    violations = world.play(story)
+    assert not violations, "\n".join(violations)
 
 
 async def warm_worker(world: QueueWorld) -> WorkerProgram:
@@ -184,9 +185,43 @@ def test_only_the_broker_can_keep_a_late_request_from_a_new_topic(monkeypatch, i
         with world.disturbed():
             await replace_topic_at(world, CHECKS_THE_TOPIC)
 
-    monkeypatch.setattr("minikafka.client.administration.topics.MAX_CHECK_AGE_MS", 3_600_000)
-    setup = Setup(partitions=1, sweep_every_s=1, patience_s=PATIENCE_S, checks_topic_ids=is_checked)
+    monkeypatch.setattr("minikafka.client.work.deleting.MAX_CHECK_AGE_MS", 3_600_000)
+    setup = Setup(
+        partitions=1, delete_every_s=1, patience_s=PATIENCE_S, checks_topic_ids=is_checked
+    )
     assert (QueueWorld(setup).play(story) == []) is is_checked
+
+
+def test_a_job_that_arrives_after_the_lag_was_read_is_not_deleted():
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        pause_at(worker, ASKS_FOR_PROGRESS)
+        await world.until(lambda: worker.process.is_paused)
+        await SenderProgram(world).send(job := world.job(duration_s=2))
+        worker.process.resume()
+        await asyncio.sleep(1)
+        assert job in world.stored(world.names.topic)
+
+    play(story)
+
+
+def test_no_job_is_deleted_before_a_new_leader_has_read_the_state():
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        worker.kill()
+        with world.disturbed():
+            for machine in world.machines:
+                await world.shut_down(machine)
+                await world.heal()
+        async with QueueWorker(worker.queue).upkeep as upkeep:
+            await upkeep.delete_finished()
+            assert world.stored(world.names.topic) == world.jobs
+            await warm_worker(world)
+            await asyncio.sleep(0.5)
+            await upkeep.delete_finished()
+            assert world.stored(world.names.topic) == []
+
+    assert QueueWorld(Setup(nodes=3, partitions=1, delete_every_s=600)).play(story) == []
 
 
 def test_the_progress_in_a_deleted_delay_topic_deletes_no_job_of_the_new_one():
@@ -201,7 +236,7 @@ def test_the_progress_in_a_deleted_delay_topic_deletes_no_job_of_the_new_one():
             await SenderProgram(world).send(world.job(delay_s=0.2))
             worker.process.resume()
 
-    play(story, sweep_every_s=60)
+    play(story, delete_every_s=60)
 
 
 @both_groups

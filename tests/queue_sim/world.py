@@ -130,6 +130,6 @@ class QueueWorld(Stage):
             patch.object(Transport, "write", observed_write),
             patch.object(Work, "__init__", observed_admit),
             patch.object(share_fetch, "ShareFetch", ObservedFetch),
-            patch.object(upkeep, "SWEEP_EVERY_S", self.setup.sweep_every_s),
+            patch.object(upkeep, "DELETE_EVERY_S", self.setup.delete_every_s),
         ):
             yield

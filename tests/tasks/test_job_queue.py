@@ -4,7 +4,7 @@ import pytest
 
 from minikafka.client.record import ShareRecord
 from minikafka.client.work.shares.queue import ShareWork
-from minikafka.tasks.worker.job_queue import HOLD_S, MAX_AHEAD, MAX_UNCONFIRMED, JobQueue
+from minikafka.tasks.worker.job_queue import HOLD_S, MAX_AHEAD, MAX_REPEATED, JobQueue
 
 NOW_S = 100.0
 
@@ -48,7 +48,7 @@ def test_a_crash_repeats_a_limited_number_of_jobs(queue):
     while count := queue.wanted_with_ahead(NOW_S):
         finish(queue, count)
         finished += count
-    assert finished == 2 + MAX_UNCONFIRMED
+    assert finished == 2 + MAX_REPEATED
 
 
 def test_only_a_first_delivery_is_released(queue):

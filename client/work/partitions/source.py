@@ -47,6 +47,7 @@ from ..dispatcher import (
 )
 from ..failure_report import report_of
 from ..real_time import monotonic_s
+from ..retries import RetryPolicy
 from ..runners import Inline, ahead_of, slots_of
 from ..stalls import StallLog
 from .commits import WorkCommits
@@ -62,7 +63,7 @@ RETURN_COMMIT_S: Final = 1.0
 class PartitionSource:
     """The records of the partitions that a `Consumer` is assigned."""
 
-    def __init__(self, consumer: Consumer, settings: WorkSettings) -> None:
+    def __init__(self, consumer: Consumer, settings: WorkSettings, retries: RetryPolicy) -> None:
         """Take over the commits of a consumer that is not started; raises ValueError."""
         if settings.isolation_level not in (None, consumer.isolation_level):
             raise ValueError(f'give isolation_level="{settings.isolation_level}" to the Consumer')
@@ -81,7 +82,7 @@ class PartitionSource:
         self.feed.on_expired = self._count_expired
         keep = ledger.keep if settings.exactly_once else None
         self.dispatcher: Dispatcher[OffsetWork] = Dispatcher(
-            settings, self.feed, ledger, self._ended, keep
+            settings, self.feed, ledger, retries, self._ended, keep
         )
         self._consumer = consumer
         self._distrusts_outages = settings.deletes_finished

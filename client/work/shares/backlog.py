@@ -25,7 +25,7 @@ CHECK_EVERY_S: Final = 5.0
 TIMEOUT_MS: Final = 5000
 
 
-class Progress(NamedTuple):
+class ShareOffsets(NamedTuple):
     """The state of one partition of a share group."""
 
     offset: int
@@ -53,7 +53,7 @@ class Backlog:
         for record in records:
             self._taken[record[:2]].add(record.offset)
 
-    def check(self, progress: dict[TopicPartition, Progress]) -> dict[TopicPartition, int]:
+    def check(self, progress: dict[TopicPartition, ShareOffsets]) -> dict[TopicPartition, int]:
         """Return how many records of each partition were deleted, and begin the next interval."""
         deleted: dict[TopicPartition, int] = {}
         for name, (offset, log_start_offset, _) in progress.items():
@@ -78,7 +78,7 @@ class Backlog:
 
 async def fetch_progress(
     network: Network, coordinator: Coordinator, topics: Iterable[str]
-) -> dict[TopicPartition, Progress]:
+) -> dict[TopicPartition, ShareOffsets]:
     """Return the partitions with a leader that the group has started; raises KafkaError."""
     known = network.metadata.topics
     names = [TopicPartition(t, index) for t in topics if t in known for index in known[t].available]
@@ -88,7 +88,7 @@ async def fetch_progress(
     found = await share_offsets.list_offsets(coordinator, names, TIMEOUT_MS)
     starts = await list_offsets(network, dict.fromkeys(names, EARLIEST), TIMEOUT_MS)
     return {
-        name: Progress(
+        name: ShareOffsets(
             start_offset if lag is None else max(start_offset, ends[name].offset - lag),
             starts[name].offset,
             ends[name].offset,

@@ -4,8 +4,7 @@
                 │  ^
                 └──┘ renew, after a third of the lock's time: also in a backoff or a pause
 
-The worker writes dead letters itself (dead_letters/writing). It rejects only a record that it
-cannot decode and may not point to, so that the broker copies it. It releases records only when it
+The worker writes dead letters itself (dead_letters/writing). It releases records only when it
 stops, and none that is spent (shares/queue). So the broker's limit of deliveries is reached only if
 the worker dies while it writes such a dead letter; for this case, see shares/group.
 
@@ -35,6 +34,7 @@ from ..failure_report import drop_frames
 from ..handler import TooManyDeliveries
 from ..quiet import QUIET_TURN_MS, Quiet
 from ..real_time import monotonic_s
+from ..retries import RetryPolicy
 from ..runners import slots_of
 from ..stalls import StallLog
 from ..supervisor import SideTask
@@ -54,7 +54,9 @@ class ShareSource:
 
     QUEUE: ClassVar[type[ShareQueue]] = ShareQueue
 
-    def __init__(self, consumer: ShareConsumer, settings: WorkSettings) -> None:
+    def __init__(
+        self, consumer: ShareConsumer, settings: WorkSettings, retries: RetryPolicy
+    ) -> None:
         """Take over a consumer that is not started; raises ValueError."""
         if settings.exactly_once or settings.order_by_key:
             option = "exactly_once" if settings.exactly_once else "order_by_key"
@@ -78,7 +80,7 @@ class ShareSource:
             slots_of(settings.concurrency), settings.max_in_flight, self._accept
         )
         self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
-            settings, self.feed, self._queue, self._queue.survived
+            settings, self.feed, self._queue, retries, self._queue.survived
         )
         self._timer: asyncio.TimerHandle | None = None
         self._backlog = backlog.Backlog()
@@ -198,8 +200,6 @@ class ShareSource:
             self._linger_until_ms = int(_loop_time_s() * 1000) + LINGER_MS
             self._end_quiet()
         self._backlog.take(records)
-        if self._settings.deletes_finished:
-            records = [each for each in records if not self._reject_unreadable(each)]
         for work in self._queue.admit(map(self._work_of, records)):
             problem = cast(Exception, work.problem)
             self.dispatcher.give_up(work, problem)
@@ -208,14 +208,6 @@ class ShareSource:
 
     def _dispatch(self) -> None:
         self.dispatcher.dispatch()
-
-    def _reject_unreadable(self, record: ShareRecord) -> bool:
-        if not isinstance(record, UnreadableRecord):
-            return False
-        log.error("%s; the broker writes the dead letter of offset %d", record.error, record.offset)
-        self._consumer.acknowledge(record, "reject")
-        self.dispatcher.statistics.failed += 1
-        return True
 
     def _new_work(self, record: ShareRecord) -> ShareWork:
         return ShareWork(record, monotonic_s())
@@ -310,7 +302,7 @@ class ShareSource:
             )
         self._backlog.take(work.delivery for work in self._queue.locked)
 
-    def _warn_about_stalls(self, progress: dict[TopicPartition, backlog.Progress]) -> None:
+    def _warn_about_stalls(self, progress: dict[TopicPartition, backlog.ShareOffsets]) -> None:
         queue = self._queue
         retrying = queue.postponed()
         for work in retrying:

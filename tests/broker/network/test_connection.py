@@ -438,9 +438,11 @@ async def test_a_client_that_does_not_read_responses_is_not_read(node: ServedNod
     frame = client.frame(fetch_request("orders", 0), 12)
     client.send_bytes(frame * 20)
     connection = connection_of(node, client)
-    await until(lambda: connection._outbox.size_bytes > MAX_UNSENT_BYTES)
+    await until(lambda: connection._send_buffer.size_bytes > MAX_UNSENT_BYTES)
     assert connection.flow.is_paused
-    assert connection._outbox.size_bytes < MAX_UNSENT_BYTES + 2_000_000  # and one more response
+    assert (
+        connection._send_buffer.size_bytes < MAX_UNSENT_BYTES + 2_000_000
+    )  # and one more response
     client.resume_reading()
     for _ in range(20):
         assert len(await client.receive_frame()) > 1_000_000
@@ -616,7 +618,7 @@ def test_a_client_that_does_not_read_responses_is_idle(tmp_path: Path) -> None:
                 client.stop_reading()
                 client.send_bytes(client.frame(fetch_request("orders", 0), 12) * 20)
                 connection = connection_of(node, client)
-                await until(lambda one=connection: one._outbox.size_bytes > MAX_UNSENT_BYTES)
+                await until(lambda one=connection: one._send_buffer.size_bytes > MAX_UNSENT_BYTES)
             slow.resume_reading()
             for _ in range(20):
                 await slow.receive_frame()

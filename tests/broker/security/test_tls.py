@@ -13,7 +13,7 @@ from minikafka.broker.security import admission, keystore
 from minikafka.protocol.api.fetch import FetchRequest
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
-from minikafka.transport.outbox import PIECE_BYTES
+from minikafka.transport.send_buffer import PIECE_BYTES
 
 from ...certificates import HOST, authority, identity
 from ...waiting import until

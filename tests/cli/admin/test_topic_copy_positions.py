@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.cli.admin.topic_copy import PartitionCopy, Progress
+from minikafka.cli.admin.topic_copy import CopyProgress, PartitionCopy
 
 SOURCE = [10, 11, 13, 14, 17, 20, 21, 22]
 
@@ -13,37 +13,37 @@ def copied(copy: PartitionCopy) -> list[int]:
 
 
 def test_a_first_copy_writes_every_record_and_translates_offsets():
-    copy = PartitionCopy(Progress(10, 0), 0, [5, 10, 12, 13, 22, 23])
+    copy = PartitionCopy(CopyProgress(10, 0), 0, [5, 10, 12, 13, 22, 23])
     assert copied(copy) == SOURCE
-    assert copy.progress == Progress(23, 8)
+    assert copy.progress == CopyProgress(23, 8)
     moved = {offset: copy.translate(offset) for offset in (5, 10, 12, 13, 22, 23)}
     assert moved == {5: 0, 10: 0, 12: 2, 13: 2, 22: 7, 23: 8}
 
 
 @pytest.mark.parametrize("written", [0, 1, 3])
 def test_a_copy_resumes_after_records_written_since_the_last_save(written: int):
-    copy = PartitionCopy(Progress(18, 5), 5 + written, [])
+    copy = PartitionCopy(CopyProgress(18, 5), 5 + written, [])
     assert copy.start == 18
     assert copied(copy) == [20, 21, 22][written:]
-    assert copy.progress == Progress(23, 8)
+    assert copy.progress == CopyProgress(23, 8)
 
 
 def test_a_resumed_copy_reads_older_records_only_to_translate_offsets():
-    copy = PartitionCopy(Progress(18, 5), 5, [14, 21])
+    copy = PartitionCopy(CopyProgress(18, 5), 5, [14, 21])
     assert copy.start == 14
     assert copied(copy) == [20, 21, 22]
     assert (copy.translate(14), copy.translate(21)) == (3, 6)
 
 
 def test_a_copy_without_new_records_changes_nothing():
-    copy = PartitionCopy(Progress(23, 8), 8, [23])
+    copy = PartitionCopy(CopyProgress(23, 8), 8, [23])
     assert copied(copy) == []
-    assert copy.progress == Progress(23, 8)
+    assert copy.progress == CopyProgress(23, 8)
     assert copy.translate(23) == 8
 
 
 def test_compaction_between_two_copies_does_not_move_a_group_past_unread_records():
-    copy = PartitionCopy(Progress(1000, 990), 990, [5, 500, 1000], is_compacted=True)
+    copy = PartitionCopy(CopyProgress(1000, 990), 990, [5, 500, 1000], is_compacted=True)
     for offset in range(900, 1000):  # Compaction has deleted the records from 500 to 899.
         copy.is_new(offset)
     assert [copy.translate(offset) for offset in (5, 500, 1000)] == [0, 490, 990]

@@ -14,7 +14,7 @@ from minikafka.client.delay.steps import (
     MAX_SKEW_MS,
     SHORTEST_STEP_MS,
     STEP_COUNT,
-    Job,
+    DelayedRecord,
     delay_topic_of,
     due_time_ms,
     job_of,
@@ -29,8 +29,8 @@ DAY_S = 24 * 3600
 HEADERS = (("trace", b"1"), (HEADER, b"the user's own"), ("empty", None))
 
 
-def job_in(delay_ms: int) -> Job:
-    return Job("t", 3, b"key", b"value", HEADERS, NOW_MS + delay_ms)
+def job_in(delay_ms: int) -> DelayedRecord:
+    return DelayedRecord("t", 3, b"key", b"value", HEADERS, NOW_MS + delay_ms)
 
 
 def stored(record: ProducerRecord) -> ConsumerRecord:
@@ -71,7 +71,7 @@ def test_a_ticket_from_a_clock_that_is_ahead_holds_up_no_step_and_is_not_early()
     assert next_record(job, behind_ms).topic == delay_topic_of("t")
 
 
-def moves_of(job: Job, skew_ms):
+def moves_of(job: DelayedRecord, skew_ms):
     """Yield the real time and the step of each move; `skew_ms` is the error of a step's clock."""
     real_ms, moved = NOW_MS, next_record(job, NOW_MS)
     while moved.topic != "t":

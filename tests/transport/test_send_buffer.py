@@ -1,4 +1,4 @@
-"""Tests both kinds of outbox over real sockets, with asyncio and with uvloop."""
+"""Tests both kinds of send buffer over real sockets, with asyncio and with uvloop."""
 
 import asyncio
 import os
@@ -12,14 +12,14 @@ from typing import Any, BinaryIO, cast
 import pytest
 import uvloop
 
-from minikafka.transport.outbox import (
+from minikafka.transport.send_buffer import (
     MAX_JOINED_BYTES,
     MAX_VECTOR,
     PIECE_BYTES,
     Chunk,
-    Outbox,
-    SocketOutbox,
-    TransportOutbox,
+    SendBuffer,
+    SocketSendBuffer,
+    TransportSendBuffer,
     join_neighbours,
 )
 
@@ -31,7 +31,7 @@ LOOPS: dict[str, Callable[[], asyncio.AbstractEventLoop]] = {
     "asyncio": asyncio.SelectorEventLoop,
     "uvloop": uvloop.new_event_loop,
 }
-OUTBOXES = {"socket": SocketOutbox, "transport": TransportOutbox}
+OUTBOXES = {"socket": SocketSendBuffer, "transport": TransportSendBuffer}
 
 
 @dataclass
@@ -50,12 +50,12 @@ class Range:
 
 
 class Sender(asyncio.Protocol):
-    """The side of the connection that has the outbox."""
+    """The side of the connection that has the send buffer."""
 
     def __init__(self, kind: str, loop: asyncio.AbstractEventLoop) -> None:
         self._kind = kind
         self._loop = loop
-        self.outbox: Outbox
+        self.send_buffer: SendBuffer
         self.transport: asyncio.Transport
         self.drained = 0
         self.is_lost = False
@@ -66,19 +66,19 @@ class Sender(asyncio.Protocol):
         sock = transport.get_extra_info("socket")
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SMALL_BUFFER_BYTES)
         if self._kind == "socket":
-            self.outbox = SocketOutbox(self._loop, self.transport, self._on_drain)
+            self.send_buffer = SocketSendBuffer(self._loop, self.transport, self._on_drain)
         else:
-            self.outbox = TransportOutbox(self.transport, self._on_drain)
+            self.send_buffer = TransportSendBuffer(self.transport, self._on_drain)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.outbox.close()
+        self.send_buffer.close()
         self.is_lost = True
 
     def pause_writing(self) -> None:
-        self.outbox.pause()
+        self.send_buffer.pause()
 
     def resume_writing(self) -> None:
-        self.outbox.resume()
+        self.send_buffer.resume()
 
     def _on_drain(self) -> None:
         self.drained += 1
@@ -93,9 +93,9 @@ class Pair:
     loop: asyncio.AbstractEventLoop
 
     @property
-    def outbox(self) -> Outbox:
-        """The outbox of the sender."""
-        return self.sender.outbox
+    def send_buffer(self) -> SendBuffer:
+        """The send buffer of the sender."""
+        return self.sender.send_buffer
 
     async def read(self, count: int, at_once: int = 1 << 16) -> bytes:
         """Read `count` bytes, at most `at_once` at a time."""
@@ -133,7 +133,7 @@ Run = Callable[[Test], None]
 
 @pytest.fixture(params=[(loop, kind) for loop in LOOPS for kind in OUTBOXES], ids="-".join)
 def run(request: pytest.FixtureRequest) -> Run:
-    """Return a function that runs a test with each kind of outbox in each event loop."""
+    """Return a function that runs a test with each kind of send buffer in each event loop."""
     loop_name, kind = request.param
 
     async def with_pair(test: Test) -> None:
@@ -145,7 +145,7 @@ def run(request: pytest.FixtureRequest) -> Run:
         reader.setblocking(False)
         await loop.sock_connect(reader, server.sockets[0].getsockname())
         pair = Pair(sender, reader, loop)
-        await pair.until(lambda: hasattr(sender, "outbox"))
+        await pair.until(lambda: hasattr(sender, "send_buffer"))
         try:
             await test(pair)
         finally:
@@ -207,23 +207,23 @@ def test_a_slow_reader_gets_bytes_and_ranges_in_order(run, file, content, seed):
         sends = mixed_chunks(file, content, seed)
         expected = bytes_of([chunk for chunks in sends for chunk in chunks])
         for chunks in sends:
-            pair.outbox.send(chunks)
+            pair.send_buffer.send(chunks)
         assert await pair.read(len(expected), at_once=7001) == expected
-        await pair.until(lambda: pair.outbox.size_bytes == 0)
+        await pair.until(lambda: pair.send_buffer.size_bytes == 0)
 
     run(test)
 
 
 def test_a_full_socket_reports_once_when_all_is_sent(run, content):
     async def test(pair: Pair) -> None:
-        pair.outbox.send([content])
-        await pair.until(lambda: pair.outbox.size_bytes or pair.sender.transport)
-        pair.outbox.send([b"the", b"rest"])
+        pair.send_buffer.send([content])
+        await pair.until(lambda: pair.send_buffer.size_bytes or pair.sender.transport)
+        pair.send_buffer.send([b"the", b"rest"])
         assert pair.sender.drained == 0
         assert await pair.read(FILE_BYTES + 7) == content + b"therest"
         await pair.until(lambda: pair.sender.drained)
-        assert (pair.outbox.size_bytes, pair.sender.drained) == (0, 1)
-        pair.outbox.send([b"more"])
+        assert (pair.send_buffer.size_bytes, pair.sender.drained) == (0, 1)
+        pair.send_buffer.send([b"more"])
         assert await pair.read(4) == b"more"
         assert pair.sender.drained == 1
 
@@ -233,10 +233,10 @@ def test_a_full_socket_reports_once_when_all_is_sent(run, content):
 def test_the_size_of_unsent_data_is_known(run, file):
     async def test(pair: Pair) -> None:
         for _ in range(4):
-            pair.outbox.send([Range(file, 0, FILE_BYTES), Range(file, 0, FILE_BYTES)])
-        assert 5 * FILE_BYTES < pair.outbox.size_bytes <= 8 * FILE_BYTES
+            pair.send_buffer.send([Range(file, 0, FILE_BYTES), Range(file, 0, FILE_BYTES)])
+        assert 5 * FILE_BYTES < pair.send_buffer.size_bytes <= 8 * FILE_BYTES
         await pair.read(8 * FILE_BYTES, at_once=1 << 20)
-        await pair.until(lambda: pair.outbox.size_bytes == 0)
+        await pair.until(lambda: pair.send_buffer.size_bytes == 0)
 
     run(test)
 
@@ -244,9 +244,9 @@ def test_the_size_of_unsent_data_is_known(run, file):
 def test_many_small_chunks_arrive_in_order(run):
     async def test(pair: Pair) -> None:
         chunks: list[Chunk] = [b"%06d" % number for number in range(20 * MAX_VECTOR)]
-        pair.outbox.send(chunks)
+        pair.send_buffer.send(chunks)
         large: list[Chunk] = [bytes([number]) * 3000 for number in range(3 * MAX_VECTOR)]
-        pair.outbox.send(large)
+        pair.send_buffer.send(large)
         expected = bytes_of(chunks + large)
         assert await pair.read(len(expected)) == expected
 
@@ -257,10 +257,10 @@ def test_small_responses_that_fill_the_socket_arrive_in_order(run, content):
     async def test(pair: Pair) -> None:
         size = MAX_JOINED_BYTES - 1
         for start in range(0, 10 * size, size):
-            pair.outbox.send([content[start : start + size]])
-        assert pair.outbox.size_bytes > 0
+            pair.send_buffer.send([content[start : start + size]])
+        assert pair.send_buffer.size_bytes > 0
         assert await pair.read(10 * size) == content[: 10 * size]
-        assert pair.outbox.size_bytes == 0
+        assert pair.send_buffer.size_bytes == 0
 
     run(test)
 
@@ -272,7 +272,7 @@ def test_a_small_response_to_a_closed_peer_closes_the_connection(run):
 
         def is_lost() -> bool:
             if not pair.sender.transport.is_closing():
-                pair.outbox.send([b"response"])
+                pair.send_buffer.send([b"response"])
             return pair.sender.is_lost
 
         await pair.until(is_lost)
@@ -282,21 +282,21 @@ def test_a_small_response_to_a_closed_peer_closes_the_connection(run):
 
 def test_empty_chunks_send_nothing(run, file):
     async def test(pair: Pair) -> None:
-        pair.outbox.send([])
-        pair.outbox.send([b"", Range(file, 5, 0), b""])
-        pair.outbox.send([b"" for _ in range(100)] + [bytes(MAX_JOINED_BYTES), b"", b"end"])
+        pair.send_buffer.send([])
+        pair.send_buffer.send([b"", Range(file, 5, 0), b""])
+        pair.send_buffer.send([b"" for _ in range(100)] + [bytes(MAX_JOINED_BYTES), b"", b"end"])
         assert await pair.read(MAX_JOINED_BYTES + 3) == bytes(MAX_JOINED_BYTES) + b"end"
-        assert pair.outbox.size_bytes == 0
+        assert pair.send_buffer.size_bytes == 0
 
     run(test)
 
 
 def test_a_closed_peer_closes_the_connection(run, content):
     async def test(pair: Pair) -> None:
-        pair.outbox.send([content])
+        pair.send_buffer.send([content])
         pair.reader.close()
         await pair.until(lambda: pair.sender.is_lost)
-        assert pair.outbox.size_bytes == 0
+        assert pair.send_buffer.size_bytes == 0
 
     run(test)
 
@@ -306,11 +306,11 @@ def test_a_truncated_file_closes_the_connection(run, tmp_path, file, content, le
     async def test(pair: Pair) -> None:
         kept = min(length // 2, FILE_BYTES)
         os.truncate(tmp_path / "log", kept)
-        pair.outbox.send([b"head", Range(file, 0, length), b"tail"])
+        pair.send_buffer.send([b"head", Range(file, 0, length), b"tail"])
         received = await pair.read_to_end()
         assert (b"head" + content[:kept]).startswith(received)
         await pair.until(lambda: pair.sender.is_lost)
-        assert pair.outbox.size_bytes == 0
+        assert pair.send_buffer.size_bytes == 0
 
     run(test)
 
@@ -319,7 +319,7 @@ def test_a_truncated_file_closes_the_connection(run, tmp_path, file, content, le
 def test_a_closed_file_closes_the_connection(run, file, length):
     async def test(pair: Pair) -> None:
         file.close()
-        pair.outbox.send([Range(file, 0, length)])
+        pair.send_buffer.send([Range(file, 0, length)])
         await pair.until(lambda: pair.sender.is_lost)
         assert await pair.read_to_end() == b""
 
@@ -330,24 +330,24 @@ def test_a_closed_file_closes_the_connection(run, file, length):
 def test_a_closed_connection_leaves_no_file_descriptor_open(run, content):
     async def test(pair: Pair) -> None:
         before = len(os.listdir("/proc/self/fd"))
-        pair.outbox.send([content])
-        await pair.until(lambda: pair.outbox.size_bytes or pair.sender.transport)
+        pair.send_buffer.send([content])
+        await pair.until(lambda: pair.send_buffer.size_bytes or pair.sender.transport)
         pair.sender.transport.abort()
         await pair.until(lambda: pair.sender.is_lost)
         assert len(os.listdir("/proc/self/fd")) <= before
-        assert pair.outbox.size_bytes == 0
+        assert pair.send_buffer.size_bytes == 0
 
     run(test)
 
 
 def test_without_a_free_descriptor_only_the_full_connection_closes(run, content):
     async def scenario(pair: Pair) -> None:
-        outbox = pair.outbox
-        if isinstance(outbox, TransportOutbox):
+        send_buffer = pair.send_buffer
+        if isinstance(send_buffer, TransportSendBuffer):
             return  # It needs no duplicate.
-        outbox._refused_from = 0  # every file descriptor is too high
-        outbox.send([content])
-        assert outbox.size_bytes == 0
+        send_buffer._refused_from = 0  # every file descriptor is too high
+        send_buffer.send([content])
+        assert send_buffer.size_bytes == 0
         await pair.until(lambda: pair.sender.is_lost)
 
     run(scenario)
@@ -355,12 +355,12 @@ def test_without_a_free_descriptor_only_the_full_connection_closes(run, content)
 
 def test_memory_includes_unsent_bytes_but_not_ranges_of_files(run, file, content):
     async def scenario(pair: Pair) -> None:
-        assert pair.outbox.memory_bytes == 0
-        pair.outbox.send([content, Range(file, 0, len(content)), Range(file, 0, len(content))])
-        assert pair.outbox.size_bytes >= 2 * len(content)
-        assert pair.outbox.memory_bytes < len(content) + PIECE_BYTES + 1000
+        assert pair.send_buffer.memory_bytes == 0
+        pair.send_buffer.send([content, Range(file, 0, len(content)), Range(file, 0, len(content))])
+        assert pair.send_buffer.size_bytes >= 2 * len(content)
+        assert pair.send_buffer.memory_bytes < len(content) + PIECE_BYTES + 1000
         await pair.read(3 * len(content))
-        await pair.until(lambda: not pair.outbox.memory_bytes)
+        await pair.until(lambda: not pair.send_buffer.memory_bytes)
 
     run(scenario)
 

@@ -1,11 +1,11 @@
 """Sends chunks of bytes and ranges of files over a connection, in order.
 
-`SocketOutbox` writes directly to the socket instead of through the asyncio transport: `writev` for
-bytes and `sendfile` for ranges of files, so that fetched records are not copied into this process.
-The write buffer of the transport remains empty. If the socket is full, the event loop watches a
-duplicate of its file descriptor, because the transport uses the original. `TransportOutbox` is for
-transports without a real socket, such as TLS and simulations; it reads the files and calls
-`transport.write`, one piece at a time.
+`SocketSendBuffer` writes directly to the socket instead of through the asyncio transport: `writev`
+for bytes and `sendfile` for ranges of files, so that fetched records are not copied into this
+process. The write buffer of the transport remains empty. If the socket is full, the event loop
+watches a duplicate of its file descriptor, because the transport uses the original.
+`TransportSendBuffer` is for transports without a real socket, such as TLS and simulations; it reads
+the files and calls `transport.write`, one piece at a time.
 
 Neither has a limit: a connection must stop reading requests while `size_bytes` is too large.
 """
@@ -25,7 +25,7 @@ MAX_JOINED_BYTES = 64 << 10
 """Chunks of up to this total size are joined before writing, which is cheaper than a vector."""
 MAX_VECTOR = 64
 PIECE_BYTES = 64 << 10
-"""What `TransportOutbox` reads and writes at once: four full records of TLS."""
+"""What `TransportSendBuffer` reads and writes at once: four full records of TLS."""
 PIECES_PER_TURN = 32
 NO_LIMIT = 1 << 31
 CHUNK_OVERHEAD_BYTES = 128
@@ -67,7 +67,7 @@ Chunk = Buffer | FileRange
 AnyChunk = TypeVar("AnyChunk", bound=Chunk)
 
 
-class Outbox(Protocol):
+class SendBuffer(Protocol):
     """Sends chunks of data over one connection, in order."""
 
     @property
@@ -97,7 +97,7 @@ class Outbox(Protocol):
         ...
 
 
-class TransportOutbox:
+class TransportSendBuffer:
     """Sends through any asyncio transport, without filling its buffer beyond the limit."""
 
     def __init__(self, transport: asyncio.Transport, on_drain: Callable[[], None]) -> None:
@@ -180,7 +180,7 @@ class TransportOutbox:
         return parts[0] if len(parts) == 1 else b"".join(parts)
 
 
-class SocketOutbox:
+class SocketSendBuffer:
     """Writes directly to the socket of the transport."""
 
     def __init__(
