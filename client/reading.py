@@ -110,14 +110,22 @@ async def read_last(
     start = (await reader.beginning_offsets([name]))[name]
     if end is None:
         end = (await reader.end_offsets([name]))[name]
-    found, size = None, TAIL_OFFSETS
-    while found is None and end > start:
-        offsets = range(max(start, end - size), end)
+    found = None
+    for offsets in parts_from_end(start, end):
         async for records in read_range(reader, name, offsets, timeout_ms):
             values = (parse(each.value) for each in reversed(records) if each.value)
             found = next((each for each in values if each is not None), found)
-        end, size = offsets.start, 4 * size
+        if found is not None:
+            break
     return found
+
+
+def parts_from_end(start: int, end: int) -> Iterator[range]:
+    """Split offsets into parts that grow, and begin with the newest."""
+    size = TAIL_OFFSETS
+    while end > start:
+        yield range(max(start, end - size), end)
+        end, size = end - size, 4 * size
 
 
 @dataclass(slots=True)

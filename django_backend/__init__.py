@@ -10,6 +10,7 @@ docs/django.md is its guide.
 backend        what Django calls: enqueue, flags and checks
 queue          the Queue that finds Django's tasks and runs them
 schedules      declares periodic jobs
+hooks          declares the hooks for dead letters
 event_loop     the one loop of their async code
 task_modules   the modules that a worker imports
 outbox         publishes events

@@ -1,6 +1,8 @@
 """The class that the setting TASKS names."""
 
+from collections import ChainMap
 from dataclasses import dataclass
+from functools import cache
 from typing import Any, Final
 
 from django.apps import apps
@@ -9,6 +11,7 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS
 
 from ..client.options.security_options import SecurityOptions
+from ..tasks.hooks import Hook
 from ..tasks.outbox.service import OutboxService
 from .apps import MinikafkaConfig
 from .database import DjangoDatabase
@@ -22,6 +25,14 @@ _queues: Final[dict[tuple[str, str], tuple[dict[str, Any], DjangoQueue]]] = {}
 """Options and queue, by alias and name. Django makes a backend for each thread or request."""
 _services: Final[dict[tuple[str, str], tuple[dict[str, Any], OutboxService[DjangoDatabase]]]] = {}
 """Options and service, by the aliases of backend and database."""
+TASK_HOOKS: Final[dict[str, Hook]] = {}
+"""All queues share the hooks of tasks, because `using` can send a job to any of them."""
+
+
+@cache
+def hooks_of(alias: str, queue_name: str) -> ChainMap[str, Hook]:
+    """Return the hooks of a queue, which stay when a test changes the settings."""
+    return ChainMap({}, TASK_HOOKS)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,6 +77,7 @@ class KafkaBackend(BaseTaskBackend):
         if known is None or known[0] != options:
             try:
                 queue = DjangoQueue(name, self, **options)
+                queue.hooks = hooks_of(self.alias, name)
                 queue.outbox_service = self.outbox_service(options.get("database"))
             except (TypeError, ValueError) as error:
                 raise ImproperlyConfigured(f"{where}: {error}") from None

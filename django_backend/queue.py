@@ -3,8 +3,8 @@
 import inspect
 import sys
 import traceback
-from collections.abc import Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
+from collections.abc import Generator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, contextmanager
 from datetime import datetime
 from functools import cache, partial
 from typing import Any, cast
@@ -23,6 +23,7 @@ from ..client.work.handler import Pause, Postpone, Retry, current_attempt, decis
 from ..client.work.service import default_client_id
 from ..tasks.blocked_loop import watched
 from ..tasks.cluster import Overrides
+from ..tasks.hooks import hook_arguments
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
 from ..tasks.lifespan import Lifespan, in_lifespan
@@ -88,6 +89,11 @@ class DjangoQueue(Queue):
 
     def call(self, job: Job) -> None:
         """Run a job, and close the database connections around it as around a request."""
+        if (hook := self.hooks.get(job.task)) is not None:
+            with _like_a_request():
+                if is_unfinished(result := hook(*hook_arguments(job))):
+                    async_to_sync(finish)(result, self.limits.timeout_s)
+            return
         if (task := _declared(job.task)) is None:
             raise UnknownTask(
                 f"this worker has not imported a task {job.task!r:.200}: if it exists, add its "
@@ -95,14 +101,8 @@ class DjangoQueue(Queue):
             )
         run_after = _like(timezone.now(), job.run_after)
         task = task.using(backend=self._backend.alias, queue_name=self.name, run_after=run_after)
-        # Only a TestCase is in a transaction here, and needs to keep it.
-        kept = [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
-        _close_old_connections(kept)
-        try:
-            with using_shared_loop():
-                self._attempt(task, job)
-        finally:
-            _close_old_connections(kept)
+        with _like_a_request():
+            self._attempt(task, job)
 
     async def ahandle(self, record: ConsumerRecord) -> object:
         """Run a job with its async code in the running loop, and its queries in a thread."""
@@ -114,7 +114,7 @@ class DjangoQueue(Queue):
 
     def limits_of(self, task: str) -> Limits:
         """Return the limits of the queue, changed by those in the task's decorator."""
-        return self.limits._replace(**own_limits(_declared(task)))
+        return super().limits_of(task)._replace(**own_limits(_declared(task)))
 
     def may_send(self) -> bool:
         """Keep the jobs of tests from real workers, as Django does with their mails."""
@@ -196,6 +196,18 @@ def _by_path(path: str) -> Lifespan:
 def _is_testing() -> bool:
     """Return whether a test runner has called `setup_test_environment`, as pytest-django does."""
     return hasattr(getattr(sys.modules.get("django.test.utils"), "_TestState", None), "saved_data")
+
+
+@contextmanager
+def _like_a_request() -> Generator[None]:
+    # Only a TestCase is in a transaction here, and needs to keep it.
+    kept = [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
+    _close_old_connections(kept)
+    try:
+        with using_shared_loop():
+            yield
+    finally:
+        _close_old_connections(kept)
 
 
 def _close_old_connections(kept: Sequence[object]) -> None:

@@ -16,6 +16,7 @@ task        Task, which makes jobs
 functions   inspects the function of a task
 job         one call of a task, and its envelope
 arguments   what JSON can carry
+hooks       what is called for a dead letter
 job_record  a record with its parsed job
 cluster     where a queue finds its brokers
 sending     writes jobs

@@ -95,9 +95,7 @@ class Job:
     def repeated(self, job_id: str, run_after: datetime) -> "Job":
         """Return the same call as another job, which is enqueued now and planned for this time."""
         now = datetime.fromtimestamp(now_s(), UTC)
-        job = replace(self, id=job_id, enqueued_at=now, run_after=run_after)
-        job.envelope = job._encoded()
-        return job
+        return changed(self, id=job_id, enqueued_at=now, run_after=run_after)
 
     def _arguments(self, names: Sequence[str]) -> Iterator[tuple[str, object]]:
         for index, value in enumerate(self.args):
@@ -120,6 +118,13 @@ class Job:
         }
         text = _encode({name: value for name, value in members.items() if value})
         return text.encode(errors="backslashreplace")  # JSON's escape for a lone surrogate
+
+
+def changed(job: Job, **fields: Any) -> Job:
+    """Return a copy of a job with other fields, which are not checked, and a matching envelope."""
+    job = replace(job, **fields)
+    job.envelope = job._encoded()  # pyright: ignore[reportPrivateUsage]
+    return job
 
 
 @functools.lru_cache(maxsize=1)

@@ -1,10 +1,12 @@
 """A queue: registers tasks, sends their jobs, and finds the task for a job."""
 
+import asyncio
 import functools
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, MutableMapping
 from contextlib import AbstractAsyncContextManager
 from contextvars import ContextVar
+from datetime import timedelta
 from typing import (
     Any,
     Final,
@@ -21,9 +23,11 @@ from ..client.queues.names import QueueNames
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
+from ..client.work.handler import is_async
 from .blocked_loop import watched
 from .cluster import Overrides, QueueCluster, find_cluster
 from .functions import are_siblings, have_same_source
+from .hooks import ANY_TASK, H, Hook, add_hook, hook_arguments, hook_name
 from .job import Job
 from .job_record import job_in
 from .lifespan import Lifespan, in_lifespan, require_lifespan
@@ -87,6 +91,7 @@ class Queue:
         retry_backoff_max_s: float = DEFAULT_LIMITS.retry_backoff_max_s,
         timeout_s: float | None = None,
         enqueue_timeout_s: float = 5.0,
+        keep_done: timedelta | None = None,
         outbox: SessionOutbox | None = None,
         lifespan: Lifespan | None = None,
         bootstrap_servers: str | list[str] | None = None,
@@ -107,6 +112,7 @@ class Queue:
             retry_backoff_max_s: The longest wait before a retry.
             timeout_s: The time limit of one attempt; see `Queue.task`.
             enqueue_timeout_s: How long `enqueue` waits for the cluster before it raises an error.
+            keep_done: How long `minikafka queue jobs` finds a finished job; by default not at all.
             outbox: An `Outbox`, with which jobs can be part of a transaction of SQLAlchemy.
             lifespan: A function that returns a context manager, which may be async. A worker
                 enters it before its first job, and leaves it after its last one.
@@ -115,6 +121,8 @@ class Queue:
         """
         _require_count("partitions", partitions)
         _require_seconds("enqueue_timeout_s", enqueue_timeout_s)
+        if keep_done is not None:
+            _require_duration("keep_done", keep_done)
         if bootstrap_servers is not None:
             parse_servers(bootstrap_servers)
         if lifespan is not None:
@@ -129,6 +137,8 @@ class Queue:
         )
         self.tasks: dict[str, Task[..., Any]] = {}
         self.schedules: dict[str, Schedule] = {}
+        self.hooks: MutableMapping[str, Hook] = {}
+        self.keep_done = keep_done
         self.topic = queue_topic(self.names.topic, partitions)
         self.bootstrap_servers = bootstrap_servers
         self._security = security
@@ -189,6 +199,10 @@ class Queue:
 
         return register if function is None else register(function)
 
+    def on_dead(self, hook: H) -> H:
+        """Do the same as `Task.on_dead` for all tasks, also for those with a hook of their own."""
+        return add_hook(self.hooks, ANY_TASK, hook)
+
     def enqueue_many(self, jobs: Iterable[Job]) -> None:
         """Send jobs from `Task.job` or `Job.parse`, and return when all are stored.
 
@@ -210,6 +224,8 @@ class Queue:
         A subclass overrides this to find tasks elsewhere, or to do something around each.
         """
         if (task := self.tasks.get(job.task)) is None:
+            if (hook := self.hooks.get(job.task)) is not None:
+                return hook(*hook_arguments(job))
             raise UnknownTask(f"{self!r} has no task {job.task!r:.200} in this worker")
         if job.origin and job.origin != task.origin:
             _warn_of_other_origin(task.name, job.origin[:200], task.origin)
@@ -221,6 +237,9 @@ class Queue:
 
     def limits_of(self, task: str) -> Limits:
         """Return the attempts, backoff and time limit of a task, also of an unknown one."""
+        if task in self.hooks:  # It is retried even if the tasks must not be.
+            attempts = max(self.limits.max_attempts, DEFAULT_LIMITS.max_attempts)
+            return self.limits._replace(max_attempts=attempts)
         return self.tasks[task].limits if task in self.tasks else self.limits
 
     def handle(self, record: ConsumerRecord) -> object:
@@ -234,7 +253,9 @@ class Queue:
         job = job_in(record)
         token = _CURRENT.set(job)
         try:
-            result = self.call(job)
+            hook: Any = self.hooks.get(job.task)
+            would_block = hook is not None and not is_async(hook)
+            result = await asyncio.to_thread(self.call, job) if would_block else self.call(job)
             return await finish(result) if is_unfinished(result) else result
         finally:
             _CURRENT.reset(token)
@@ -261,6 +282,8 @@ class Queue:
         if are_siblings(earlier.func, function):
             earlier.name = f"{name}#{sum(each.startswith(f'{name}#') for each in self.tasks) + 1}"
             self.tasks[earlier.name] = earlier
+            if (hook := self.hooks.pop(hook_name(name), None)) is not None:
+                earlier.on_dead(hook)
             for schedule in self.schedules.values():
                 if schedule.model.task == name:
                     schedule.model.task = earlier.name
@@ -306,6 +329,13 @@ def _checked(limits: Limits) -> Limits:
 def _require_count(name: str, value: object) -> None:
     if not isinstance(value, int) or value < 1:
         raise ValueError(f"{name} must be an integer of 1 or more, not {value!r}")
+
+
+def _require_duration(name: str, value: object) -> None:
+    if not isinstance(value, timedelta):
+        raise TypeError(f"{name} must be a timedelta, such as timedelta(days=7), not {value!r}")
+    if value < timedelta(seconds=1):
+        raise ValueError(f"{name} must be a second or more, not {value!r}")
 
 
 def _require_seconds(name: str, value: object, may_be_zero: bool = False) -> None:

@@ -3,7 +3,7 @@
 import copy
 import functools
 import pkgutil
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from datetime import datetime, timedelta
 from typing import (
     TYPE_CHECKING,
@@ -22,6 +22,7 @@ from zoneinfo import ZoneInfo
 
 from ..client.work.delayed_retries import Limits
 from .functions import Parameters, module_of, name_of, require_runnable
+from .hooks import H, Hook, add_hook
 from .job import Job
 from .outbox.session_outbox import SessionOutbox
 from .schedule import Schedule
@@ -42,6 +43,7 @@ class _Owner(Protocol):
 
     name: str
     schedules: dict[str, Schedule]
+    hooks: MutableMapping[str, Hook]
     outbox: SessionOutbox | None
 
     def enqueue_many(self, jobs: Iterable[Job]) -> None: ...
@@ -192,6 +194,15 @@ class Task(Generic[P, R]):
         )
         job.queue = self._owner.name
         return job
+
+    def on_dead(self, hook: H) -> H:
+        """Register `hook(job, error)`, which may be async, for this task's dead letters.
+
+        Workers call it at least once for each new letter, with its `Job` and its error as text. The
+        call is a job itself, and is retried if it fails.
+        Raises TypeError for other parameters, and ValueError if the task has another hook.
+        """
+        return add_hook(self._owner.hooks, self.name, hook)
 
     def schedule(
         self,

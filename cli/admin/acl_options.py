@@ -13,7 +13,14 @@ from typing import Any, NamedTuple
 import click
 
 from ...client.delay.steps import PREFIX, delay_topic_of
-from ...client.queues.names import OUTBOX_PREFIX, SCHEDULE_SUFFIX, TASK_PREFIX, QueueNames
+from ...client.queues.names import (
+    HOOK_SUFFIX,
+    OUTBOX_PREFIX,
+    RECEIPT_SUFFIX,
+    SCHEDULE_SUFFIX,
+    TASK_PREFIX,
+    QueueNames,
+)
 from ...client.work.dead_letters.resending import LOG_SUFFIX
 from ...client.work.shares.group import default_dead_letter_topic
 from ...protocol.acls import (
@@ -188,12 +195,19 @@ class AclOptions:
             if self.worker:
                 yield topic, ["delete", "alter-configs"]
                 yield group, ["delete"]  # To change between a share group and a consumer group.
-            ticks = topic if is_prefix else topic._replace(name=topic.name + SCHEDULE_SUFFIX)
+            ticks, hooks, receipts = (
+                topic if is_prefix else topic._replace(name=topic.name + suffix)
+                for suffix in (SCHEDULE_SUFFIX, HOOK_SUFFIX, RECEIPT_SUFFIX)
+            )
             if self.worker:
                 yield ticks, ["read", "write", "create"]
+                yield hooks, ["read", "write", "create"]
+                yield roles._broker_dead_letters(group), ["read"]  # For the hooks.
+                yield receipts, ["write", "create", "alter-configs"]
                 yield topic._replace(type=ResourceType.TRANSACTIONAL_ID), ["write"]
             if self.operator:
                 yield ticks, ["read"]
+                yield receipts, ["read"]
                 yield _delay_topics(topic), ["write", "alter"]  # For `queue retry`.
 
     def _of_operations(self, resources: Resources) -> tuple[Resources, list[str]]:

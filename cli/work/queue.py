@@ -182,10 +182,11 @@ def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
     help="Most jobs to list.",
 )
 def jobs_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
-    """Find the jobs that are waiting, delayed, retrying or dead.
+    """Find the jobs that are waiting, delayed, retrying, dead or finished.
 
     If only one job is found, its last traceback follows. ATTEMPT and DUE are those of the next
-    call, or for a dead job of the last. --search ignores case, and 17 does not find 170.
+    call, or for a job that has ended of the last. Only a queue with keep_done has finished jobs.
+    --search ignores case, and 17 does not find 170. It also finds the start of an id.
 
     \b
     Examples:
@@ -214,7 +215,9 @@ def jobs_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
         show(output, JOB_COLUMNS, map(_job_row, jobs))
         if len(jobs) == 1 and jobs[0].traceback:
             click.echo("\n".join(["", *map(printable, jobs[0].traceback.rstrip().split("\n"))]))
-    for each in _search_notes(state, jobs, has_more):
+        if len(jobs) == 1 and jobs[0].state == "done":
+            click.echo(f"\nThe call took {jobs[0].duration_ms:,} ms.")
+    for each in _search_notes(state, jobs, has_more, search.has_receipts):
         click.echo(printable(each), err=True)
 
 
@@ -396,9 +399,16 @@ async def _keep_showing(progress: ScanProgress) -> None:
         click.echo(erase, err=True, nl=False)
 
 
-def _search_notes(state: QueueState, jobs: Sequence[FoundJob], has_more: bool) -> Iterator[str]:
+def _search_notes(
+    state: QueueState, jobs: Sequence[FoundJob], has_more: bool, has_receipts: bool
+) -> Iterator[str]:
     if not jobs:
-        yield "found no job; a finished one is only in its worker's log, with --log-level debug"
+        if has_receipts:
+            yield "found no job, also not among the finished ones that keep_done still keeps"
+        elif state.is_task_queue:
+            yield "found no job; finished ones are found only with Queue(keep_done=...)"
+        else:
+            yield "found no job; it may be finished"
         yield "a committed job may still wait in its outbox, until a worker of its queue sends it"
     if has_more:
         yield f"note: these are the first {len(jobs)} jobs: narrow the search, or raise --limit"

@@ -33,9 +33,9 @@ from ..delay.steps import PARKED, REQUESTS, STEP_COUNT, delay_topic_of
 from ..network.metadata import TopicInfo
 from ..network.requests import EARLIEST, LATEST, NO_OFFSET
 from ..queues.attempts import is_retry
-from ..queues.names import SCHEDULE_SUFFIX, TASK_PREFIX, is_delay_name, is_task_name
+from ..queues.names import RECEIPT_SUFFIX, SCHEDULE_SUFFIX, TASK_PREFIX, is_delay_name, is_task_name
 from ..queues.ticks import ScheduleState, parse_states
-from ..reading import Reader, Scan, ScanProgress, read_last, read_range
+from ..reading import Reader, Scan, ScanProgress, parts_from_end, read_last, read_range
 from ..record import OffsetAndMetadata, ProducerRecord
 from ..work.dead_letters.resend_log import ResendLog
 from ..work.dead_letters.resending import LOG_SUFFIX
@@ -210,6 +210,10 @@ class QueueAdmin(AdminClient):
                     search.add_letters(records, queue.topics, resent[topic])
                 else:
                     search.add_jobs(records)
+            # Last, because a job has its receipt before it leaves the other topics.
+            receipts = TopicPartition(state.group_id + RECEIPT_SUFFIX, 0)
+            if state.is_task_queue and receipts.topic in topics and search.wants_receipts:
+                await self._search_receipts(reader, receipts, search, progress or ScanProgress())
 
     async def retry_now(self, state: QueueState) -> int:
         """Make the retries of a task queue due now, and return their number; raises KafkaError.
@@ -283,6 +287,22 @@ class QueueAdmin(AdminClient):
         limits = {"max_block_ms": self._timeout_ms, "delivery_timeout_ms": 2 * self._timeout_ms}
         async with CopyProducer("none", **self._options(), **limits) as producer:
             await producer.send_and_wait(*request)
+
+    async def _search_receipts(
+        self, reader: Reader, name: TopicPartition, search: Search, progress: ScanProgress
+    ) -> None:
+        """Read the newest receipts first, until the search has enough."""
+        start = (await reader.beginning_offsets([name]))[name]
+        end = (await reader.end_offsets([name]))[name]
+        search.has_receipts = True
+        progress.total += end - start
+        for offsets in parts_from_end(start, end):
+            if not search.wants_receipts:
+                return
+            async for records in read_range(reader, name, offsets, self._timeout_ms):
+                search.add_receipts(records)
+                await asyncio.sleep(0)  # The consumer may have many more at hand.
+            progress.done += len(offsets)
 
     async def _find_one(self, group_id: str) -> tuple[Topics, _Queue]:
         topics, groups = await self._find_all(group_id)

@@ -1,6 +1,6 @@
 """Finds jobs among the records of a queue's topics, which `admin` reads.
 
-There is no index, so a search looks at every unfinished job. Parsing takes most of that time. So
+There is no index, so a search looks at every job and receipt. Parsing takes most of that time. So
 `JobQuery.may_be_in` first rules out the batches and records that lack a word of the query.
 
 A job that moves is in two places for a moment, and a search takes longer than that. The result has
@@ -11,18 +11,20 @@ import json
 import re
 from collections import Counter
 from collections.abc import Collection, Container, Iterable
+from heapq import nlargest
 from typing import Final, Literal, NamedTuple, get_args
 
 from ...protocol.topic_partition import TopicPartition
 from ..delay import steps
 from ..queues.attempts import attempt_of, failure_of, is_retry
 from ..queues.envelope import call_in
-from ..queues.names import is_delay_name
+from ..queues.names import RECEIPT_SUFFIX, is_delay_name
+from ..queues.receipts import OUTCOMES, envelope_in, parse_receipt
 from ..record import ConsumerRecord
 from ..work.dead_letters.letter import parse_letter
 from .state import cut
 
-JobState = Literal["retrying", "dead", "parked", "waiting", "delayed"]
+JobState = Literal["retrying", "dead", "parked", "waiting", "delayed", "cancelled", "done"]
 STATES: Final[tuple[JobState, ...]] = get_args(JobState)
 """In the order of a result: first the jobs that need attention."""
 MAX_TEXT_CHARACTERS: Final = 10_000
@@ -43,6 +45,8 @@ class FoundJob(NamedTuple):
     A `waiting` job may also be running, or finished just now. `attempt` is the number of the next
     call, and `time_ms` the due time; for a dead letter, they are those of its last call. A record
     without an envelope has no `job_id` and no `task`, and its value as `arguments`.
+
+    A job from a receipt has the attempt and the time in which it ended, and its `duration_ms`.
     """
 
     state: JobState
@@ -56,6 +60,7 @@ class FoundJob(NamedTuple):
     topic: str
     partition: int
     offset: int
+    duration_ms: float | None = None
 
 
 class JobQuery:
@@ -131,6 +136,9 @@ class Search:
     def __init__(self, query: JobQuery, limit: int) -> None:
         """`limit` is the most jobs in the result."""
         self.query = query
+        self.has_receipts = False
+        """Whether the search has looked at a topic of receipts."""
+        self._receipts: dict[object, FoundJob] = {}
         self._limit = limit
         self._counts = Counter[tuple[str, int, JobState]]()
         self._found: list[FoundJob] = []
@@ -175,22 +183,40 @@ class Search:
                 if self.query.matches(job := FoundJob("dead", *call, *history, *record[:3])):
                     self._letters.setdefault(hash(origin), self._kept(job))
 
+    @property
+    def wants_receipts(self) -> bool:
+        """Whether to read older receipts."""
+        return len(self._receipts) <= self._limit and not self.query.states.isdisjoint(OUTCOMES)
+
+    def add_receipts(self, records: Iterable[ConsumerRecord]) -> None:
+        """Look at records with receipts, and keep the latest matches."""
+        for record in records:
+            for line in (record.value or b"").split(b"\n"):
+                job = _job_in(record, line) if self.query.may_be_in(envelope_in(line)) else None
+                if job is not None and job.state in self.query.states and self.query.matches(job):
+                    job = _shortened(job)
+                    self._receipts[job.state, _identity(job)] = job
+        if len(self._receipts) > 2 * (kept := self._limit + 1):
+            self._receipts = dict(nlargest(kept, self._receipts.items(), lambda e: e[1].time_ms))
+
     def result(self) -> tuple[list[FoundJob], bool]:
         """Return the jobs by state and time, and whether the limit has left some out."""
         letters = (job for origin, job in self._letters.items() if origin not in self._resent)
-        found = sorted((*self._found, *letters), key=_advance)
+        found = sorted((*self._found, *letters, *self._receipts.values()), key=_advance)
         jobs = [*{_identity(each): each for each in found}.values()]
         if self.query.job_id:  # In another program, one id may be the start of another.
             jobs = [each for each in jobs if each.job_id == self.query.job_id] or jobs
-        jobs.sort(key=lambda each: (STATES.index(each.state), each.time_ms))
-        return jobs[: self._limit], max([len(jobs), *self._counts.values()]) > self._limit
+        jobs.sort(key=_rank)
+        return jobs[: self._limit], max(
+            [len(jobs), len(self._receipts), *self._counts.values()]
+        ) > self._limit
 
     def _has_room(self, topic: str, partition: int, state: JobState) -> bool:
         return state in self.query.states and self._counts[topic, partition, state] <= self._limit
 
     def _kept(self, job: FoundJob) -> FoundJob:
         self._counts[job.topic, job.partition, job.state] += 1
-        return job._make(cut(e, MAX_TEXT_CHARACTERS) if isinstance(e, str) else e for e in job)
+        return _shortened(job)
 
 
 def states_in(name: TopicPartition) -> tuple[JobState, ...]:
@@ -216,6 +242,24 @@ def _call_of(topic: str, record: ConsumerRecord) -> tuple[str | None, str | None
     return call.job_id, call.task, call.arguments
 
 
+def _job_in(record: ConsumerRecord, line: bytes) -> FoundJob | None:
+    if (receipt := parse_receipt(line)) is None:
+        return None
+    topic = record.topic.removesuffix(RECEIPT_SUFFIX)
+    call = _call_of(topic, record._replace(value=receipt.envelope))
+    history = receipt.attempt, "", "", receipt.time_ms
+    return FoundJob(receipt.outcome, *call, *history, *record[:3], receipt.duration_ms)
+
+
+def _shortened(job: FoundJob) -> FoundJob:
+    return job._make(cut(e, MAX_TEXT_CHARACTERS) if isinstance(e, str) else e for e in job)
+
+
+def _rank(job: FoundJob) -> tuple[int, int]:
+    """Return the place of a job in the result; of the finished ones, the latest comes first."""
+    return STATES.index(job.state), -job.time_ms if job.state in OUTCOMES else job.time_ms
+
+
 def _identity(job: FoundJob) -> object:
     """Not only the id, because another program may have given several jobs the same one."""
     if job.job_id is None:
@@ -223,9 +267,9 @@ def _identity(job: FoundJob) -> object:
     return job.job_id, job.task, job.arguments
 
 
-def _advance(job: FoundJob) -> tuple[bool, int, int]:
+def _advance(job: FoundJob) -> tuple[bool, bool, int, int]:
     """Return what grows on a job's way."""
-    return job.state == "dead", job.attempt, job.time_ms
+    return job.state == "done", job.state in ("dead", "cancelled"), job.attempt, job.time_ms
 
 
 def _whole(text: str, pattern: str) -> str:

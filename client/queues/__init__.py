@@ -3,5 +3,6 @@
 names       the topics and the group of a task queue
 envelope    the format of a job, and its parser
 attempts    the headers of a job that has run before
+receipts    how finished jobs have ended
 ticks       how far each schedule has come
 """

@@ -9,6 +9,8 @@ from ..delay import steps
 
 TASK_PREFIX: Final = "minikafka-queue."
 SCHEDULE_SUFFIX: Final = ".schedules"
+RECEIPT_SUFFIX: Final = ".done"
+HOOK_SUFFIX: Final = ".hooks"
 OUTBOX_PREFIX: Final = "minikafka-outbox."
 """Starts the transactional id with which workers send the events of an outbox."""
 MAX_NAME_LENGTH: Final = 150
@@ -48,6 +50,16 @@ class QueueNames:
     def schedule_topic(self) -> str:
         """The topic with the last tick of each schedule; only a queue with schedules has it."""
         return self.topic + SCHEDULE_SUFFIX
+
+    @property
+    def receipt_topic(self) -> str:
+        """The topic with the receipts of finished jobs; only a queue with `keep_done` has it."""
+        return self.topic + RECEIPT_SUFFIX
+
+    @property
+    def hook_topic(self) -> str:
+        """The topic that says which hooks were sent; only a queue with hooks has it."""
+        return self.topic + HOOK_SUFFIX
 
     @property
     def transactional_id(self) -> str:

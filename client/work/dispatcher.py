@@ -10,7 +10,7 @@ loop makes all decisions, in `dispatch` and `_finished`.
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from functools import partial
 from random import Random
@@ -20,6 +20,7 @@ from ..consumer import IsolationLevel
 from ..feed import Feed
 from ..network.network import Signal
 from ..producer import Producer
+from ..queues.receipts import Outcome
 from ..record import ProducerRecord
 from .clock import REAL_CLOCK, Clock
 from .dead_letters.writing import LetterWriter
@@ -154,6 +155,8 @@ class Dispatcher(Generic[W]):
                 may_point=not settings.deletes_finished,
             )
         self.retries = retries
+        self.holds_for_receipt: Callable[[W, Outcome, float], bool] | None = None
+        """Gets the arguments of `conclude`, and returns True if it will call `release`."""
         self._writes: set[asyncio.Task[Any]] = set()
         """The dead letters and retries that are being written."""
         self._settings = settings
@@ -281,7 +284,7 @@ class Dispatcher(Generic[W]):
             self._note_probe(work, error)
         if not self._queue.owns(work):
             if error is None and self._keep is None:
-                self._queue.done_late(work)
+                self.conclude(work, "done", ended_s - work.began_s)
                 statistics.done += 1
             else:
                 self._queue.done(work)  # Another worker handles it again.
@@ -298,7 +301,7 @@ class Dispatcher(Generic[W]):
             except TypeError as wrong_type:
                 error = wrong_type
         if error is None:
-            self._queue.done(work)
+            self.conclude(work, "done", ended_s - work.began_s)
             statistics.done += 1
         elif isinstance(decision := decision_of(error), Postpone):
             self._postpone(work, decision.after_s)
@@ -308,6 +311,21 @@ class Dispatcher(Generic[W]):
             self._queue.put_back([work])  # The program ends, which is no fault of the record.
         else:
             self._failed(work, _as_failure(error))
+
+    def conclude(self, work: W, outcome: Outcome, duration_s: float = 0.0) -> None:
+        """Finish a record that needs no further call; if it gets a receipt, only after that."""
+        if self.holds_for_receipt is not None and self.holds_for_receipt(work, outcome, duration_s):
+            self._queue.await_receipt(work)
+        else:
+            self._done(work)
+
+    def release(self, works: Sequence[W]) -> None:
+        """Finish records that have waited for their receipts."""
+        for work in works:
+            self._done(work)
+            self._on_ended(work)
+        self.dispatch()
+        self.news.fire()
 
     def _note_probe(self, work: W, error: BaseException | None) -> None:
         """End or prolong an outage, if this call was a probe."""

@@ -145,6 +145,10 @@ class WorkQueue(ABC, Generic[W]):
         """Free the slot of a record that is not done, such as one that becomes a dead letter."""
         self.running.discard(work)
 
+    def await_receipt(self, work: W) -> None:
+        """Free the slot of a record that is done as soon as its receipt is stored."""
+        self.leave_slot(work)
+
     def set_aside(self, work: W) -> None:
         """Let a record without a slot wait for `take_up`; it is handed back like a waiting one."""
         work.is_running = False

@@ -5,5 +5,8 @@ job_source       fetches jobs from all partitions, and takes short ones ahead
 job_queue        how many jobs it takes ahead, and which it gives back
 delayed_retries  retries that wait in the cluster, as delayed jobs
 scheduler        sends the ticks of schedules
+hook_sender      sends the jobs that call hooks; hook_log has the format of its progress
+receipt_writer   writes the receipts of finished jobs
+topic_writer     the producer of these two
 upkeep           sets the configs of topic and group, and deletes finished jobs
 """

@@ -40,6 +40,7 @@ class JobQueue(ShareQueue):
         super().__init__(slots, max_in_flight, accept)
         self._recent: deque[tuple[float, int]] = deque(maxlen=MAX_AHEAD)
         """The start and the size in bytes of the last jobs that their first delivery finished."""
+        self._awaiting_receipt: set[ShareWork] = set()
         self._kept: set[ShareWork] = set()
         """The jobs whose copies could not be written."""
 
@@ -59,14 +60,22 @@ class JobQueue(ShareQueue):
             return 0
         sizes = [size for began_s, size in self._recent if began_s > now_s - AHEAD_S]
         ahead = min(len(sizes), MAX_AHEAD_BYTES // max([1, *sizes])) if self._can_spare_one else 0
-        room = min(self.room, free + MAX_REPEATED) - self._unconfirmed
+        room = min(self.room, free + MAX_REPEATED - len(self._awaiting_receipt)) - self._unconfirmed
         return max(min(free + ahead, room), 0)
 
     def done(self, work: ShareWork) -> None:
         """Remove a job, and accept it unless its lock is lost."""
-        if work.deliveries == 1:
-            self._recent.append((work.began_s, len(work.delivery.value or b"")))
+        if work in self._awaiting_receipt:
+            self._awaiting_receipt.remove(work)
+        else:
+            self._note_recent(work)
         super().done(work)
+
+    def await_receipt(self, work: ShareWork) -> None:
+        """Free the slot of a job; the wait for its receipt does not make it a long job."""
+        self._awaiting_receipt.add(work)
+        self._note_recent(work)
+        self.leave_slot(work)
 
     def take_surplus(self, now_s: float, *, is_active: bool) -> list[ShareWork]:
         """Return the jobs to give back; each then counts as running, but has no slot.
@@ -108,6 +117,10 @@ class JobQueue(ShareQueue):
     def _can_spare_one(self) -> bool:
         """Whether the group's limit of deliveries lets a job lose its first one without harm."""
         return self.first_suspect_delivery > 2
+
+    def _note_recent(self, work: ShareWork) -> None:
+        if work.deliveries == 1:
+            self._recent.append((work.began_s, len(work.delivery.value or b"")))
 
     def _forget(self, work: ShareWork) -> None:
         self._kept.discard(work)

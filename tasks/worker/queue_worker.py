@@ -5,11 +5,12 @@ import contextlib
 from collections.abc import AsyncGenerator, Generator
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from ...client.consumer import Consumer, GroupProtocol
 from ...client.share_consumer import ShareConsumer
 from ...client.work.calls import HandlerWithLifespan, LoadedByChild
+from ...client.work.dead_letters.writing import LetterWriter
 from ...client.work.delayed_retries import Limits
 from ...client.work.dispatcher import Source, WorkSettings
 from ...client.work.handler import Handler, is_async, may_be_async
@@ -30,7 +31,9 @@ from ..job_record import JobRecord
 from ..outbox import sweeper
 from ..queue import Queue
 from .delayed_retries import DelayedRetries
+from .hook_sender import HookSender
 from .job_source import JobSource
+from .receipt_writer import ReceiptWriter
 from .scheduler import Scheduler
 from .upkeep import Upkeep
 
@@ -122,6 +125,7 @@ class QueueWorker(Worker):
         self.queue = queue
         self.upkeep = Upkeep(queue, self._dispatcher.supervisor)
         self._application = contextlib.AsyncExitStack()
+        self._endings = contextlib.AsyncExitStack()
         self._sends_ticks = sends_ticks
         self._scheduler: Scheduler | None = None
         self._deleting: asyncio.Task[None] | None = None
@@ -160,12 +164,14 @@ class QueueWorker(Worker):
         try:
             await self.upkeep.start()
             await self.upkeep.prepare()
+            await self._open_endings()
             await self._open_application(self._application)
             if self._sends_ticks:
                 self._application.enter_context(_refusing_schedules(self.queue))
             needs_scheduler = self._sends_ticks and await self._has_ever_had_schedules()
             await super()._start()
         except BaseException:
+            await self._endings.aclose()
             await self.upkeep.close()
             await self._close_application()
             raise
@@ -191,8 +197,18 @@ class QueueWorker(Worker):
                 if self._scheduler is not None:
                     await self._scheduler.close()
             finally:
+                await self._endings.aclose()
                 await self.upkeep.close()
                 await self._close_application()
+
+    async def _open_endings(self) -> None:
+        """Start what follows the end of a job: its hooks, or its receipt."""
+        queue, dispatcher = self.queue, self._dispatcher
+        hooks = HookSender(queue, self.upkeep, cast(LetterWriter, dispatcher.letters))
+        await self._endings.enter_async_context(hooks.running())
+        if queue.keep_done is not None:
+            receipts = ReceiptWriter(queue, queue.keep_done, dispatcher, self._stop_timeout_s)
+            await self._endings.enter_async_context(receipts.running())
 
     async def _open_application(self, stack: contextlib.AsyncExitStack) -> None:
         """Enter the lifespan, unless the tasks run in children, and sweep the outbox."""

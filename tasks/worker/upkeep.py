@@ -17,7 +17,7 @@ from ...client.admin import AdminClient
 from ...client.administration import share_offsets
 from ...client.administration.configs import ConfigResource, ConfigSource
 from ...client.administration.durability import keep_all, make_durable, set_config
-from ...client.administration.side_topics import ensure_topic
+from ...client.administration.side_topics import SideTopic, configs_of, ensure_topic
 from ...client.group.coordinator import Coordinator
 from ...client.network.network import ANY_NODE
 from ...client.work.deleting import see_topic
@@ -28,6 +28,7 @@ from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ...transport.errors import UnsupportedByCluster
 from ..queue import Queue
+from .receipt_writer import receipt_topic
 
 log = logging.getLogger("minikafka.client.worker")
 
@@ -58,6 +59,8 @@ class Upkeep(AdminClient):
             raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, text)
         topics = self._topic, names.delay_topic, names.dead_letter_topic
         await make_durable(network, topics, self._timeout_ms)
+        if self._queue.keep_done is not None:
+            await self._prepare_receipts(receipt_topic(names, self._queue.keep_done))
         await self._replace_other_kind()
         if self._queue.share:
             await self._configure_share_group()
@@ -97,6 +100,18 @@ class Upkeep(AdminClient):
         coordinator = Coordinator(self._require_running(), self._group)
         found = await share_offsets.describe(coordinator, None, self._timeout_ms)
         return {name: each.leader_epoch for name, each in found.items()}
+
+    async def _prepare_receipts(self, topic: SideTopic) -> None:
+        """Create the topic, or let its retention follow `keep_done`; a refusal stops no worker."""
+        network, resource = self._require_running(), ConfigResource.topic(topic.name)
+        try:
+            await ensure_topic(network, topic, self._timeout_ms)
+            [present] = await configs_of(network, [topic.name], self._timeout_ms)
+            for name, value in topic.configs.items():
+                if name not in present or present[name].value != value:
+                    await set_config(network, resource, name, value, self._timeout_ms)
+        except KafkaError as error:
+            log.warning("cannot apply keep_done to topic %r: %s", topic.name, error)
 
     def _require_share_groups(self) -> None:
         if (self._require_running().feature_level("share.version") or 0) < DEAD_LETTER_VERSION:

@@ -17,8 +17,9 @@ from django.db import connections, transaction
 from django.test import override_settings, utils
 from django.utils import timezone
 
-from minikafka.django_backend.backend import KafkaBackend
+from minikafka.django_backend.backend import TASK_HOOKS, KafkaBackend
 from minikafka.django_backend.framework import base, signals, task_backends
+from minikafka.django_backend.hooks import on_dead
 from minikafka.django_backend.models import OutboxJob
 from minikafka.django_backend.schedules import schedule
 from minikafka.django_backend.task_modules import import_tasks
@@ -94,6 +95,23 @@ def rows(database, queue):
 def sent(queues, queue):
     """Return the first argument of each record, with repeats."""
     return [Job.parse(each.value).args[0] for each in queues._records(queue.names.topic)]
+
+
+@mock.patch.dict(TASK_HOOKS)
+def test_hooks_can_use_the_database_and_follow_a_task_to_any_queue(queues, queue, here, rows):
+    @on_dead(project.hang)
+    def of_task(job, error):
+        calls.append((job.id, rows.count()))
+
+    @on_dead(queue_name=queue.name)
+    async def of_queue(job, error):
+        calls.append((job.id, await rows.acount()))
+
+    result = here(project.hang).enqueue()
+    assert (queues.run(queue), calls) == ((2, 0, 1), [(result.id, 0)] * 2)
+    assert len(task_backends["default"].queue().hooks) == 1
+    with pytest.raises(TypeError):
+        on_dead(of_task)
 
 
 @both_databases

@@ -41,6 +41,7 @@ MODULES = (
 NAMES = {
     "minikafka.django_backend.backend": "KafkaBackend KafkaBackend.queue KafkaBackend.enqueue",
     "minikafka.django_backend.outbox": "publish apublish",
+    "minikafka.django_backend.hooks": "on_dead",
     "minikafka.django_backend.schedules": "schedule",
     "minikafka.tasks.sqlalchemy": (
         "Outbox Outbox.__init__ Outbox.add Outbox.aadd Outbox.publish Outbox.apublish"

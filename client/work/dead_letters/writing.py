@@ -11,20 +11,20 @@ partitions/transactions).
 import asyncio
 import os
 import platform
-from collections.abc import Callable, Collection
-from typing import Final
+from collections.abc import Awaitable, Callable, Collection
+from typing import Final, cast
 
 from ....protocol.dead_letters import TOPIC_ENABLED
 from ...administration.side_topics import SideTopic
 from ...copies import Copier, CopyProducer, ensure_for, is_refusal
 from ...feed import Feed
 from ...producer import CompressionName, Producer
-from ...record import ProducerRecord
+from ...record import ConsumerRecord, ProducerRecord, RecordMetadata
 from ...share.acquired import UnreadableRecord
 from ..failure_report import FailureReport
 from ..queue import Work
 from ..supervisor import SideTask, Supervisor
-from .letter import Failure, copies_of, is_pointer, pointers_to
+from .letter import DeadLetter, Failure, copies_of, is_pointer, parse_letter, pointers_to
 
 DEFAULT_CLIENT_ID: Final = "minikafka"
 
@@ -54,6 +54,8 @@ class LetterWriter:
         self.supervisor = supervisor
         self.brokers_topic: str | None = None
         """In a share group: the topic for the brokers' letters, which may be the same."""
+        self.after_letter: Callable[[DeadLetter], Awaitable[None]] | None = None
+        """Gets each written letter before its record is done, and raises nothing."""
         self._may_point = may_point
         self._topic = topic
         self._feed = feed
@@ -121,7 +123,7 @@ class LetterWriter:
         refusal: Exception | None = None
         for form in forms:
             try:
-                await self._copier.write(form)
+                place = await self._copier.write(form)
             except Exception as error:
                 if form is forms[-1] or not is_refusal(error):
                     raise
@@ -129,6 +131,8 @@ class LetterWriter:
             else:
                 if refusal is not None and is_pointer(form):
                     self.note_pointer(work, refusal)
+                if self.after_letter is not None:
+                    await self.after_letter(_as_letter(form, place))
                 return
 
     def _worker_name(self) -> str:
@@ -139,6 +143,12 @@ class LetterWriter:
     def _new_producer(self, codec: CompressionName) -> CopyProducer:
         servers, connector = self._feed.known_servers(), self._feed.consumer.connector
         return CopyProducer(codec, bootstrap_servers=servers, connector=connector)
+
+
+def _as_letter(form: ProducerRecord, place: RecordMetadata) -> DeadLetter:
+    headers = tuple(form.headers or ())
+    record = ConsumerRecord(*place[:4], 0, form.key, form.value, headers, 0)
+    return cast(DeadLetter, parse_letter(record))
 
 
 def _task(topic: str) -> SideTask:

@@ -15,6 +15,7 @@ from minikafka import ConfigResource, Consumer, ShareConsumer, Worker, sync
 from minikafka.tasks import Queue, QueueWorker, Reject, current_attempt
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.sqlalchemy import Outbox
+from minikafka.tasks.worker import hook_sender
 from minikafka.testing import Broker
 
 from ...waiting import DEADLINE_MS, DEADLINE_S, block_until
@@ -228,6 +229,40 @@ def test_the_roles_of_a_task_queue_cover_schedules_and_early_retries(
     assert schedule["next_tick_ms"] == schedule["last_tick_ms"] + 1000
     retries = as_app("queue", "jobs", "chores", "--search", "ZeroDivisionError")
     assert as_app("queue", "retry", "chores")[0]["retries"] == len(retries) > 0
+
+
+@pytest.mark.parametrize("has_role", [True, pytest.param(False, marks=pytest.mark.long)])
+def test_the_roles_cover_hooks_and_receipts_and_jobs_run_without_these_rights(
+    secured, grant, as_app, minikafka, monkeypatch, has_role
+):
+    monkeypatch.setattr(hook_sender, "LOOK_EVERY_S", 0.1)
+    monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
+    assert minikafka("acl", "add", "--user=app", "--worker", "--queue=sums").status == 0
+    login = secured.client_options | {"sasl_plain_username": "app", "sasl_plain_password": "secret"}
+    sums = Queue("sums", max_attempts=1, keep_done=timedelta(days=1), **login)
+    for topic in () if has_role else (sums.names.hook_topic, sums.names.receipt_topic):
+        assert minikafka("acl", "delete", "--all", f"--topic={topic}").status == 0
+    divide = sums.task(lambda number: 1 / number, name="divide")
+    divide.on_dead(lambda job, error: None)
+    sums.enqueue_many(map(divide.job, range(2)))
+    close_senders(sums.cluster)
+
+    def has_caught_up() -> bool:
+        return [each.key for each in secured.records(sums.names.hook_topic)].count(
+            b"checkpoint"
+        ) > 1
+
+    async def work() -> int:
+        async with asyncio.timeout(DEADLINE_S), QueueWorker(sums) as worker:
+            await worker.run(until=lambda now: now.done >= 2)
+            await asyncio.to_thread(block_until, lambda: not has_role or has_caught_up())
+        return worker.statistics.side_failures
+
+    assert (asyncio.run(work()) == 0) == has_role
+    assert minikafka("acl", "delete", "--user=app", "--all").status == 0
+    assert minikafka("acl", "add", "--user=app", "--operator", "--queue=sums").status == 0
+    found = as_app("queue", "jobs", "sums", "--task=divide")
+    assert [each["state"] for each in found] == ["dead", "done"][: 1 + has_role]
 
 
 def test_one_role_covers_the_events_of_its_topics(secured, grant, minikafka, tmp_path, caplog):

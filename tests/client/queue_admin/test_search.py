@@ -12,6 +12,7 @@ from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.queue_admin.search import JobQuery, Search
 from minikafka.client.queues import attempts
 from minikafka.client.queues.envelope import call_in
+from minikafka.client.queues.receipts import receipt_line
 from minikafka.client.work.dead_letters.letter import Failure, copies_of
 from minikafka.tasks import Job, Queue
 
@@ -105,3 +106,29 @@ def test_the_digits_of_id_and_time_cost_no_parsing_but_those_of_arguments_count(
     year = str(task.job().enqueued_at.year)
     assert not any(JobQuery(text=each).may_be_in(task.job().envelope) for each in (year, "17", "1"))
     assert JobQuery(text="17").may_be_in(task.job({"a": 0, "enqueued_at": "17"}).envelope)
+
+
+def receipts(*lines: bytes) -> list[ConsumerRecord]:
+    return [record(b"".join(lines), f"{MAIL}.done")]
+
+
+@pytest.mark.parametrize("outcomes", [["done"], ["cancelled"], ["done", "cancelled"]])
+def test_a_receipt_counts_more_than_any_record_of_its_job(outcomes):
+    search = Search(JobQuery(text="17"), 10)
+    search.add_jobs([record(), record(topic=DELAY, headers=FAILED)])
+    lines = (receipt_line(each, 1, time, 2.5, JOB.envelope) for time, each in enumerate(outcomes))
+    other = receipt_line("done", 17, 17, 17, Job.create("other").envelope)
+    search.add_receipts(receipts(b"no receipt {17}\n", other, *lines))
+    assert [(job.state, job.duration_ms) for job in search.result()[0]] == [(outcomes[0], 2.5)]
+
+
+def test_the_limit_keeps_the_jobs_that_have_finished_last():
+    search = Search(JobQuery(), 2)
+    for time in 20, *range(19):
+        search.add_receipts(receipts(receipt_line("done", 1, time, 0, Job.create("a").envelope)))
+    jobs, has_more = search.result()
+    assert ([job.time_ms for job in jobs], has_more, search.wants_receipts) == (
+        [20, 18],
+        True,
+        False,
+    )

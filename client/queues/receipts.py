@@ -1,0 +1,46 @@
+"""The receipt of a finished job. A record has many receipts, one in each line. PURE.
+
+    done 1 1896092363862 12.5 {"version":1,"id":"4f1c2a","task":"welcome","args":[7]}
+
+These are the outcome, the attempt, the end in ms since 1970, the duration in ms, and the envelope.
+A record for each receipt would cost a worker more than a short job does.
+"""
+
+import re
+from typing import Final, Literal, NamedTuple, get_args
+
+Outcome = Literal["done", "cancelled"]
+OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
+
+_HEAD: Final = re.compile(rb"(done|cancelled) (\d{1,10}) (\d{1,14}) (\d{1,14}\.\d) ")
+
+
+class Receipt(NamedTuple):
+    """How a job has ended."""
+
+    outcome: Outcome
+    attempt: int
+    time_ms: int
+    duration_ms: float
+    envelope: bytes
+
+
+def receipt_line(
+    outcome: Outcome, attempt: int, time_ms: int, duration_ms: float, envelope: bytes
+) -> bytes:
+    """Return the line of a receipt, with its end. In JSON, a line break is only a space."""
+    job = envelope.replace(b"\n", b" ")
+    return b"%b %d %d %.1f %b\n" % (outcome.encode(), attempt, time_ms, duration_ms, job)
+
+
+def envelope_in(line: bytes) -> bytes:
+    """Return the envelope in a line, without checking the rest."""
+    return line[line.find(b"{") :]
+
+
+def parse_receipt(line: bytes) -> Receipt | None:
+    """Return the receipt in a line; None for any other text."""
+    if (head := _HEAD.match(line)) is None:
+        return None
+    outcome = "done" if head[1] == b"done" else "cancelled"
+    return Receipt(outcome, int(head[2]), int(head[3]), float(head[4]), line[head.end() :])

@@ -1,0 +1,85 @@
+"""Hooks for dead letters, and the jobs that call them; worker/hook_sender sends these jobs.
+
+The job of a hook has the arguments and the metadata of the dead job, so a search finds both. Its
+task is `TASK.on_dead`, or `*.on_dead` for the hook of a whole queue. The member MARK of its
+metadata has the error and the rest of the dead job.
+"""
+
+import hashlib
+from collections.abc import Callable, Container, MutableMapping
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from .cluster import now_s
+from .functions import Parameters, have_same_source, require_runnable
+from .job import InvalidJob, Job, changed
+
+if TYPE_CHECKING:
+    from ..client.work.dead_letters.letter import DeadLetter
+
+Hook = Callable[[Job, str], object]
+H = TypeVar("H", bound=Hook)
+
+ANY_TASK: Final = "*"
+MARK: Final = "minikafka-dead"
+
+
+def hook_name(task: str) -> str:
+    """Return the name by which jobs refer to the hook of a task, or to that of ANY_TASK."""
+    return f"{task}.on_dead"
+
+
+def require_hook(function: Any) -> None:
+    """Raise TypeError unless a worker can call this with a job and an error."""
+    usage = "a hook must be a function with the parameters (job, error)"
+    if not callable(function):
+        raise TypeError(f"{usage}, not {function!r:.100}")
+    try:
+        require_runnable(function)
+        Parameters(function).check(getattr(function, "__name__", "hook"), (None, None), {})
+    except TypeError as error:
+        raise TypeError(f"{usage}: {error}") from None
+
+
+def add_hook(hooks: MutableMapping[str, Hook], task: str, function: H) -> H:
+    """Register the hook of a task; raises TypeError, or ValueError if it has another one."""
+    require_hook(function)
+    earlier = hooks.get(hook_name(task), function)
+    if not have_same_source(earlier, function):
+        owner = "the queue" if task == ANY_TASK else f"task {task!r}"
+        raise ValueError(f"{owner} already has the hook {earlier!r}: let one hook do both things")
+    hooks[hook_name(task)] = function
+    return function
+
+
+def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
+    """Return the jobs of these hooks for a letter; all letters of a record give the same ids."""
+    try:
+        dead = Job.parse(letter.value)
+    except InvalidJob:
+        return []
+    if MARK in dead.metadata and dead.task.endswith(hook_name("")):  # A hook has no hook.
+        return []
+    rest = changed(dead, args=[], kwargs={}, metadata={}).envelope.decode()
+    metadata = {**dead.metadata, MARK: {"error": letter.error, "job": rest}}
+    now = datetime.fromtimestamp(now_s(), UTC)
+
+    def job_of(hook: str) -> Job:
+        source = ascii((hook, dead.id, letter.original_partition, letter.original_offset))
+        job_id = hashlib.blake2b(source.encode(), digest_size=16).hexdigest()
+        return changed(
+            dead, id=job_id, task=hook, metadata=metadata, enqueued_at=now, run_after=None
+        )
+
+    return [job_of(name) for name in map(hook_name, (dead.task, ANY_TASK)) if name in hooks]
+
+
+def hook_arguments(job: Job) -> tuple[Job, str]:
+    """Return the dead job and its error, from the job of a hook; raises InvalidJob."""
+    metadata = dict(job.metadata)
+    match metadata.pop(MARK, None):
+        case {"error": str(error), "job": str(rest)}:
+            dead = Job.parse(rest.encode())
+            return changed(dead, args=job.args, kwargs=job.kwargs, metadata=metadata), error
+        case _:
+            raise InvalidJob(f"the job of a hook needs the metadata {MARK!r}")

@@ -1,0 +1,57 @@
+"""The records in which a queue's workers note how far they have come with hooks. PURE.
+
+    key                 value
+    start of an id      a mark: the id of a hook's job that was sent
+    CHECKPOINT_KEY      a `Checkpoint`, as JSON
+
+A mark matters only until the next checkpoint. There are 65,536 keys for marks, so compaction bounds
+the topic. If it removes a mark too early, that hook runs twice.
+"""
+
+import json
+from collections.abc import Mapping
+from typing import Final, NamedTuple
+
+CHECKPOINT_KEY: Final = b"checkpoint"
+
+
+class TopicEnds(NamedTuple):
+    """The id of a topic and its end offsets; both are empty if it does not exist."""
+
+    topic_id: str
+    offsets: Mapping[int, int]
+
+    def since(self, earlier: "TopicEnds") -> dict[int, range]:
+        """Return the offsets of the records that have arrived, by partition."""
+        starts = earlier.offsets if earlier.topic_id == self.topic_id else dict[int, int]()
+        new = {index: range(starts.get(index, 0), end) for index, end in self.offsets.items()}
+        return {index: offsets for index, offsets in new.items() if offsets}
+
+
+class Checkpoint(NamedTuple):
+    """The letters from `ends` on need these `hooks`; their marks are at `first_mark` or later."""
+
+    hooks: frozenset[str]
+    first_mark: int
+    ends: TopicEnds
+
+    def encoded(self) -> bytes:
+        """Return the value of the record."""
+        members = {"hooks": sorted(self.hooks), "first_mark": self.first_mark}
+        return json.dumps(members | self.ends._asdict()).encode()
+
+
+def parse_checkpoint(value: bytes) -> Checkpoint | None:
+    """Return the checkpoint in the value of a record; None for anything else."""
+    try:
+        members = json.loads(value)
+        offsets = {int(index): int(end) for index, end in members["offsets"].items()}
+        ends = TopicEnds(members["topic_id"], offsets)
+        return Checkpoint(frozenset(members["hooks"]), int(members["first_mark"]), ends)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        return None
+
+
+def mark_of(job_id: str) -> tuple[bytes, bytes]:
+    """Return the value and the key of a mark."""
+    return job_id.encode(), job_id[:4].encode()

@@ -1,0 +1,190 @@
+"""Sends the jobs that call a queue's hooks: at least one for each dead letter and hook.
+
+The worker that writes a letter does so at once:
+
+    write the letter ──> send the hook's job ──> write its mark ──> acknowledge the dead job
+
+That misses the letters of brokers, of workers without the hook, and of a worker that dies between
+these steps. So each worker also watches the end of the dead letter topic, and catches up:
+
+    read the letters since the checkpoint ──> send the jobs without a mark ──> write a checkpoint
+
+Workers need no election for this: if two catch up at the same moment, a hook runs twice. A worker
+that starts with other hooks than the checkpoint names writes a new one, also if it has none. So a
+hook is not called for letters from before it was added. hook_log has the format of these records.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncGenerator, Container, Iterable
+from typing import Final
+
+from ...client.admin import AdminClient
+from ...client.administration.side_topics import SideTopic
+from ...client.copies import REFUSED
+from ...client.lifecycle.tasks import all_of
+from ...client.network.requests import LATEST
+from ...client.reading import Reader, read_last, read_range
+from ...client.record import ConsumerRecord
+from ...client.work.dead_letters.letter import DeadLetter, parse_letter
+from ...client.work.dead_letters.writing import LetterWriter
+from ...client.work.supervisor import SideTask
+from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
+from ..hooks import hook_jobs
+from ..job import Job
+from ..queue import Queue
+from .hook_log import CHECKPOINT_KEY, Checkpoint, TopicEnds, mark_of, parse_checkpoint
+from .topic_writer import TopicWriter
+
+LOOK_EVERY_S: Final = 10.0
+MARK_WITHIN_S: Final = 5.0
+"""The time that the writer of a letter gets for its marks, before other workers step in."""
+TIMEOUT_MS: Final = 15_000
+LOG_TUNING: Final = {"segment.bytes": str(4 << 20), "min.compaction.lag.ms": str(3_600_000)}
+
+
+class HookSender:
+    """Sends the jobs of hooks for one worker."""
+
+    def __init__(self, queue: Queue, admin: AdminClient, letters: LetterWriter) -> None:
+        """`admin` is started, and `letters` writes the worker's dead letters."""
+        names = queue.names
+        self._queue = queue
+        self._cluster = queue.cluster
+        self._admin = admin
+        self._letters = letters
+        self._writer = TopicWriter(self._cluster, TIMEOUT_MS / 1000)
+        compacted = {"cleanup.policy": "compact"}
+        self._log_topic = SideTopic(names.hook_topic, [names.topic], 1, compacted, LOG_TUNING)
+        self._log = TopicPartition(names.hook_topic, 0)
+        self._known: Checkpoint | None = None
+        """The last checkpoint that this worker has seen, once it has declared its hooks."""
+        role = f"--worker --queue {queue.name}"
+        self._sending = SideTask(f"send and mark the hooks of queue {queue.name!r}", role)
+        self._watching = SideTask(f"watch the dead letters of queue {queue.name!r} for hooks", role)
+
+    @contextlib.asynccontextmanager
+    async def running(self) -> AsyncGenerator[None]:
+        """Send the jobs in an `async with` block; raises KafkaError in an outage at its start."""
+        async with contextlib.AsyncExitStack() as stack:
+            stack.push_async_callback(self._writer.close)
+            try:
+                await self._declare()
+            except KafkaError as error:  # A missing permission stops no worker; `_look` reports it.
+                if self._hooks and error.retriable:
+                    raise
+            self._letters.after_letter = self._after_letter
+            watching = asyncio.create_task(self._keep_looking())
+            stack.push_async_callback(asyncio.wait, [watching])
+            stack.callback(watching.cancel)
+            yield
+
+    @property
+    def _hooks(self) -> frozenset[str]:
+        """A lifespan or a task may import further hooks."""
+        return frozenset(self._queue.hooks)
+
+    async def _after_letter(self, letter: DeadLetter) -> None:
+        if jobs := hook_jobs(letter, self._hooks):
+            await self._letters.supervisor.run(self._sending, self._send(jobs))
+
+    async def _send(self, jobs: list[Job]) -> None:
+        write = self._writer.write
+        await all_of(write(self._queue.topic, job.envelope, partition=None) for job in jobs)
+        await all_of(write(self._log_topic, *mark_of(job.id)) for job in jobs)
+
+    async def _declare(self) -> None:
+        """Let this worker's hooks apply from now on; earlier letters get the earlier hooks."""
+        if not self._hooks and self._log.topic not in await self._admin.list_topics():
+            return  # A request that names the topic would need a permission.
+        stored = await self._stored()
+        if self._hooks == (stored.hooks if stored else frozenset()):
+            self._known = stored
+            return
+        present = await self._present()
+        await self._catch_up(stored or present, present)
+
+    async def _keep_looking(self) -> None:
+        while True:
+            if self._hooks:
+                await self._letters.supervisor.run(self._watching, self._look())
+            await asyncio.sleep(LOOK_EVERY_S)
+
+    async def _look(self) -> None:
+        if self._known is None or self._known.hooks != self._hooks:
+            await self._declare()
+        elif self._known.ends != await self._ends_of(self._queue.names.dead_letter_topic):
+            present = await self._present()
+            await asyncio.sleep(MARK_WITHIN_S)
+            last = await self._stored() or self._known._replace(first_mark=0)
+            await self._catch_up(last._replace(hooks=last.hooks | self._hooks), present)
+
+    async def _catch_up(self, last: Checkpoint, present: Checkpoint) -> None:
+        """Send what is missing between two checkpoints, and store the second one."""
+        if last.hooks and (new := present.ends.since(last.ends)):
+            async with Reader(**self._cluster.options) as reader:
+                marks = await self._marks(reader, last.first_mark)
+                await self._send_missing(reader, new, last.hooks, marks)
+        await self._writer.write(self._log_topic, present.encoded(), CHECKPOINT_KEY)
+        self._known = present
+
+    async def _send_missing(
+        self, reader: Reader, new: dict[int, range], hooks: Container[str], marks: set[bytes]
+    ) -> None:
+        """A job that the topic refuses holds up the checkpoint, but no other job."""
+        refusal: KafkaError | None = None
+        for index, offsets in new.items():
+            name = TopicPartition(self._queue.names.dead_letter_topic, index)
+            async for records in read_range(reader, name, offsets, TIMEOUT_MS):
+                for job in _unmarked(records, hooks, marks):
+                    try:
+                        await self._send([job])
+                    except KafkaError as error:
+                        if error.code not in REFUSED:
+                            raise
+                        refusal = error
+        if refusal is not None:
+            raise refusal
+
+    async def _marks(self, reader: Reader, first: int) -> set[bytes]:
+        offsets = range(first, await self._log_end())
+        if not offsets:
+            return set()
+        batches = read_range(reader, self._log, offsets, TIMEOUT_MS)
+        return {each.value async for records in batches for each in records}
+
+    async def _stored(self) -> Checkpoint | None:
+        if not (end := await self._log_end()):
+            return None
+        async with Reader(**self._cluster.options) as reader:
+            return await read_last(reader, self._log, parse_checkpoint, TIMEOUT_MS, end)
+
+    async def _present(self) -> Checkpoint:
+        first_mark = await self._log_end()  # First, so that no later letter has an earlier mark.
+        ends = await self._ends_of(self._queue.names.dead_letter_topic)
+        return Checkpoint(self._hooks, first_mark, ends)
+
+    async def _log_end(self) -> int:
+        return (await self._ends_of(self._log.topic)).offsets.get(0, 0)
+
+    async def _ends_of(self, name: str) -> TopicEnds:
+        try:
+            [topic] = await self._admin.describe_topics([name])
+        except KafkaError as error:
+            if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                raise
+            return TopicEnds("", {})
+        names = (TopicPartition(name, each.index) for each in topic.partitions)
+        ends = await self._admin.list_offsets(dict.fromkeys(names, LATEST))
+        return TopicEnds(topic.id.hex(), {each.partition: ends[each].offset for each in ends})
+
+
+def _unmarked(
+    records: Iterable[ConsumerRecord], hooks: Container[str], marks: set[bytes]
+) -> Iterable[Job]:
+    for letter in filter(None, map(parse_letter, records)):
+        for job in hook_jobs(letter, hooks):
+            if (mark := job.id.encode()) not in marks:
+                marks.add(mark)  # A worker and a broker may each have written a letter.
+                yield job

@@ -1,0 +1,106 @@
+"""`on_dead`: each new dead letter calls its hooks, whoever has written it."""
+
+import asyncio
+import threading
+from datetime import timedelta
+
+import pytest
+
+from minikafka import ShareConsumer
+from minikafka.client.work.runners import Tasks
+from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
+from minikafka.tasks.job import MAX_ENVELOPE_BYTES
+from minikafka.tasks.worker import hook_sender
+from minikafka.tasks.worker.hook_log import TopicEnds
+
+from ..waiting import DEADLINE_S
+
+
+async def end(how: str, **others: object) -> None:
+    if how == "slow":
+        await asyncio.Event().wait()
+    if how != "good":
+        raise (Reject if how == "reject" else OSError)(how)
+
+
+def test_each_way_to_fail_calls_the_hooks_of_task_and_queue_once(any_queue, queues):
+    own, common = [], []
+    task = any_queue.task(max_attempts=2, retry_backoff_s=0, timeout_s=0.01)(end)
+    task.on_dead(lambda job, error: own.append((job.envelope, error)))
+
+    @any_queue.on_dead
+    async def note(job: Job, error: str) -> None:
+        common.append((job.envelope, error))
+
+    planned = task.using(metadata={"tenant": "김\ud800"}, run_after=timedelta())
+    any_queue.enqueue_many(planned.job(how, to=[1]) for how in ("good", "fail", "reject", "slow"))
+    other = any_queue.task(name="other")(end).enqueue("reject")
+    assert queues.run(any_queue).failed == 4
+    letters = sorted((each.value, each.error) for each in queues.dead_letters(any_queue))
+    assert sorted(common) == letters
+    assert sorted(own) == [each for each in letters if each[0] != other.envelope]
+
+
+def test_a_failing_hook_is_retried_and_calls_no_hook(name, queues):
+    queue, calls = Queue(name, max_attempts=1, retry_backoff_s=0), []
+
+    @queue.on_dead
+    def fail(job: Job, error: str) -> None:
+        calls.append((job.id, current_job().id))
+        raise OSError if len(calls) < 3 else Reject
+
+    job = queue.task(end).enqueue("fail", text='"' * (MAX_ENVELOPE_BYTES // 2 - 200))
+    assert queues.run(queue) == (0, 2, 2)
+    assert calls == [(job.id, calls[0][1])] * 3
+
+
+def test_a_record_that_is_no_job_calls_no_hook(queue, queues, shared_broker):
+    queue.on_dead(lambda job, error: pytest.fail("the hook was called"))
+    queue.enqueue_many([Job.create("*.on_dead", metadata={"minikafka-dead": 7})])
+    shared_broker.produce(queue.names.topic, b"{")
+    assert queues.run(queue) == (0, 0, 2)
+
+
+async def reject_one(queue: Queue) -> None:
+    """Let the broker write a letter, as it does if a worker dies in a job's last delivery."""
+    options = {"group_id": queue.names.group, "acknowledgement_mode": "explicit"}
+    async with ShareConsumer(queue.names.topic, **options, **queue.cluster.options) as consumer:
+        consumer.acknowledge(await consumer.getone(), "reject")
+        await consumer.commit()
+
+
+async def test_a_letter_of_the_broker_calls_the_hook_and_old_letters_do_not(
+    name, queues, monkeypatch
+):
+    monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
+    with_hook, without, calls = Queue(name, partitions=1), Queue(name, partitions=1), []
+    with_hook.task(end).on_dead(lambda job, _: calls.append((job.args, threading.get_ident())))
+    task = without.task(max_attempts=1)(end)
+    for _ in "before the hook was added", "while it was removed":
+        await task.aenqueue("old")
+        assert await queues.arun(without) == (0, 0, 1)
+        assert await queues.arun(with_hook) == (0, 0, 0)
+    await task.aenqueue("new")
+    async with asyncio.timeout(DEADLINE_S):
+        await reject_one(without)
+        async with QueueWorker(with_hook, concurrency=Tasks(1)) as worker:
+            await worker.run(until=lambda statistics: statistics.done)
+    [(args, thread)] = calls
+    assert args == ["new"]
+    assert thread != threading.get_ident(), "a plain hook must not block the event loop"
+
+
+def test_a_new_topic_is_read_from_its_start():
+    ends = TopicEnds("a", {0: 5, 1: 2, 2: 1})
+    assert ends.since(TopicEnds("a", {0: 3, 1: 2})) == {0: range(3, 5), 2: range(1)}
+    assert ends.since(TopicEnds("b", {0: 9})) == {0: range(5), 1: range(2), 2: range(1)}
+
+
+def test_a_wrong_or_second_hook_is_refused():
+    task = Queue("mail").task(end)
+    for wrong in "name", lambda job: None, lambda job, error: (yield):
+        with pytest.raises(TypeError):
+            task.on_dead(wrong)
+    assert task.on_dead(print) is print
+    with pytest.raises(ValueError, match="end"):
+        task.on_dead(lambda job, error: None)
