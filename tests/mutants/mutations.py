@@ -61,6 +61,7 @@ STORE_FIRST = "tests/queue_sim/test_store_first.py"
 FAILED_JOB = f"{STORE_FIRST}::test_a_failed_job_is_finished_only_when_its_copy_is_stored"
 RUNNING_JOB = f"{STORE_FIRST}::test_a_running_job_is_neither_acknowledged_nor_deleted"
 NEW_TOPIC = f"{STORE_FIRST}::test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one"
+ENDINGS = "tests/queue_sim/test_endings.py"
 RELAY = "tests/outbox/test_relay.py"
 EVENT_ORDER = (
     "tests/outbox/test_event_order.py"
@@ -1673,6 +1674,28 @@ MUTATIONS = (
         "while False:",
         "tests/queue_sim/test_ticks.py"
         "::test_a_worker_sends_no_tick_while_it_waits_for_its_last_job",
+    ),
+    _mutation(
+        "receipts: a job is acknowledged before its receipt is stored",
+        "tasks/worker/receipt_writer.py",
+        "if not self._is_failing:\n            batch.works.append(work)\n"
+        "        return not self._is_failing",
+        "return False",
+        f"{ENDINGS}::test_a_job_is_finished_only_when_its_receipt_is_stored",
+    ),
+    _mutation(
+        "hooks: no worker catches up on a letter without its hook",
+        "tasks/worker/hook_sender.py",
+        "await self._send_missing(reader, new, last.hooks, marks)",
+        "pass",
+        f"{ENDINGS}::test_a_hook_runs_although_its_worker_dies_right_after_the_letter",
+    ),
+    _mutation(
+        "hooks: a worker that catches up ignores the marks",
+        "tasks/worker/hook_sender.py",
+        "await self._marks(reader, last.first_mark)",
+        "set()",
+        f"{ENDINGS}::test_workers_that_catch_up_repeat_no_hook",
     ),
     _mutation(
         "schedules: a worker that takes over does not read the last tick",

@@ -9,6 +9,7 @@ stage         the brokers, and the record of jobs and violations
 programs      the processes of senders and workers, and the task that they run
 world         runs a story with these, and checks the promises at its end
 waits         checks that no due job waits beside an idle worker
+endings       checks hooks and receipts
 ticks         decides which ticks of a schedule must become jobs
 faults        what can go wrong: with workers, with brokers, and with topics
 seeds         draws a story from a seed

@@ -53,6 +53,8 @@ class JobHistory:
     starts_s: list[float] = field(default_factory=list)
     successes: int = 0
     is_dead_letter: bool = False
+    hook_calls: int = 0
+    hook_successes: int = 0
     due_s: float | None = None
     """When its next call is due; None while it runs, and if it needs no further call."""
     delivery_count: int = 0
@@ -93,7 +95,7 @@ class JobHistory:
     def uses_delay_topic(self) -> bool:
         """Whether the job is delayed, or may have been retried or given back with a delay."""
         is_retried = self.kind in RETRIED and bool(self.starts_s)
-        return self.delay_s > 0 or is_retried or self.is_suspect
+        return self.delay_s > 0 or is_retried or self.is_suspect or self.hook_calls > 0
 
     @property
     def is_suspect(self) -> bool:

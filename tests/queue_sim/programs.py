@@ -4,6 +4,7 @@ import asyncio
 import math
 from collections.abc import Callable
 from datetime import timedelta
+from functools import partial
 
 from minikafka.client.errors import KafkaError
 from minikafka.client.work.runners import Tasks
@@ -12,6 +13,7 @@ from minikafka.tasks import Queue, QueueWorker, Reject, Retry, current_attempt, 
 from minikafka.tasks.sending import Sender
 
 from ..sim.transport import Transport
+from .endings import hook
 from .history import (
     AFTER_THE_RUN_S,
     BACKOFF_S,
@@ -40,6 +42,7 @@ class Program:
             max_attempts=MAX_ATTEMPTS,
             retry_backoff_s=BACKOFF_S,
             retry_backoff_max_s=BACKOFF_S,
+            keep_done=timedelta(days=1) if stage.setup.keeps_done else None,
             bootstrap_servers=stage.bootstrap,
         )
         self.on_request: Callable[[ApiKey], object] = lambda api: None
@@ -108,6 +111,8 @@ class WorkerProgram(Program):
     def __init__(self, stage: Stage) -> None:
         super().__init__(stage, "worker")
         task = self.queue.task(name="work")(self._work)
+        if stage.setup.has_hook:
+            task.on_dead(partial(hook, stage))
         if stage.setup.has_schedule:
             task.schedule(every=timedelta(seconds=TICK_EVERY_S))
         self.running: list[JobHistory] = []

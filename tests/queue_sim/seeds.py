@@ -39,6 +39,8 @@ def draw_setup(seed: int) -> Setup:
         delete_every_s=random.choice((2, 5)),
         jitter_s=random.choice((0, 0.002, 0.01)),
         has_schedule=random.random() < 0.5,
+        has_hook=random.random() < 0.6,
+        keeps_done=random.random() < 0.5,
     )
 
 

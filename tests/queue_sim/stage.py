@@ -42,6 +42,8 @@ class Setup:
     delete_every_s: float = 2.0
     jitter_s: float = 0.0
     has_schedule: bool = False
+    has_hook: bool = False
+    keeps_done: bool = False
     checks_topic_ids: bool = False
     """By default, the brokers ignore the topic id in DeleteRecords, as Apache Kafka does."""
     patience_s: float = 70.0
@@ -49,8 +51,8 @@ class Setup:
 
 
 def is_envelope(value: bytes | None) -> bool:
-    """Return False for the marker of a transaction, and for a request in the delay topic."""
-    return b'"task"' in (value or b"")
+    """Return False for the marker of a transaction, a request in the delay topic, and a hook."""
+    return b'"task"' in (value or b"") and b'.on_dead"' not in value
 
 
 class Stage(SimulatedCluster):
@@ -141,14 +143,18 @@ class Stage(SimulatedCluster):
 
     def stored(self, topic: str) -> list[JobHistory]:
         """Return the jobs that a topic has now."""
+        return [self.history_of(Job.parse(e)) for e in self.values(topic) if is_envelope(e)]
+
+    def values(self, topic: str) -> list[bytes]:
+        """Return the values that a topic has now."""
         return [
-            self.history_of(Job.parse(value))
+            value
             for machine in self.machines
             if machine.is_ready
             for (name, _), partition in parts_of(machine.node).replicas.partitions.items()
             if name == topic and partition.is_leader
             for offset, value in read_log(partition.log, partition.high_watermark)
-            if offset >= partition.log.log_start_offset and is_envelope(value)
+            if offset >= partition.log.log_start_offset
         ]
 
     def _is_healthy(self) -> bool:

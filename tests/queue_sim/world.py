@@ -26,6 +26,7 @@ from minikafka.tasks import Job
 from minikafka.tasks.worker import upkeep
 
 from ..sim.transport import Transport
+from .endings import missing_endings, wrong_endings
 from .environment import simulated_environment
 from .history import Kind
 from .programs import WorkerProgram
@@ -68,7 +69,7 @@ class QueueWorld(Stage):
             started = [job for job in self.jobs if job.starts_s and job.is_acknowledged]
             last_s = max([began_s, *(job.starts_s[-1] for job in started)])
             is_stuck = self.loop.now_s > last_s + self.setup.patience_s
-            if is_stuck or not any(job.is_owed for job in self.jobs):
+            if is_stuck or not (any(e.is_owed for e in self.jobs) or any(missing_endings(self))):
                 return
             if not self.workers:
                 WorkerProgram(self)
@@ -88,7 +89,7 @@ class QueueWorld(Stage):
         self._generators = list(self.loop._asyncgens)
         stored = {*self.stored(self.names.topic), *self.stored(self.names.delay_topic)}
         found = (job.violations(self.may_repeat, job in stored) for job in self.jobs)
-        return [*chain(*found), *self.violations]
+        return [*chain(*found, missing_endings(self), wrong_endings(self)), *self.violations]
 
     def _note_delivery(self, host: str, delivery: Any) -> None:
         batches = iterate_batches(delivery.records.read())
