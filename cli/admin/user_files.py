@@ -21,8 +21,10 @@ from ..failure import Failure
 class UserFiles:
     """A directory with a user's client.properties, java.properties and ca.pem.
 
-    Only the owner can read the settings. In a folder of `--secure`, the user must be the first
-    user, whose file gets the new password too.
+    Only the owner can read the settings. A service with its own account gets a copy of them, which
+    names ca.pem. So everyone can read a new ca.pem and new directories, whatever the umask is.
+
+    In a folder of `--secure`, the user must be the first user, whose file gets the password too.
     """
 
     def __init__(self, path: Path, name: str, mechanism: str | None, bootstrap: Bootstrap) -> None:
@@ -48,11 +50,16 @@ class UserFiles:
 
         files, source = self._files, self._options.get("ssl_cafile", "")
         try:
+            new = [
+                each for each in (files.authority, *files.authority.parents) if not each.exists()
+            ]
             files.path.mkdir(parents=True, exist_ok=True)
             tempfile.TemporaryFile(dir=files.path).close()
             text = read_pem(source) if os.path.isfile(source) else self._options.get("ssl_cadata")
             if text and not self._is_of_nodes:
                 files.authority.write_text(blocks(text, "CERTIFICATE", "the truststore"))
+                for each in new:
+                    each.chmod(each.stat().st_mode | (0o055 if each.is_dir() else 0o044))
         except OSError as error:
             raise Failure(f"cannot write to {files.path}: {error.strerror}") from error
         self._authority = str(files.authority) if text else source

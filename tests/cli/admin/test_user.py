@@ -97,6 +97,24 @@ def test_a_second_user_takes_over_from_the_first(minikafka: Command, secured: Br
     assert Path("shop/client.properties").read_text() == before
 
 
+def test_other_accounts_can_read_only_the_authority(minikafka: Command, secured: Broker) -> None:
+    Path("private").mkdir(0o700)
+    umask = os.umask(0o077)
+    try:
+        assert minikafka("user", "add", "shop", "--to", "private/users/shop").status == 0
+    finally:
+        os.umask(umask)
+    paths = Path("private"), *Path("private").rglob("*")
+    assert {each.name: each.stat().st_mode & 0o777 for each in paths} == {
+        "private": 0o700,
+        "users": 0o755,
+        "shop": 0o755,
+        "ca.pem": 0o644,
+        "client.properties": 0o600,
+        "java.properties": 0o600,
+    }
+
+
 def test_the_last_super_user_stays_and_can_get_a_new_password(minikafka, secured: Broker) -> None:
     users = minikafka("user", "list")
     assert len(users.out.splitlines()) == 3
