@@ -1,10 +1,13 @@
-# Prometheus rules for minikafka; metrics.md describes the metrics.
+# Prometheus rules for minikafka; metrics.md describes the metrics, and troubleshooting.md has the remedies.
 groups:
   - name: minikafka
     rules:
       - alert: NodeDown
         expr: up{job="minikafka"} == 0
         for: 1m
+      - alert: WorkerDown
+        expr: up{job="minikafka-workers"} == 0
+        for: 5m
       - alert: PartitionsWithoutLeader
         expr: sum(kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 1m
@@ -34,6 +37,10 @@ groups:
       - alert: DiskIsFull
         expr: kafka_log_logmanager_diskfull > 0
         for: 1m
+      # DiskIsFull needs replicated partitions. This rule also finds the full disk of a single node.
+      - alert: RecordsAreRefused
+        expr: rate(kafka_server_brokertopicmetrics_failedproducerequests_total{topic=""}[5m]) > 0
+        for: 10m
       - alert: DiskHangs
         expr: kafka_log_logmanager_diskhangs > 0
       - alert: ClockIsWrong
@@ -113,10 +120,15 @@ groups:
       - alert: LocksExpire
         expr: sum by (group) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
         for: 15m
+      # The second half finds records that were given up before the first scrape of their group.
       - alert: RecordsAreGivenUp
-        expr: sum by (group, topic) (increase(kafka_sharegroup_given_up_records_total[10m])) > 0
+        expr: |
+          sum by (group, topic) (
+            increase(kafka_sharegroup_given_up_records_total[10m]) > 0
+            or (kafka_sharegroup_given_up_records_total > 0 unless last_over_time(kafka_sharegroup_given_up_records_total[1h] offset 10m))
+          )
       - alert: DeadLettersFail
-        expr: sum by (group) (rate(kafka_sharegroup_failed_dead_letter_writes_total[1m])) > 0
+        expr: sum by (group) (rate(kafka_sharegroup_failed_dead_letter_writes_total[3m])) > 0
         for: 5m
       - alert: GroupsDoNotSettle
         expr: sum(kafka_server_groupcoordinatormetrics_group_count{state!="Stable", state!="Empty"}) > 0

@@ -209,3 +209,33 @@ tests:
         eval_time: 50m
         exp_samples:
           - {labels: '{alertname="TopicHasOneReplica", topic="__consumer_offsets"}', value: 1}
+  - name: records are given up before the first scrape of their group
+    interval: 1m
+    input_series:
+      - series: 'kafka_sharegroup_given_up_records_total{group="mailers", topic="mails"}'
+        values: _x5 2x30
+      - series: 'kafka_sharegroup_given_up_records_total{group="healthy", topic="mails"}'
+        values: _x5 0x30
+    promql_expr_test:
+      - expr: 'count by (alertname, group) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="RecordsAreGivenUp", group="mailers"}', value: 1}
+      - expr: ALERTS
+        eval_time: 20m
+        exp_samples: []
+  - name: a single node has a full disk, and another one has refused records only once
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_brokertopicmetrics_failedproducerequests_total{instance="full"}'
+        values: 0+5x30
+      - series: 'kafka_sharegroup_failed_dead_letter_writes_total{group="mailers"}'
+        values: 0+5x30
+      - series: 'kafka_server_brokertopicmetrics_failedproducerequests_total{instance="healthy"}'
+        values: 0x12 9x18
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="RecordsAreRefused", instance="full"}', value: 1}
+          - {labels: '{alertname="DeadLettersFail"}', value: 1}
