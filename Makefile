@@ -59,7 +59,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn databases scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
+.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs mysql testcontainers pyodide mermaid
 
@@ -116,6 +116,10 @@ churn: $(VENV)/.dev ## kill and pause members of consumer and share groups, and 
 databases: $(VENV)/.dev mysql ## test the outbox with each database, driver and pool (one of them: ARGS="-k asyncpg")
 	@$(PROGRAMS) require postgres mariadbd pgbouncer
 	MINIKAFKA_SET_UPS=all MYSQLD="$(MYSQLD)" $(LONG_RUN) --numprocesses $(JOBS) tests/outbox $(ARGS)
+
+monitoring: $(VENV)/.dev ## run Prometheus as docs/production.md sets it up, and check the dashboard and the alerts
+	@$(PROGRAMS) require prometheus postgres rsync
+	$(LONG_RUN) tests/production/test_monitoring.py $(ARGS)
 
 scenarios: $(VENV)/.dev kafka ## play all group scenarios with three clients, on one node, three, and Apache Kafka
 	$(LONG_RUN) tests/kafka/test_group_scenarios.py tests/kafka/test_group_tools.py $(ARGS)

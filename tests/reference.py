@@ -5,7 +5,7 @@
 
 A name is one of `minikafka`, or `module:Name` below it. A constructor describes each option in the
 section `Args:` of its docstring, and a field has its docstring below it. A path such as
-docs/groups.md#offset-reset becomes a link.
+docs/operations.md#offset-reset becomes a link.
 """
 
 import ast

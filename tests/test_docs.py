@@ -472,9 +472,11 @@ def test_the_commands_of_a_page_exist(page: Path):
 
 
 def test_the_file_of_a_cluster_node_is_valid(tmp_path: Path):
-    [text] = TOML.findall((ROOT / "docs/production.md").read_text())
+    page = (ROOT / "docs/production.md").read_text()
+    [text] = TOML.findall(page)
     file = tmp_path / "minikafka.toml"
-    file.write_text(text)
+    [voters] = re.findall(r"# on each machine\necho '(voters = .*)'", page)
+    file.write_text(text + voters)
     SecurityDirectory(tmp_path / "security").create()
     config = SecuredNode(build_config({"data.dir": str(tmp_path)}, {}, str(file))).config
     addresses.check_listeners(config)
@@ -483,6 +485,24 @@ def test_the_file_of_a_cluster_node_is_valid(tmp_path: Path):
     check_exposure(config)
     assert len(config.voter_addresses) == 3
     assert config.voter_addresses[config.node_id] == addresses.control_address(config)
+
+
+def test_each_alert_has_one_row_and_each_row_one_remedy():
+    tables = (ROOT / "docs/troubleshooting.md").read_text().partition("\n## ")[0]
+    rows = [
+        line for line in tables.splitlines() if line.startswith("| ") and "remedy |" not in line
+    ]
+    assert [row for row in rows if row.count("](") != 1] == []
+    named = [name for row in rows for name in re.findall(r"\w+", row.split("|")[2])]
+    alerts = re.findall(r"- alert: (\w+)", (ROOT / "docs/alerts.yml").read_text())
+    assert sorted(named) == sorted(alerts)
+
+
+def test_each_page_is_in_the_index_or_in_one_of_its_three_lists():
+    lists = "docs/README.md", "docs/reference.md", "docs/internals.md", "CONTRIBUTING.md"
+    text = "".join((ROOT / name).read_text() for name in lists)
+    pages = {page.name for page in (ROOT / "docs").glob("*.md") if ".ko." not in page.name}
+    assert pages - {*re.findall(r"[\w-]+\.md", text)} == set()
 
 
 def test_published_ports_are_open_only_to_the_same_machine():

@@ -355,6 +355,15 @@ def test_links_in_documents_lead_somewhere():
     )
 
 
+def test_pages_that_the_source_names_exist():
+    none_of(
+        f"{name(path)}:1: {target} leads nowhere"
+        for path in sources()
+        for target in re.findall(r"\bdocs/[\w/.-]+\.md(?:#[\w-]+)?", text(path))
+        if not leads_somewhere(ROOT / "README.md", target)
+    )
+
+
 def leads_somewhere(document: Path, target: str) -> bool:
     """Whether a relative link's file exists, and has the heading if it names one."""
     path, _, anchor = target.partition("#")

@@ -38,13 +38,13 @@ markdown_extensions:
           format: !!python/name:pymdownx.superfences.fence_code_format
 
 validation:
-  omitted_files: ignore  # the decisions are listed in index.md
+  omitted_files: ignore  # the decisions are listed in internals.md
 
 nav:
   - minikafka: index.md
   - Overview and installation: overview.md
   - Learn:
-      - Tutorials:
+      - Course:
           - The course: tutorials/index.md
           - 0 Use it: tutorials/00_use_it.md
           - 1 A log is a file: tutorials/01_a_log_is_a_file.md
@@ -68,62 +68,73 @@ nav:
           - Lab 1, load levelling: labs/load-levelling.md
           - Lab 2, workers: labs/workers.md
           - Lab 3, a cluster: labs/cluster.md
-      - A cluster in your browser: browser.md
-      - Web UI: ui.md
-      - From the small broker to the full one: small-to-full.md
-      - Architecture: architecture.md
-      - Glossary: glossary.md
-  - Test:
-      - Test with minikafka: testing-with-minikafka.md
-      - Schema Registry: registry.md
-      - Container image: container.md
-      - How clients behave when brokers fail: client-behaviour.md
-      - Checking histories: history.md
-      - What is not implemented: not-implemented.md
-  - Run a small system:
-      - Production: production.md
-      - Operations: operations.md
-      - Security: security.md
-      - Tasks and queues: tasks.md
-      - Periodic jobs: schedules.md
-      - When jobs fail: failed-jobs.md
-      - How jobs reach workers: task-delivery.md
+          - A cluster in your browser: browser.md
+      - Tour of the code:
+          - Architecture: architecture.md
+          - From the small broker to the full one: small-to-full.md
+      - Glossary:
+          - Terms: glossary.md
+          - KIPs and papers: references.md
+  - Use:
+      - Test with minikafka:
+          - Throwaway brokers: testing-with-minikafka.md
+          - Container image: container.md
+      - Client library: client.md
+      - Tasks:
+          - Tasks and queues: tasks.md
+          - Periodic jobs: schedules.md
+      - Jobs in a transaction:
+          - The outbox: outbox.md
+          - FastAPI and SQLAlchemy: fastapi.md
       - Django: django.md
-      - FastAPI and SQLAlchemy: fastapi.md
-      - The outbox: outbox.md
-      - The worker: worker.md
-      - Metrics: metrics.md
+      - When jobs fail: failed-jobs.md
+      - A worker for any topic: worker.md
+  - Run:
+      - Production:
+          - Set up and back up: production.md
+          - Security: security.md
+      - Operations:
+          - Routine work: operations.md
+          - Metrics: metrics.md
+          - Web UI: ui.md
+      - Something is broken: troubleshooting.md
       - Upgrading: upgrading.md
-      - Alternatives, moving to Kafka: moving-to-kafka.md
-  - Reference:
-      - Client library:
-          - Guide: client.md
-          - All clients: client-reference.md
+  - Kafka:
+      - Differences from Kafka: not-implemented.md
+      - Moving to Kafka: moving-to-kafka.md
+  - More:
+      - Reference:
+          - Contents: reference.md
+          - Commands: commands.md
+          - Configuration: configuration.md
+          - Limits: limits.md
+          - Tasks: tasks-reference.md
           - Producer: producer-reference.md
           - Consumers: consumer-reference.md
           - Administration: admin-reference.md
           - Worker: worker-reference.md
-          - Tasks: tasks-reference.md
-      - Commands: commands.md
-      - Configuration: configuration.md
-      - Limits: limits.md
-      - Compatibility: compatibility.md
-      - Performance: performance.md
-      - References: references.md
-  - Internals:
-      - The protocol: protocol.md
-      - The log: log.md
-      - Replication: replication.md
-      - Consumer groups: groups.md
-      - Share groups: share-groups.md
-      - Transactions: transactions.md
-      - Controller: controller.md
-      - Control plane: control-plane.md
-  - Contribute:
-      - Contributing: contributing.md
-      - How it is tested: testing.md
-      - Benchmarks: benchmarks.md
-      - Changes: changes.md
+          - All clients: client-reference.md
+          - Schema Registry: registry.md
+          - Checking histories: history.md
+          - How clients behave when brokers fail: client-behaviour.md
+          - Compatibility: compatibility.md
+          - Performance: performance.md
+          - Changes: changes.md
+      - Internals:
+          - Contents: internals.md
+          - The protocol: protocol.md
+          - The log: log.md
+          - Replication: replication.md
+          - Consumer groups: groups.md
+          - Share groups: share-groups.md
+          - Transactions: transactions.md
+          - Controller: controller.md
+          - Control plane: control-plane.md
+          - How jobs reach workers: task-delivery.md
+      - Contribute:
+          - Contributing: contributing.md
+          - How it is tested: testing.md
+          - Benchmarks: benchmarks.md
   - 한국어:
       - 처음: index.ko.md
       - 소개와 설치: overview.ko.md

@@ -1,7 +1,7 @@
 """`minikafka config`: the options of nodes, topics and groups, with defaults and meanings.
 
 The texts come from their declarations in broker/ and from the table DIFFERENCES at the end of this
-file, which docs/configuration.md contains as well. An option that is not in that table has the same
+file, which docs/not-implemented.md has as well. An option that is not in that table has the same
 name, unit, meaning and default as in Kafka. The command connects to no broker: `minikafka topic
 describe` and `minikafka group config` show the options in force.
 """

@@ -1,1 +1,1 @@
-"""The commands of docs/production.md, on three simulated machines."""
+"""The commands of docs/production.md, on simulated machines."""

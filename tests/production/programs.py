@@ -4,6 +4,7 @@ A machine is a directory, named after its address; the variable MACHINE has the 
 """
 
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -11,7 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-NAMES = ("ssh", "systemctl", "useradd", "python3")
+NAMES = ("ssh", "systemctl", "useradd", "python3", "runuser")
 
 
 def write_program(path: Path, command: str) -> None:
@@ -34,15 +35,27 @@ def is_running(pid_file: Path) -> bool:
         return False
 
 
+def check_readable(machine: Path, text: str) -> None:
+    """A service has its own account, so it needs the permissions of "others" for these paths."""
+    for name in re.findall(rf"{re.escape(str(machine))}\S+", text):
+        path = Path(name).resolve()
+        for each in (path, *path.parents):
+            needed = 0o001 if each.is_dir() else 0o004
+            assert machine not in each.parents or each.stat().st_mode & needed, f"{each} is private"
+
+
 def start(machine: Path, unit: str) -> None:
     """Run a unit without `Restart`, so that the test notices a process that exits."""
     lines = (machine / f"etc/systemd/system/{unit}.service").read_text().splitlines()
     keys = dict(line.split("=", 1) for line in lines if "=" in line)
     variables = {name: text for name, text in os.environ.items() if "CLIENT_CONFIG" not in name}
+    check_readable(machine, keys["ExecStart"])
     if "LoadCredential" in keys:
         name, source = keys["LoadCredential"].split(":")
-        (machine / name).write_bytes(Path(source).read_bytes())
-        variables.update([keys["Environment"].replace("%d", str(machine)).split("=")])
+        check_readable(machine, Path(source).read_text())
+        (credentials := machine / unit).mkdir(exist_ok=True)
+        (credentials / name).write_bytes(Path(source).read_bytes())
+        variables.update([keys["Environment"].replace("%d", str(credentials)).split("=")])
     with (machine / f"{unit}.log").open("a") as log:
         process = subprocess.Popen(
             shlex.split(keys["ExecStart"]),
@@ -73,18 +86,23 @@ def main(machine: Path, arguments: list[str]) -> None:
             assert other.is_dir(), host
             os.environ["MACHINE"] = str(other)
             os.execvp("sh", ["sh", "-c", " ".join(command).replace(str(machine), str(other))])
-        case ["systemctl", "enable", "--now", unit] | ["systemctl", "start", unit]:
+        case ["systemctl", "enable", "--now", unit]:
             start(machine, unit)
-        case ["systemctl", "stop", unit]:
-            stop(machine, unit)
-        case ["systemctl", "restart", unit]:
-            stop(machine, unit)
-            start(machine, unit)
+        case ["systemctl", "start" | "stop" | "restart" as verb, *units]:
+            for unit in units:
+                if verb != "start":
+                    stop(machine, unit)
+                if verb != "stop":
+                    start(machine, unit)
+        case ["systemctl", "reload", "prometheus"]:
+            check_readable(machine, " ".join(map(str, machine.glob("etc/prometheus/*"))))
+        case ["runuser", "-u", "postgres", "--", *command]:
+            os.execvp(command[0], command)
         case ["python3", "-m", "venv", path]:
             install_minikafka(Path(path))
         case ["python3", "-c", program]:
             os.execv(sys.executable, [sys.executable, "-c", program])
-        case ["useradd", "--system", _] | ["systemctl", "reload", "prometheus"]:
+        case ["useradd", "--system", _]:
             pass
         case _:
             sys.exit(f"not simulated: {arguments}")

@@ -1,11 +1,7 @@
-"""Follows docs/operations.md from one node with data to three voters, and kills the first node."""
+"""Follows docs/production.md from one node with data to three voters, and kills the first node."""
 
 import json
-import os
 import re
-import signal
-import sys
-from contextlib import closing
 
 import pytest
 
@@ -13,23 +9,29 @@ from minikafka import TopicPartition
 from minikafka.sync import AdminClient, Consumer, Producer
 
 from ..waiting import DEADLINE_MS, block_until
-from .test_production import ADMIN, BLOCK, ROOT, Machines, need, section
+from .machines import ADMIN, BLOCK, Machines, new_machines, section
 
-STEPS = section("Grow from one node to three", (ROOT / "docs/operations.md").read_text())
+STEPS = section("Grow from one node to three")
 PAYMENTS = TopicPartition("payments", 0)
-
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the page is about Linux")
 
 
 def set_up_one_node(machines: Machines, *, is_secure: bool) -> dict[str, str]:
-    """Follow production.md without `voters`, start only node 1, and return a client's config."""
-    text = re.sub(r"voters = .*\n", "", section("Nodes") + section("The queue"))
-    text = re.sub(r"each machine(?=\n(systemctl|export))", "10.0.0.1", text)
+    """Start only node 1, prepare the other machines, and return a client's config."""
+
+    def steps(title: str) -> str:
+        text = section(title).replace(ADMIN, file)
+        return (
+            text
+            if is_secure
+            else re.sub(r"(?m)^(secure =|sh /root|minikafka (user|acl) add).*\n", "", text)
+        )
+
     file = ADMIN if is_secure else "etc/shop/client.properties"
     if not is_secure:
-        text = re.sub(r"(?m)^(secure =|sh /root|minikafka (user|acl) add).*\n", "", text)
         machines.write(machines.first, f"/{file}", "bootstrap.servers=10.0.0.1:9092\n")
-    machines.follow_text(text.replace(ADMIN, file))
+    machines.follow_text(steps("The node"), machines.roots)
+    for title in ("The first start", "The queue", "Prepare the machines"):
+        machines.follow_text(steps(title))
     return machines.settings(file)
 
 
@@ -52,9 +54,8 @@ def test_a_grown_cluster_works_without_its_first_node(tmp_path, is_secure):
     def info() -> dict:
         return json.loads(machines.run("minikafka cluster-info --wait 60 -o json"))
 
-    need("rsync")
     join, replicate, add_voters = (text for _, _, text in BLOCK.findall(STEPS))
-    with closing(Machines(tmp_path)) as machines:
+    with new_machines(tmp_path, 3) as machines:
         config = set_up_one_node(machines, is_secure=is_secure)
         machines.run(f"minikafka topic create {PAYMENTS.topic}")
         use(config, b"one node")
@@ -68,10 +69,8 @@ def test_a_grown_cluster_works_without_its_first_node(tmp_path, is_secure):
         assert info()["warnings"] == []
         machines.wait_for()
 
-        pid_file = machines.first / "minikafka.pid"
-        os.kill(int(pid_file.read_text()), signal.SIGKILL)
-        pid_file.unlink()
-        config["bootstrap.servers"] = f"{machines.network}2:{machines.port}"
+        machines.kill("minikafka")
+        config["bootstrap.servers"] = f"{machines.network}2:{machines.ports[9092]}"
         use(config, b"two nodes")
         machines.wait_for()
         with AdminClient.from_config(config) as admin:

@@ -1,4 +1,4 @@
-"""The steps of docs/operations.md secure a running cluster of 0.2.0, and nothing is lost."""
+"""The steps of docs/security.md secure a running cluster of 0.2.0, and nothing is lost."""
 
 import asyncio
 import re
@@ -29,7 +29,7 @@ ADMIN, APP = (sasl_ssl(user, "password", "SCRAM-SHA-512") for user in ("admin", 
 
 
 def documented_steps() -> list[str]:
-    page = (ROOT / "docs/operations.md").read_text()
+    page = (ROOT / "docs/security.md").read_text()
     section = page.partition("## Secure a running cluster")[2].partition("\n## ")[0]
     return re.findall(r"```properties\n(.*?)```", section, re.DOTALL)
 

@@ -12,7 +12,7 @@ from minikafka.website import build, notebooks, sources
 ORDER = (build.ROOT / "website/mkdocs.yml").read_text()
 LISTED = set(re.findall(r": (\S+\.md)$", ORDER, re.MULTILINE))
 LISTED_ELSEWHERE = "decisions/"
-"""In index.md."""
+"""In internals.md."""
 
 
 def test_the_order_has_all_pages_and_no_others() -> None:
