@@ -6,8 +6,8 @@
     ```python    a program, run in the second terminal; if its first line is `# NAME.py`, it is
                  saved under this name, for a worker that runs until it has handled a record
 
-Only `make test-quick` is left out, since CI runs it anyway, and `make burst` is shortened. The
-brokers use their default ports: 9092 to 9094 and 19092 to 19094 must be free.
+The first block is pasted as a whole, and must end with the output below it. A short `make burst`
+follows. The brokers use their default ports: 9092 to 9094 and 19092 to 19094 must be free.
 
 At the end, another project installs the clone with pip, and runs the example for pytest in
 docs/testing-with-minikafka.md.
@@ -27,8 +27,7 @@ COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 SERVERS = ("make run", "minikafka serve", "minikafka cluster")
 WORKER, HANDLED = "minikafka worker", "packed"
 FILE_NAME = re.compile(r"# (\w+\.py)\n")
-LEFT_OUT = ("make test-quick",)
-SHORTENED = {"make burst": 'make burst ARGS="--rate 500 --seconds 1"'}
+FIRST_SCREEN = re.compile(r"```sh\n([^`]*)```\n\n```text\n([^`]*)```")
 DEADLINE_S = 300.0
 END = "end of command"
 
@@ -95,7 +94,12 @@ def follow(text: str, directory: Path) -> None:
     first = Terminal(directory / "minikafka")
     second: Terminal | None = None
     is_serving = False
-    for kind, block in BLOCK.findall(text):
+    screen = FIRST_SCREEN.match(text, text.index("```"))
+    assert screen, "the first block has no output"
+    output = first.run(f"{{ {screen[1]}}} < /dev/null")
+    assert output.endswith(screen[2]), output
+    first.run('make burst ARGS="--rate 500 --seconds 1"')
+    for kind, block in BLOCK.findall(text, screen.end()):
         if kind == "sh":
             for line in block.splitlines():
                 print(f"$ {line}", flush=True)
@@ -109,8 +113,8 @@ def follow(text: str, directory: Path) -> None:
                     assert second is not None
                     second.start(command, HANDLED)
                     second.stop()
-                elif command not in LEFT_OUT:
-                    (second or first).run(SHORTENED.get(command, command))
+                else:
+                    (second or first).run(command)
             continue
         if second is None:
             second = Terminal(directory / "minikafka")

@@ -98,6 +98,8 @@ SESSION = re.compile(r"```console\n(.*?)```", re.DOTALL)
 SHELL = re.compile(r"```sh\n(.*?)```", re.DOTALL)
 TOML = re.compile(r"```toml\n(.*?)```", re.DOTALL)
 COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
+COMMAND_END = re.compile(r"\n| && | \| (?=minikafka )(?![^'\n]*'$)", re.MULTILINE)
+"""Between the commands of a block; a pipe in a quoted last argument is none."""
 THE_PROGRAM_ABOVE = "the program above"
 COMMAND_START = "$ minikafka "
 REFERENCE_START = "reference of "
@@ -461,7 +463,7 @@ def check_until_interrupted(program: str) -> None:
 def test_the_commands_of_a_page_exist(page: Path):
     targets = set(re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
     for block in SHELL.findall(page.read_text()):
-        for line in re.split(r"\n| \| (?=minikafka )", block.replace("\\\n", "")):
+        for line in COMMAND_END.split(block.replace("\\\n", "")):
             match shlex.split(line, comments=True):
                 case ["minikafka", *arguments]:
                     check_arguments(main.cli, None, "minikafka", arguments)
