@@ -1,8 +1,8 @@
 """Sends chunks of bytes and ranges of files over a connection, in order.
 
 `SocketSendBuffer` writes directly to the socket instead of through the asyncio transport: `writev`
-for bytes and `sendfile` for ranges of files, so that fetched records are not copied into this
-process. The write buffer of the transport remains empty. If the socket is full, the event loop
+for bytes and `sendfile` for ranges of files, so that fetched records need no memory while they
+wait. The write buffer of the transport remains empty. If the socket is full, the event loop
 watches a duplicate of its file descriptor, because the transport uses the original.
 `TransportSendBuffer` is for transports without a real socket, such as TLS and simulations; it reads
 the files and calls `transport.write`, one piece at a time.
