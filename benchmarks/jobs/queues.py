@@ -176,6 +176,7 @@ def enqueue_evenly(pipe: Pipe, queue: Place, count: int, rate: float) -> None:
     for number in range(count):
         time.sleep(max(0.0, began_s + number / rate - time.monotonic()))
         enqueue(time.monotonic(), TEXT)
+    threading.Event().wait()  # The CPU time of a process that has ended cannot be read.
 
 
 def enqueue_one(pipe: Pipe, queue: Place) -> bytes:

@@ -44,6 +44,7 @@ SUITES: Final = (
     clients.SUITE,
     worker.SUITE,
     queues.SUITE,
+    queues.QUIET,
     outbox.SUITE,
     burst.ONE_NODE,
     burst.THREE_NODES,

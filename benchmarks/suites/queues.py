@@ -8,6 +8,7 @@ from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
+from statistics import median
 from typing import Any, Final
 
 from minikafka.protocol.records import BatchBuilder
@@ -21,6 +22,7 @@ from ..suite import Case, Effort, Rounds, Suite, percentiles
 from ..targets import FSYNC, Node, Setup, Target, installed
 
 JOBS_PER_SECOND: Final = 200
+QUIET_JOBS_PER_SECOND: Final = 100
 SENDING_THREADS: Final = 8
 CALLERS: Final = 200
 BACKLOG: Final = 1_000_000
@@ -99,6 +101,40 @@ def _latency(cluster: Cluster, effort: Effort) -> Rounds:
     yield percentiles([(start_s - sent_s) * 1000 for sent_s, start_s in times_s], "ms")
 
 
+def _quiet(cluster: Cluster, effort: Effort) -> Rounds:
+    """Enqueue jobs one by one for 3 s, for a worker that has run one already."""
+    python, count = cluster.target.python, effort.count(3 * QUIET_JOBS_PER_SECOND)
+    while True:
+        with (
+            _new_queue(cluster) as queue,
+            child(python, queues.work, queue, 1 + count, None) as worker,
+            child(python, queues.enqueue_evenly, queue, count, QUIET_JOBS_PER_SECOND) as producer,
+        ):
+            worker.receive()
+            with Meter([producer.pid, worker.pid, *cluster.pids]) as meter:
+                producer.pipe.send(None)
+                times_s = worker.receive()[1:]
+        yield {
+            "CPU of all three, µs per job": meter.cpu_us(count),
+            "p50 to the start, ms": median(start - sent for sent, start in times_s) * 1000,
+        }
+
+
+def _idle(cluster: Cluster, effort: Effort) -> Rounds:
+    """Watch a worker for 10 s, beginning 5 s after its only job; only one round."""
+    python = cluster.target.python
+    with (
+        _new_queue(cluster) as queue,
+        child(python, queues.work, queue, 2, None) as worker,
+        child(python, queues.enqueue_evenly, queue, 0, 1),
+    ):
+        worker.receive()
+        time.sleep(effort.seconds(5))
+        with Meter([worker.pid, *cluster.pids]) as meter:
+            time.sleep(effort.seconds(10))
+    yield {"CPU, % of a core": 100 * meter.cpu_s / meter.seconds}
+
+
 def _backlog(cluster: Cluster, effort: Effort) -> Rounds:
     """Fill a queue with copies of one job, and let a worker run for 10 s; only one round."""
     python = cluster.target.python
@@ -147,5 +183,13 @@ SUITE: Final = Suite(
             f"from enqueue to start, {JOBS_PER_SECOND} jobs/s (one round)", _latency, warm_up_s=None
         ),
         Case(f"{BACKLOG:,} jobs wait (one round)", _backlog, warm_up_s=None, without=ON_REDIS),
+    ],
+)
+QUIET: Final = Suite(
+    "quiet-queues",
+    [replace(FSYNC, name="minikafka"), *ON_REDIS],
+    [
+        Case("an idle worker and its broker (one round)", _idle, warm_up_s=None),
+        Case(f"{QUIET_JOBS_PER_SECOND} jobs/s, one by one", _quiet, warm_up_s=None),
     ],
 )
