@@ -175,7 +175,7 @@ class QueueWorker(Worker):
             await self.upkeep.close()
             await self._close_application()
             raise
-        self._deleting = asyncio.create_task(self.upkeep.keep_deleting())
+        self._deleting = asyncio.create_task(self.upkeep.keep_deleting(self.statistics))
         if needs_scheduler:
             now_ms = self.queue.cluster.now_ms
             self._scheduler = Scheduler(self.queue, now_ms, now_ms(), self._is_stopping)

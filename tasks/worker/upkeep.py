@@ -10,7 +10,9 @@ A dead letter has a copy of its job, also one that a broker writes, so it needs 
 """
 
 import asyncio
+import itertools
 import logging
+from collections.abc import Coroutine
 from typing import Final
 
 from ...client.admin import AdminClient
@@ -23,6 +25,7 @@ from ...client.network.network import ANY_NODE
 from ...client.work.deleting import see_topic
 from ...client.work.progress import Progress, group_kind, progress_of
 from ...client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
+from ...client.work.statistics import WorkStatistics
 from ...client.work.supervisor import SideTask, Supervisor
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
@@ -35,6 +38,8 @@ log = logging.getLogger("minikafka.client.worker")
 RAISED: Final = {WINDOW: "4000", LIMIT: "10"}
 """The highest values that brokers accept by default."""
 DELETE_EVERY_S: Final = 10.0
+IDLE_ROUNDS: Final = 6
+"""While the topic seems to stay empty, only every so many rounds look for finished jobs."""
 
 
 class Upkeep(AdminClient):
@@ -46,6 +51,7 @@ class Upkeep(AdminClient):
         self._queue = queue
         self._supervisor = supervisor
         self._topic, self._group = queue.names.topic, queue.names.group
+        self._was_empty = False
 
     async def prepare(self) -> None:
         """Make topic and group ready for a worker; raises KafkaError."""
@@ -53,7 +59,7 @@ class Upkeep(AdminClient):
         await network.connection(ANY_NODE, self._timeout_ms)  # A connection knows the features.
         if self._queue.share:
             self._require_share_groups()
-        await ensure_topic(network, self._queue.topic, self._timeout_ms)
+        await self._ensure_topic()
         if not await keep_all(network, self._topic, self._timeout_ms):
             text = f"cannot check the retention of topic {self._topic!r}: allow DescribeConfigs"
             raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, text)
@@ -65,31 +71,45 @@ class Upkeep(AdminClient):
         if self._queue.share:
             await self._configure_share_group()
 
-    async def keep_deleting(self) -> None:
-        """Call `delete_finished` every DELETE_EVERY_S."""
-        while True:
+    async def keep_deleting(self, statistics: WorkStatistics) -> None:
+        """Call `delete_finished` every DELETE_EVERY_S; `statistics` are those of the worker."""
+        activity = None
+        for number in itertools.count(1):
             await asyncio.sleep(DELETE_EVERY_S)
-            await self.delete_finished()
+            before, activity = activity, _activity(statistics)
+            if self._was_empty and number % IDLE_ROUNDS and activity == before:
+                await self._report(self._ensure_topic())
+            else:
+                await self.delete_finished()
 
     async def delete_finished(self) -> None:
         """Delete the finished jobs; a failure is only reported."""
+        self._was_empty = False
+        await self._report(self._delete_finished())
+
+    async def _report(self, work: Coroutine[None, None, None]) -> None:
         name = self._queue.name
         task = SideTask(f"delete the finished jobs of queue {name!r}", f"--worker --queue {name}")
-        await self._supervisor.run(task, self._delete_finished())
+        await self._supervisor.run(task, work)
 
     async def progress(self, is_share: bool) -> dict[TopicPartition, Progress]:
         """Return how far the group has come in each partition."""
         return await progress_of(self, self._group, self._topic, is_share)
 
+    async def _ensure_topic(self) -> None:
+        await ensure_topic(self._require_running(), self._queue.topic, self._timeout_ms)
+
     async def _delete_finished(self) -> None:
         network, is_share = self._require_running(), self._queue.share
-        await ensure_topic(network, self._queue.topic, self._timeout_ms)
+        await self._ensure_topic()
         seen = await see_topic(network, self._topic)
         epochs = await self._state_epochs() if is_share else {}
-        starts = _starts_in(await self.progress(is_share))
+        progress = await self.progress(is_share)
+        starts = _starts_in(progress)
         for name, _ in epochs.items() - seen.epochs.items():
             starts.pop(name, None)
-        await seen.delete_below(starts)
+        deleted = await seen.delete_below(starts)
+        self._was_empty = all(deleted.get(n, e.first) == e.end for n, e in progress.items())
 
     async def _state_epochs(self) -> dict[TopicPartition, int]:
         """Return the epoch of the last leader that has read the share group's state.
@@ -164,6 +184,10 @@ class Upkeep(AdminClient):
                 log.warning("%s keeps %s=%s: %s", group, name, entry.value, error)
         if COPY in found and found[COPY].value != "true":
             await set_config(network, group, COPY, "true", self._timeout_ms)
+
+
+def _activity(statistics: WorkStatistics) -> int:
+    return statistics.done + statistics.failed + statistics.retried + statistics.postponed
 
 
 def _starts_in(progress: dict[TopicPartition, Progress]) -> dict[TopicPartition, int]:

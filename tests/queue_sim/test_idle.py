@@ -25,7 +25,7 @@ def test_an_idle_worker_sends_three_requests_a_second_and_starts_a_job_at_once(d
         await world.finish_jobs()
         assert job.starts_s[0] < job.planned_s + (0.6 if delay_s else 0.1)
 
-    assert QueueWorld(Setup(delete_every_s=60)).play(story) == []
+    assert QueueWorld(Setup(delete_every_s=10)).play(story) == []
 
 
 @pytest.mark.parametrize("victim", [0, 1])
