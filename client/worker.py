@@ -175,7 +175,8 @@ class Worker:
         return PartitionSource(consumer, settings, retries)
 
     def _new_forwarders(self, clock: Clock) -> Forwarders:
-        return Forwarders(self._source.feed, clock, self._dispatcher.supervisor)
+        dispatcher = self._dispatcher
+        return Forwarders(self._source.feed, clock, dispatcher.supervisor, dispatcher.channel)
 
     def _count_side_failure(self) -> None:
         self.statistics.side_failures += 1
@@ -300,8 +301,13 @@ class Worker:
 
     @property
     def is_paused(self) -> bool:
-        """Whether the worker is paused: by `pause`, or because a handler has raised `Pause`."""
+        """Whether the worker is paused: by `pause`, by a handler's `Pause`, or with its queue."""
         return self._dispatcher.pauses.is_paused
+
+    @property
+    def pause_causes(self) -> dict[str, str]:
+        """What pauses the worker: "program", "operator", "cluster", or "task" with its error."""
+        return self._dispatcher.pauses.causes
 
     def run_forever(self) -> None:
         """Start, work until SIGINT or SIGTERM, and close: a whole program in one call.

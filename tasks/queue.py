@@ -19,6 +19,7 @@ from typing import (
 
 from ..client.options.config import parse_servers, suggest_keywords
 from ..client.options.security_options import SecurityOptions
+from ..client.queues import instructions
 from ..client.queues.names import QueueNames
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
@@ -217,6 +218,20 @@ class Queue:
         """Do the same as `enqueue_many`, in any event loop."""
         if listed := self._listed(jobs):
             await self._sender().send_from_any_loop(listed)
+
+    def cancel(self, job_id: str) -> None:
+        """Let the job with this whole id never start again, from at most 2 s after this call.
+
+        A running call is not interrupted. This does not look for the job, so an id that is unknown
+        or finished is no error. Raises KafkaError as `enqueue_many` does.
+        """
+        instruction, sender = instructions.cancel(job_id, self.cluster.now_ms()), self._sender()
+        sender.background.run(sender.instruct(instruction))
+
+    async def acancel(self, job_id: str) -> None:
+        """Do the same as `cancel`, in any event loop."""
+        instruction, sender = instructions.cancel(job_id, self.cluster.now_ms()), self._sender()
+        await sender.background.arun(sender.instruct(instruction))
 
     def call(self, job: Job) -> object:
         """Run a job in a worker, and return the task's result or awaitable; raises UnknownTask.

@@ -23,6 +23,7 @@ from ..client.delay.topic import SEGMENT_BYTES
 from ..client.network.watch import LATE_MS
 from ..client.produce.delivery import Delivery
 from ..client.producer import CompressionName, Producer
+from ..client.work.channel import write_instructions
 from ..protocol.errors import KafkaError
 from .cluster import QueueCluster, now_s
 from .job import MAX_ENVELOPE_BYTES, Job
@@ -101,6 +102,10 @@ class Sender:
         await asyncio.gather(*map(store, filter(None, [together, *parts])))
         return [errors[n] for n in range(len(jobs))]
 
+    async def instruct(self, instruction: bytes) -> None:
+        """Store an instruction for the queue's workers; raises KafkaError."""
+        await write_instructions(await self._producer(), self._topic.name, [instruction])
+
     async def close(self) -> None:
         """Close the connections."""
         await self._copier.close()
@@ -110,10 +115,7 @@ class Sender:
 
     async def _store(self, jobs: Sequence[Job], per_partition: int) -> list[BaseException | None]:
         """Write jobs, and return the error of each; raises KafkaError if they cannot be sent."""
-        producer, topic = await self._copier.producer(), self._topic.name
-        if producer is not self._prepared:
-            await ensure_for(producer, self._topic)
-            self._prepared = producer
+        producer, topic = await self._producer(), self._topic.name
         deliveries: list[Delivery] = []
         for job in jobs:
             if deliveries and len(deliveries) % per_partition == 0:
@@ -130,6 +132,12 @@ class Sender:
         if (loop_s := asyncio.get_running_loop().time()) >= self._turn_ends_s:
             self._turn, self._turn_ends_s = max(self._turn, turn + 1), loop_s + self._turn_s
         return [delivery.exception() for delivery in deliveries]
+
+    async def _producer(self) -> Producer:
+        if (producer := await self._copier.producer()) is not self._prepared:
+            await ensure_for(producer, self._topic)
+            self._prepared = producer
+        return producer
 
     def _partition(self, _: bytes | None, every: Sequence[int], available: Sequence[int]) -> int:
         choices = available or every

@@ -20,6 +20,7 @@ from ..client.blocking.sync import AdminClient
 from ..client.delay import steps
 from ..client.options.security import connector_of
 from ..client.options.security_options import security_options_of
+from ..client.queues.instructions import Instructions
 from ..client.record import ConsumerRecord
 from ..client.work.clock import REAL_CLOCK, Clock
 from ..client.work.dead_letters.letter import DeadLetter, parse_letter
@@ -71,16 +72,18 @@ class Queues:
         close_senders(self._cluster)
 
     def enqueued(self, queue: Queue) -> list[Job]:
-        """Return the jobs that `run` has not finished, oldest first, with delayed ones."""
+        """Return the jobs that are neither finished nor cancelled, oldest first; also delayed."""
         _empty_outbox(queue)
         jobs: dict[str, Job] = {}
+        instructions = Instructions()
         for record in self._records(queue.names.topic) + self._records(queue.names.delay_topic):
+            if record[:2] == (queue.names.delay_topic, steps.CHANNEL):
+                instructions.apply(record.offset, record.value or b"")
             with contextlib.suppress(InvalidJob):
                 job = Job.parse(record.value)
                 jobs[job.id] = job
-        return sorted(
-            jobs.values(), key=lambda job: job.enqueued_at.timestamp() if job.enqueued_at else 0
-        )
+        left = (job for job in jobs.values() if job.id not in instructions.cancelled)
+        return sorted(left, key=lambda job: job.enqueued_at.timestamp() if job.enqueued_at else 0)
 
     def published(self, topic: str) -> list[ConsumerRecord]:
         """Send the events that the test has committed to any outbox; return a topic's records.

@@ -6,10 +6,13 @@ from collections.abc import AsyncGenerator, Mapping
 from typing import Any, Final, cast, get_args
 
 from ..client.errors import KafkaError
+from ..client.queue_admin import operating
 from ..client.queue_admin.admin import Kind, QueueAdmin
 from ..client.queue_admin.search import JobQuery, Search
 from ..client.queue_admin.state import QueueState
+from ..client.queues.names import TASK_PREFIX
 from ..client.reading import ScanProgress
+from ..protocol.errors import GroupIdNotFound
 from .changing import REQUEST_TIMEOUT_MS
 from .reading import CLIENT_ID, ClusterReader, Fields
 
@@ -74,6 +77,31 @@ class QueueReader:
         """Make the retries of a task queue due now."""
         return {"retries": await self._admin.retry_now(await self._read_one(group_id))}
 
+    async def pause(self, group_id: str, body: Fields) -> Fields:
+        """Pause a task queue `for` a time such as "10m", or until it is resumed."""
+        now_ms, until_ms = _now_ms(), None
+        if "for" in body:
+            until_ms = now_ms + operating.parse_duration_ms(_text_in(body, "for"))
+        await operating.pause(self._admin, await self._read_one(group_id), now_ms, until_ms)
+        return {"is_paused": True, "paused_until_ms": until_ms}
+
+    async def resume(self, group_id: str) -> Fields:
+        """End the pause of a task queue."""
+        await operating.resume(self._admin, await self._read_one(group_id))
+        return {"is_paused": False}
+
+    async def cancel_job(self, group_id: str, body: Fields) -> Fields:
+        """Cancel the job with this `id`."""
+        job_id, state = _text_in(body, "id"), await self._read_one(group_id)
+        job = await operating.cancel(self._admin, state, job_id, _now_ms())
+        return {"job_id": job.job_id, "was": job.state}
+
+    async def retry_job(self, group_id: str, body: Fields) -> Fields:
+        """Let the retrying or dead job with this `id` run now."""
+        job_id, state = _text_in(body, "id"), await self._read_one(group_id)
+        job = await operating.retry(self._admin, state, job_id)
+        return {"job_id": job.job_id, "was": job.state}
+
     async def purge(self, group_id: str, body: Fields) -> Fields:
         """Delete the jobs of a `kind`: waiting, delayed or dead. `dry_run` only counts them."""
         kind: Any = body.get("kind")
@@ -92,8 +120,20 @@ class QueueReader:
         return [each.figures() for each in await self._admin.list_queues(_now_ms())]
 
     async def _read_one(self, group_id: str) -> QueueState:
+        """A task queue also has its short name, unless that is the id of another queue's group."""
         await self._admin.start()
-        return await self._admin.describe_queue(group_id, _now_ms())
+        try:
+            return await self._admin.describe_queue(group_id, _now_ms())
+        except GroupIdNotFound:
+            if TASK_PREFIX + group_id not in await self._admin.list_topics():
+                raise
+        return await self._admin.describe_queue(TASK_PREFIX + group_id, _now_ms())
+
+
+def _text_in(body: Fields, name: str) -> str:
+    if not isinstance(text := body.get(name), str):
+        raise ValueError(f"{name} must be a string, not {text!r:.100}")
+    return text
 
 
 def _now_ms() -> int:

@@ -30,6 +30,10 @@
     DELETE /api/groups/ID               delete it
     POST   /api/queues/GROUP/purge      delete its jobs: {"kind": "waiting", "dry_run": true}
     POST   /api/queues/GROUP/retry      make its retries due now
+    POST   /api/queues/GROUP/pause      pause it: {}, or {"for": "10m"}
+    POST   /api/queues/GROUP/resume     end that
+    POST   /api/queues/GROUP/cancel-job cancel one job: {"id": "9f3c21"}
+    POST   /api/queues/GROUP/retry-job  run one retrying or dead job now: {"id": "9f3c21"}
     PATCH  /api/configs/KIND/NAME       change configs
 
 For clusters that `minikafka cluster --ui` or the test kit has started:
@@ -159,6 +163,10 @@ class UiServer:
         application.router.add_get("/api/queues/{id}", self._queue)
         application.router.add_get("/api/queues/{id}/jobs", self._jobs)
         application.router.add_post("/api/queues/{id}/retry", self._retry_now)
+        application.router.add_post("/api/queues/{id}/pause", self._pause)
+        application.router.add_post("/api/queues/{id}/resume", self._resume)
+        application.router.add_post("/api/queues/{id}/cancel-job", self._cancel_job)
+        application.router.add_post("/api/queues/{id}/retry-job", self._retry_job)
         application.router.add_post("/api/queues/{id}/purge", self._purge)
         application.router.add_get("/api/configs/{kind:topic|broker|group}/{name}", self._configs)
         application.router.add_post("/api/topics", self._create_topic)
@@ -291,6 +299,21 @@ class UiServer:
 
     async def _retry_now(self, request: web.Request) -> web.StreamResponse:
         return await self._change(self._queues.retry_now(request.match_info["id"]))
+
+    async def _resume(self, request: web.Request) -> web.StreamResponse:
+        return await self._change(self._queues.resume(request.match_info["id"]))
+
+    async def _pause(self, request: web.Request) -> web.StreamResponse:
+        body = await body_of(request)
+        return await self._change(self._queues.pause(request.match_info["id"], body))
+
+    async def _cancel_job(self, request: web.Request) -> web.StreamResponse:
+        body = await body_of(request)
+        return await self._change(self._queues.cancel_job(request.match_info["id"], body))
+
+    async def _retry_job(self, request: web.Request) -> web.StreamResponse:
+        body = await body_of(request)
+        return await self._change(self._queues.retry_job(request.match_info["id"], body))
 
     async def _purge(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)

@@ -208,7 +208,8 @@ class AclOptions:
             if self.operator:
                 yield ticks, ["read"]
                 yield receipts, ["read"]
-                yield _delay_topics(topic), ["write", "alter"]  # For `queue retry`.
+            if self.worker or self.operator:  # They add the channel to an older delay topic.
+                yield _delay_topics(topic), ["write", "create", "alter"]
 
     def _of_operations(self, resources: Resources) -> tuple[Resources, list[str]]:
         possible = (AclOperation.ALL, *RESOURCE_OPERATIONS[resources.type])
@@ -360,7 +361,7 @@ def role_options(command: Command) -> Command:
         _flag("--consumer", "Role: read the topics as a member of the groups."),
         _flag("--worker", "Role: a consumer that also moves delayed jobs into the topics."),
         _flag("--outbox", "Role: send the events of an outbox to the topics."),
-        _flag("--operator", "Role: show, retry and purge queues, and resend dead letters."),
+        _flag("--operator", "Role: use the queue commands, and resend dead letters."),
         _names(
             "--queue",
             "With a role: a task queue, or '*' for all, in place of its topics and groups",

@@ -10,10 +10,12 @@ import json
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from functools import partial
 from typing import Any, Final, TypeVar
 
 import click
 
+from ...client.queue_admin import operating
 from ...client.queue_admin.admin import Kind, PurgePlan, QueueAdmin
 from ...client.queue_admin.search import STATES, FoundJob, JobQuery, Search
 from ...client.queue_admin.state import JobSummary, QueueState, cut
@@ -50,7 +52,7 @@ UNITS: Final = (("d", 86_400), ("h", 3600), ("min", 60))
 
 @click.group()
 def queue() -> None:
-    """List and show queues; find, retry and purge their jobs.
+    """Show and pause queues; find, cancel, retry and purge jobs.
 
     \b
     Example:
@@ -79,6 +81,18 @@ def _one_queue(function: Command) -> Command:
     for option in reversed(options):
         function = option(function)
     return function
+
+
+def _task_queue(function: Command) -> Command:
+    name = click.argument("name", shell_complete=completion.queues, callback=command.check_group)
+    return name(command.output_option(command.cluster_options(function)))
+
+
+def _parse_length(_: click.Context, __: click.Parameter, text: str | None) -> int | None:
+    try:
+        return None if text is None else operating.parse_duration_ms(text)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
 
 
 @queue.command("list")
@@ -182,7 +196,7 @@ def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
     help="Most jobs to list.",
 )
 def jobs_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
-    """Find the jobs that are waiting, delayed, retrying, dead or finished.
+    """Find waiting, delayed, retrying, dead or finished jobs.
 
     If only one job is found, its last traceback follows. ATTEMPT and DUE are those of the next
     call, or for a job that has ended of the last. Only a queue with keep_done has finished jobs.
@@ -222,32 +236,99 @@ def jobs_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
 
 
 @queue.command()
-@click.argument("name", shell_complete=completion.queues, callback=command.check_group)
-@command.output_option
-@command.cluster_options
-def retry(name: str, output: str, bootstrap: Bootstrap) -> None:
-    """Make the retries of a task queue due now, as after a fix.
+@_task_queue
+@click.option(
+    "--for",
+    "length_ms",
+    metavar="TIME",
+    callback=_parse_length,
+    help="Resume after this time, such as 30s, 10m or 2h.",
+)
+def pause(name: str, length_ms: int | None, output: str, bootstrap: Bootstrap) -> None:
+    """Let the workers of a task queue start no more jobs.
 
-    Each uses its next attempt now, instead of at its old time. Planned and postponed jobs keep
-    their times. For dead jobs, use `minikafka dead-letters resend`.
+    This takes effect within 2 s, and survives restarts. Running jobs finish, and new jobs wait.
+
+    \b
+    Examples:
+      minikafka queue pause mail
+      minikafka queue pause mail --for 10m
+    """
+    now_ms = _now_ms()
+    until_ms = None if length_ms is None else now_ms + length_ms
+    state, _ = _change(bootstrap, name, partial(operating.pause, now_ms=now_ms, until_ms=until_ms))
+    text = f"paused queue {state.name} {_end_of_pause(state, until_ms)}"
+    _say(output, text, name=state.name, is_paused=True, paused_until_ms=until_ms)
+    _warn(_old_workers(state, "the pause"))
+
+
+@queue.command()
+@_task_queue
+def resume(name: str, output: str, bootstrap: Bootstrap) -> None:
+    """End the pause of a task queue.
+
+    A worker that a task has paused continues by itself, when a job succeeds again.
 
     \b
     Example:
+      minikafka queue resume mail
+    """
+    state, _ = _change(bootstrap, name, operating.resume)
+    text = "queue {} was not paused" if state.is_paused is False else "resumed queue {}"
+    _say(output, text.format(state.name), name=state.name, is_paused=False)
+    _warn(_outages(state))
+
+
+@queue.command()
+@_task_queue
+@click.argument("job_id", metavar="ID")
+def cancel(name: str, job_id: str, output: str, bootstrap: Bootstrap) -> None:
+    """Cancel a job that is waiting, delayed or retrying.
+
+    After at most 2 s, it never starts again. A running call is not interrupted. ID is the id that
+    `minikafka queue jobs` shows, or its start.
+
+    \b
+    Example:
+      minikafka queue cancel mail 9f3c21
+    """
+    cancelling = partial(operating.cancel, id_start=job_id, now_ms=_now_ms())
+    state, job = _change(bootstrap, name, cancelling)
+    _say(output, f"cancelled {_named(job)}", name=state.name, job_id=job.job_id, was=job.state)
+    if job.state == "waiting" and state.workers:
+        click.echo("note: if the job has started already, that call is not undone", err=True)
+    _warn(_old_workers(state, "the cancellation"))
+
+
+@queue.command()
+@_task_queue
+@click.argument("job_id", metavar="[ID]", required=False)
+def retry(name: str, job_id: str | None, output: str, bootstrap: Bootstrap) -> None:
+    """Run one retrying or dead job now, or all retries.
+
+    A retry uses its next attempt now, instead of at its old time; a dead job starts again with its
+    first attempt. ID is an id or its start. Without it, dead jobs stay: to run many of them, use
+    `minikafka dead-letters resend`. Planned and postponed jobs keep their times.
+
+    \b
+    Examples:
+      minikafka queue retry mail 9f3c21
       minikafka queue retry mail
     """
-
-    async def request(admin: QueueAdmin) -> tuple[QueueState, int]:
-        state = await admin.describe_queue(await admin.group_of(name), _now_ms())
-        return state, await admin.retry_now(state)
-
-    state, count = _ask(bootstrap, request)
-    if output == "json":
-        click.echo(json.dumps({"name": state.name, "retries": count}))
-    elif count:
-        click.echo(f"made {counted(count, 'retry', 'retries')} of queue {state.name} due now")
+    if job_id is None:
+        state, count = _change(bootstrap, name, QueueAdmin.retry_now)
+        text = f"made {counted(count, 'retry', 'retries')} of queue {state.name} due now"
+        nothing = f"found no retries in queue {state.name}"
+        _say(output, text if count else nothing, name=state.name, retries=count)
+        if not count:
+            return
     else:
-        click.echo(f"found no retries in queue {state.name}")
-    if count and state.workers == 0:
+        state, job = _change(bootstrap, name, partial(operating.retry, id_start=job_id))
+        _say(output, f"{_named(job)} is due now", name=state.name, job_id=job.job_id, was=job.state)
+        if job.state == "retrying":
+            _warn(_old_workers(state, "the retry of a single job"))
+    _warn(_pauses(state))
+    if state.workers == 0:
         _warn([f"queue {state.name} has no worker: the retries run when one starts"])
 
 
@@ -315,6 +396,26 @@ def _ask(bootstrap: Bootstrap, request: Callable[[QueueAdmin], Awaitable[T]]) ->
         return command.run(work())
     except ValueError as error:
         raise Failure(str(error)) from error
+
+
+def _change(
+    bootstrap: Bootstrap, name: str, change: Callable[[QueueAdmin, QueueState], Awaitable[T]]
+) -> tuple[QueueState, T]:
+    """Return the state of a queue before a change, and the result of that change."""
+
+    async def request(admin: QueueAdmin) -> tuple[QueueState, T]:
+        state = await admin.describe_queue(await admin.group_of(name), _now_ms())
+        return state, await change(admin, state)
+
+    return _ask(bootstrap, request)
+
+
+def _say(output: str, text: str, **fields: object) -> None:
+    click.echo(json.dumps(fields) if output == "json" else printable(text))
+
+
+def _named(job: FoundJob) -> str:
+    return f"job {job.job_id} {cut(f'{job.task}({job.arguments})')}"
 
 
 async def _find(
@@ -416,13 +517,39 @@ def _search_notes(
         yield "note: a waiting job may also be running or just finished: the cluster does not tell"
     if jobs and state.workers == 0:
         yield f"warning: queue {state.name} has no worker"
+    yield from (f"warning: {each}" for each in _pauses(state))
 
 
 def _jobs(kind: Kind, count: int | None) -> str:
     return f"all {NOUNS[kind]}s" if count is None else counted(count, NOUNS[kind])
 
 
+def _end_of_pause(state: QueueState, until_ms: int | None) -> str:
+    if until_ms is None:
+        return f"until `minikafka queue resume {state.name}`"
+    return f"until {shown_time(until_ms)}"
+
+
+def _pauses(state: QueueState) -> Iterator[str]:
+    if state.is_paused:
+        yield f"queue {state.name} is paused {_end_of_pause(state, state.paused_until_ms)}"
+        yield from _old_workers(state, "the pause")
+    yield from _outages(state)
+
+
+def _outages(state: QueueState) -> Iterator[str]:
+    for reason, count in state.outages:
+        yield f"a task has paused {counted(count, 'worker')} of queue {state.name}: {reason}"
+
+
+def _old_workers(state: QueueState, what: str) -> Iterator[str]:
+    if state.old_workers:
+        names = cut(", ".join(state.old_workers))
+        yield f"workers of version 0.5.0 or older ignore {what}: stop or upgrade {names}"
+
+
 def _warnings(state: QueueState) -> Iterator[str]:
+    yield from _pauses(state)
     if state.needs_worker:
         yield f"queue {state.name} has jobs to run, but no worker"
     for task, error, count in state.failing:

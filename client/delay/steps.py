@@ -38,9 +38,9 @@ SHORTEST_STEP_MS: Final = 250
 STEP_COUNT: Final = 20
 PARKED: Final = STEP_COUNT
 """The partition for records that cannot go to their topic. No worker reads or deletes them."""
-PARTITION_COUNT: Final = STEP_COUNT + 1
-REQUESTS: Final = PARTITION_COUNT
-"""The partition for requests to the forwarders (see retry_now); the first request adds it."""
+CHANNEL: Final = PARKED + 1
+"""The partition for the instructions of operators (see work/channel); older topics may lack it."""
+PARTITION_COUNT: Final = CHANNEL + 1
 MAX_DELAY_DAYS: Final = 366
 MAX_SKEW_MS: Final = 1000
 """How long a ticket from a clock that is ahead may hold up the jobs behind it."""

@@ -29,7 +29,7 @@ from ..network.network import Network
 from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import retry
 from ..produce.accumulator import record_bytes
-from .steps import PARTITION_COUNT, DelayedRecord, delay_topic_of
+from .steps import PARKED, PARTITION_COUNT, DelayedRecord, delay_topic_of
 
 SEGMENT_BYTES: Final = 16 << 20
 """Small, because deleted records free the disk only in whole segments."""
@@ -110,19 +110,20 @@ class DelayTopics:
         wanted = SideTopic(name, [topic], PARTITION_COUNT, tuning=tuning)
         await self._side_topics.ensure(wanted, timeout_ms)
         await repair(network, name, timeout_ms)
-        known = await network.topic_with(name, PARTITION_COUNT - 1, timeout_ms)
+        known = await network.topic_with(name, PARKED, timeout_ms)
         return DelayTopic(name, known.id, limit or MAX_INT32)
 
 
 async def repair(network: Network, name: str, timeout_ms: int) -> bytes:
-    """Give a delay topic unlimited retention and all its partitions; return its id."""
+    """Give a delay topic unlimited retention and the partitions for jobs; return its id."""
 
     async def attempt(left_ms: int) -> bytes:
         found = (await look_up(network, [name], left_ms))[name]
         raise_first([topic_outcome(name, found.error_code, None)])
         try:
             await keep_all(network, name, left_ms, MIN_RETENTION_MS)
-            await _add_partitions(network, name, len(found.partitions), left_ms)
+            if len(found.partitions) <= PARKED:
+                await add_partitions(network, name, left_ms)
         except KafkaError as error:
             if error.code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED:
                 raise
@@ -137,10 +138,8 @@ async def repair(network: Network, name: str, timeout_ms: int) -> bytes:
     return await retry(network, attempt, timeout_ms)
 
 
-async def _add_partitions(
-    network: Network, name: str, partition_count: int, timeout_ms: int
-) -> None:
-    if partition_count < PARTITION_COUNT:
-        outcomes = await create_partitions(network, {name: PARTITION_COUNT}, timeout_ms, False)
-        # Another client may have added them just now.
-        raise_first(e for e in outcomes if e.error_code != int(ErrorCode.INVALID_PARTITIONS))
+async def add_partitions(network: Network, name: str, timeout_ms: int) -> None:
+    """Give a delay topic all its partitions; raises KafkaError."""
+    outcomes = await create_partitions(network, {name: PARTITION_COUNT}, timeout_ms, False)
+    # Another client may have added them just now.
+    raise_first(e for e in outcomes if e.error_code != int(ErrorCode.INVALID_PARTITIONS))

@@ -1,6 +1,8 @@
 """What commands and the web UI show of queues, and do to them.
 
-state   the jobs and workers of a queue, and what needs attention
-search  finds single jobs among its records
-admin   reads all that from a cluster, retries jobs, and purges queues
+state      the jobs and workers of a queue, and what needs attention
+search     finds single jobs among its records
+retries    finds the retries that are to run now
+admin      reads all that from a cluster, writes instructions, and purges queues
+operating  pauses and resumes a queue, and cancels or retries one job
 """

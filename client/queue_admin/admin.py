@@ -28,22 +28,24 @@ from ..administration.positions import (
     is_share_group,
     read_positions,
 )
-from ..copies import CopyProducer
-from ..delay.steps import PARKED, REQUESTS, STEP_COUNT, delay_topic_of
+from ..delay.steps import CHANNEL, PARKED, STEP_COUNT, delay_topic_of
+from ..network import requests
 from ..network.metadata import TopicInfo
 from ..network.requests import EARLIEST, LATEST, NO_OFFSET
 from ..queues.attempts import is_retry
+from ..queues.instructions import Instructions, retry
 from ..queues.names import RECEIPT_SUFFIX, SCHEDULE_SUFFIX, TASK_PREFIX, is_delay_name, is_task_name
 from ..queues.ticks import ScheduleState, parse_states
 from ..reading import Reader, Scan, ScanProgress, parts_from_end, read_last, read_range
-from ..record import OffsetAndMetadata, ProducerRecord
+from ..record import OffsetAndMetadata
+from ..work.channel import Channel, send_instructions
 from ..work.dead_letters.resend_log import ResendLog
 from ..work.dead_letters.resending import LOG_SUFFIX
 from ..work.dead_letters.topic import DeadLetterTopic
 from ..work.partitions import finished
-from ..work.retry_now import Retries, request_for
 from ..work.shares.group import TOPIC as DEAD_LETTER_CONFIG
 from . import state as rules
+from .retries import Retries
 from .search import Search, states_in
 from .state import DeadCount, JobSummary, Part, QueueGroup, QueueState
 
@@ -59,7 +61,7 @@ MAX_RETRY_OFFSETS: Final = 5000
 BLOCK_OFFSETS: Final = 500
 MAX_READ_LETTERS: Final = 2000
 """The letters of a larger topic are counted by their offsets."""
-MAX_REQUESTS: Final = 3
+MAX_RETRY_INSTRUCTIONS: Final = 3
 GROUPS_AT_ONCE: Final = 50
 SCAN_FETCH_BYTES: Final = 512 << 10
 MOVE_S: Final = 0.5
@@ -146,6 +148,7 @@ class QueueAdmin(AdminClient):
         self._letters: dict[str, tuple[object, _Letters]] = {}
         """For each dead letter topic, what identifies its contents, and the letters."""
         self._schedules: dict[str, tuple[object, list[ScheduleState]]] = {}
+        self._channels: dict[str, Channel] = {}
 
     async def list_queues(self, now_ms: int) -> list[QueueState]:
         """Return the task queues, and then the other groups, by name; raises KafkaError."""
@@ -193,10 +196,11 @@ class QueueAdmin(AdminClient):
             if queue.position_in(name).share_lag == 0:  # Kafka moves the start offset only later.
                 starts[name] = before[name].stop
         resent = {
-            name: await DeadLetterTopic(name, **self._options()).resent_offsets()
+            name: await self.dead_letters(name).resent_offsets()
             for name in dead
             if "dead" in search.query.states
         }
+        search.cancelled = (await self.instructions_of(state.group_id) or Instructions()).cancelled
 
         def wants(name: TopicPartition) -> bool:
             return search.wants(name, ["dead"] if name.topic in dead else states_in(name))
@@ -215,8 +219,28 @@ class QueueAdmin(AdminClient):
             if state.is_task_queue and receipts.topic in topics and search.wants_receipts:
                 await self._search_receipts(reader, receipts, search, progress or ScanProgress())
 
-    async def retry_now(self, state: QueueState) -> int:
-        """Make the retries of a task queue due now, and return their number; raises KafkaError.
+    def dead_letters(self, topic: str) -> DeadLetterTopic:
+        """Return a dead letter topic of this cluster."""
+        return DeadLetterTopic(topic, **self._options())
+
+    async def instructions_of(self, group_id: str) -> Instructions | None:
+        """Return what applies to a queue; None without a leader or a permission."""
+        if not is_task_name(group_id):
+            return Instructions()
+        network = self._require_running()
+        channel = self._channels.pop(group_id, None) or Channel(group_id)  # Calls may overlap.
+        reading = requests.retry(network, lambda _: channel.read(network), self._timeout_ms)
+        if not await if_allowed(reading):
+            return None
+        self._channels[group_id] = channel
+        return channel.instructions
+
+    async def instruct(self, state: QueueState, instruction: bytes) -> None:
+        """Store an instruction for the workers of a task queue; raises KafkaError."""
+        await send_instructions(self._options(), state.group_id, [instruction])
+
+    async def retry_now(self, state: QueueState, job_id: str | None = None) -> int:
+        """Make one or all retries of a task queue due now; return their number. Raises KafkaError.
 
         The workers move them within about a second, or when they start. Raises ValueError for the
         group of a plain worker, whose retries are in its memory.
@@ -225,13 +249,14 @@ class QueueAdmin(AdminClient):
             raise ValueError(f"{state.name!r} is no task queue: its retries wait in its workers")
         topics, queue = await self._find_one(state.group_id)
         steps = [e for e in _partitions(topics, queue.delay_topics) if e.partition < STEP_COUNT]
+        known = await self.instructions_of(state.group_id) or Instructions()
         async with self._reader(SCAN_FETCH_BYTES) as reader:
             scan = Scan(reader, queue.starts_in(steps), self._timeout_ms)
-            retries = Retries()
-            for _ in range(MAX_REQUESTS):
+            retries = Retries(lambda each: job_id in (None, each) and each not in known.cancelled)
+            for _ in range(MAX_RETRY_INSTRUCTIONS):
                 if not await retries.find_in(scan):
                     break
-                await self._request(request_for(steps[0].topic, retries.ends))
+                await self.instruct(state, retry(job_id, retries.ends))
                 await asyncio.sleep(MOVE_S)
         return retries.count
 
@@ -271,22 +296,12 @@ class QueueAdmin(AdminClient):
             message = f"nothing was purged: this user may not delete from {', '.join(denied)}"
             raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, message)
         ends = dict.fromkeys(_partitions(topics, topics), _HIGH_WATERMARK)
+        for name in filter(is_delay_name, topics):  # Pauses and cancellations stay.
+            ends.pop(TopicPartition(name, CHANNEL), None)
         if steps := {name: end for name, end in ends.items() if is_delay_name(name.topic)}:
             await self.delete_records(steps)
             await asyncio.sleep(MOVE_S)
         await self.delete_records(ends)
-
-    async def _request(self, request: ProducerRecord) -> None:
-        [topic] = await self.describe_topics([request.topic])
-        if len(topic.partitions) <= REQUESTS:
-            try:
-                await self.create_partitions({topic.name: REQUESTS + 1})
-            except KafkaError as error:  # Another client may have added it just now.
-                if error.code is not ErrorCode.INVALID_PARTITIONS:
-                    raise
-        limits = {"max_block_ms": self._timeout_ms, "delivery_timeout_ms": 2 * self._timeout_ms}
-        async with CopyProducer("none", **self._options(), **limits) as producer:
-            await producer.send_and_wait(*request)
 
     async def _search_receipts(
         self, reader: Reader, name: TopicPartition, search: Search, progress: ScanProgress
@@ -380,6 +395,7 @@ class QueueAdmin(AdminClient):
         jobs = await self._read_jobs({r for each in reads for some in each.values() for r in some})
         self._letters = {name: each for name, each in self._letters.items() if name in topics}
         self._schedules = {name: each for name, each in self._schedules.items() if name in topics}
+        self._channels = {name: each for name, each in self._channels.items() if name in topics}
         states: list[QueueState] = []
         for queue, read in zip(found, reads, strict=True):
             firsts = {name: jobs.get(each[0]) for name, each in read.items()}
@@ -393,8 +409,9 @@ class QueueAdmin(AdminClient):
             }
             count = await self._count_dead(queue, topics, kept, now_ms)
             schedules = await self._schedules_of(queue, topics, kept)
+            known = await self.instructions_of(queue.group.group_id)
             parts = queue.topics, waiting, delayed, queue.dead_topics, count
-            states.append(rules.state_of(queue.group, *parts, now_ms, schedules))
+            states.append(rules.state_of(queue.group, *parts, now_ms, schedules, known))
         return states
 
     async def _kept(self, topics: Topics, names: Iterable[str]) -> Kept:
@@ -511,7 +528,7 @@ class QueueAdmin(AdminClient):
 
     async def _read_letters(self, topic: TopicInfo, offsets: Mapping[int, range]) -> _Letters:
         size = sum(map(len, offsets.values()))
-        source = DeadLetterTopic(topic.name, **self._options())
+        source = self.dead_letters(topic.name)
         try:
             if size > MAX_READ_LETTERS:
                 log = cast(ResendLog, await source.resent_offsets())

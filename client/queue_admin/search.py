@@ -17,7 +17,7 @@ from typing import Final, Literal, NamedTuple, get_args
 from ...protocol.topic_partition import TopicPartition
 from ..delay import steps
 from ..queues.attempts import attempt_of, failure_of, is_retry
-from ..queues.envelope import call_in
+from ..queues.envelope import call_in, id_in
 from ..queues.names import RECEIPT_SUFFIX, is_delay_name
 from ..queues.receipts import OUTCOMES, envelope_in, parse_receipt
 from ..record import ConsumerRecord
@@ -136,6 +136,8 @@ class Search:
     def __init__(self, query: JobQuery, limit: int) -> None:
         """`limit` is the most jobs in the result."""
         self.query = query
+        self.cancelled: Collection[str | None] = ()
+        """The ids of the cancelled jobs, which stay in their topics until their turn."""
         self.has_receipts = False
         """Whether the search has looked at a topic of receipts."""
         self._receipts: dict[object, FoundJob] = {}
@@ -148,12 +150,15 @@ class Search:
 
     def wants(self, name: TopicPartition, states: Iterable[JobState]) -> bool:
         """Return whether to read on in a partition whose jobs can have these states."""
+        if self.cancelled:  # Without room for a state in the query, the result is full anyway.
+            states = [e if e == "dead" or e in self.query.states else "cancelled" for e in states]
         return any(self._has_room(*name, each) for each in states)
 
     def add_jobs(self, records: Iterable[ConsumerRecord]) -> None:
         """Look at records of the queue's topic, or of its delay topic."""
         for record in filter(self.query.may_match, records):
-            state = _state_of(record)
+            is_cancelled = self.cancelled and id_in(record.value) in self.cancelled
+            state = "cancelled" if is_cancelled else _state_of(record)
             if self._has_room(record.topic, record.partition, state):
                 topic = record.topic.removeprefix(steps.PREFIX)
                 delayed = None if state == "waiting" else steps.job_of(record, topic)

@@ -12,6 +12,7 @@ leave out deleted records, and include the partitions in which the group has not
 starts at the oldest record. A figure is None if a leader is missing, or a permission.
 """
 
+from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import Any, Final, NamedTuple
@@ -23,6 +24,7 @@ from ..administration.positions import Position, Positions
 from ..delay import steps
 from ..queues.attempts import attempt_of, failure_of, is_retry
 from ..queues.envelope import call_in
+from ..queues.instructions import Instructions, follows_instructions
 from ..queues.names import is_delay_name, is_task_name, queue_name
 from ..queues.ticks import ScheduleState
 from ..record import ConsumerRecord
@@ -86,6 +88,13 @@ class Failing(NamedTuple):
     jobs: int
 
 
+class Outage(NamedTuple):
+    """The workers that a task has paused for one reason."""
+
+    reason: str
+    workers: int
+
+
 class DeadCount(NamedTuple):
     """The dead letters that were not resent, and those of them that are new."""
 
@@ -120,6 +129,13 @@ class QueueState:
     """Whether there are too many delayed jobs to read them all."""
     failing: tuple[Failing, ...]
     """The most frequent failures, also of the first waiting jobs."""
+    is_paused: bool | None
+    """Whether an operator has paused the queue."""
+    paused_since_ms: int | None
+    paused_until_ms: int | None
+    outages: tuple[Outage, ...]
+    old_workers: tuple[str, ...]
+    """The client ids of the workers that ignore pauses, cancellations and single retries."""
     schedules: tuple[ScheduleState, ...]
     members: tuple[GroupMember, ...]
     oldest_jobs: tuple[JobSummary, ...]
@@ -130,7 +146,9 @@ class QueueState:
     def figures(self) -> dict[str, Any]:
         """Return the fields but the last four, as values for JSON."""
         figures = {each.name: getattr(self, each.name) for each in fields(self)[:-4]}
-        return figures | {"failing": [each._asdict() for each in self.failing]}
+        return figures | {
+            key: [e._asdict() for e in figures[key]] for key in ("failing", "outages")
+        }
 
     def lists(self, max_jobs: int, now_ms: int) -> dict[str, Any]:
         """Return the schedules, the workers and the first jobs, as values for JSON."""
@@ -154,6 +172,12 @@ class Part(NamedTuple):
     jobs: Sequence[JobSummary] = ()
     later_retries: Sequence[JobSummary] = ()
     has_unread: bool = False
+
+    def without(self, ids: Container[str | None]) -> "Part":
+        """Leave out the jobs with these ids, as far as they were read."""
+        jobs, later = ([job for job in each if job.job_id not in ids] for each in self[1:3])
+        gone = len(self.jobs) + len(self.later_retries) - len(jobs) - len(later)
+        return Part(self.size and self.size - gone, jobs, later, self.has_unread)
 
 
 def dead_letter_topics(
@@ -224,8 +248,14 @@ def state_of(
     dead: DeadCount,
     now_ms: int,
     schedules: Iterable[ScheduleState] = (),
+    instructions: Instructions | None = None,
 ) -> QueueState:
     """Put the parts of a queue together; `delayed` has those of its delay topics."""
+    known = instructions or Instructions()
+    is_paused = known.pause.applies(now_ms)
+    clients = [each.client_id for each in group.members or () if group.is_task_queue]
+    reasons = Counter(cut(known.outages[each]) for each in clients if known.outages.get(each))
+    delayed = {name: part.without(known.cancelled) for name, part in delayed.items()}
     in_steps = [part for name, part in delayed.items() if name.partition < steps.PARKED]
     parked = [part for name, part in delayed.items() if name.partition == steps.PARKED]
     oldest, due = _by_time(waiting), _by_time(in_steps)
@@ -255,6 +285,11 @@ def state_of(
         retrying=None if _total(in_steps) is None else len(retries),
         may_have_more_retries=any(part.has_unread for part in in_steps),
         failing=_failing([*retries, *(job for job in oldest if job.is_retry)]),
+        is_paused=None if instructions is None else is_paused,
+        paused_since_ms=known.pause.since_ms if is_paused else None,
+        paused_until_ms=known.pause.until_ms if is_paused else None,
+        outages=tuple(map(Outage._make, reasons.most_common(MAX_FAILING))),
+        old_workers=tuple(each for each in clients if not follows_instructions(each)),
         schedules=schedules,
         members=group.members or (),
         oldest_jobs=oldest,

@@ -14,6 +14,7 @@ all use this parser, so they agree on what a job is.
 """
 
 import json
+import re
 from datetime import datetime
 from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast
 
@@ -21,6 +22,7 @@ from .names import is_task_name
 
 VERSION: Final = 1
 
+_USUAL_START: Final = re.compile(rb'\{"version":1,"id":"([0-9a-f]{32})"')
 _Collection = TypeVar("_Collection", list[Any], dict[str, Any])
 
 
@@ -79,6 +81,16 @@ def call_in(topic: str, value: bytes | None) -> Call | None:
     except (ValueError, RecursionError):
         return None
     return Call(job.task, ", ".join(arguments), job.id)
+
+
+def id_in(value: bytes | None) -> str | None:
+    """Return the id of the job in the value of a record; None if it has none."""
+    if usual := _USUAL_START.match(value or b""):  # Much faster, for a search of all jobs.
+        return usual[1].decode()
+    try:
+        return parse_envelope(value or b"").id
+    except ValueError:
+        return None
 
 
 def _text_of(members: dict[str, Any], name: str) -> str:

@@ -22,6 +22,7 @@ from ..network.network import Signal
 from ..producer import Producer
 from ..queues.receipts import Outcome
 from ..record import ProducerRecord
+from .channel import Channel
 from .clock import REAL_CLOCK, Clock
 from .dead_letters.writing import LetterWriter
 from .failure_report import LoggedNote, describe, drop_frames, drop_outer_frames, report_of
@@ -86,6 +87,8 @@ class WorkSettings:
     supervisor: Supervisor
     deletes_finished: bool = False
     """Whether workers delete the finished records from their topic, as those of a queue do."""
+    channel: Channel | None = None
+    """The instructions of a queue's operators."""
 
 
 class Source(Protocol):
@@ -136,6 +139,7 @@ class Dispatcher(Generic[W]):
         """
         self.statistics = settings.statistics
         self.pauses = Pauses(queue, settings.backoff)
+        self.channel = settings.channel
         self.waits = Waits()
         self.news: Signal
         """Fires with `on_ended`."""
@@ -240,6 +244,8 @@ class Dispatcher(Generic[W]):
         self.count_in_flight()
         if self.is_stopping or self.idle.is_set() or self.runner is None:
             return
+        if self.channel is not None and not self.channel.is_current:
+            return
         now_s = self._backoff_now_s()
         self._queue.make_due(now_s)
         if not self.pauses.is_paused:
@@ -250,7 +256,17 @@ class Dispatcher(Generic[W]):
 
     def _run(self, runner: Runner, work: W) -> None:
         self.retries.prepare(work)
-        runner.run(work)
+        if self.channel is not None and work.job_id in self.channel.instructions.cancelled:
+            self._drop_cancelled(work)
+        else:
+            runner.run(work)
+
+    def _drop_cancelled(self, work: W) -> None:
+        job_log.info("%s: dropped, because it was cancelled", work)
+        self.statistics.cancelled += 1
+        self.pauses.call_skipped(work)
+        self.conclude(work, "cancelled")
+        asyncio.get_running_loop().call_soon(self._continue, work)
 
     def _backoff_now_s(self) -> float:
         """Return the time for retries and probes; `dispatch` notices when a test advances it."""
@@ -341,7 +357,7 @@ class Dispatcher(Generic[W]):
         now_s = self._backoff_now_s()
         if self.pauses.is_alone(work):
             log.warning("%s: waits alone, since other records succeed: %s", work, describe(error))
-        elif (delay_s := self.pauses.begin_outage(now_s)) is not None:
+        elif (delay_s := self.pauses.begin_outage(now_s, describe(error))) is not None:
             log.warning("%s: the worker pauses until a probe succeeds: %s", work, describe(error))
             self.empty_runner()
             self._dispatch_after(delay_s)

@@ -44,13 +44,11 @@ from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import EARLIEST, list_offsets
 from ..options.config import parse_servers
 from ..producer import CompressionName
-from ..queues.attempts import is_retry
-from ..reading import Reader
 from ..record import ConsumerRecord, OffsetAndMetadata
+from .channel import Channel
 from .clock import REAL_CLOCK, Clock, time_s
 from .deleting import SeenTopic, see_topic
 from .quiet import QUIET_TURN_MS, Quiet
-from .retry_now import LastRequest
 from .supervisor import SideTask, Supervisor
 
 log = logging.getLogger("minikafka.client.delay.forwarder")
@@ -100,8 +98,11 @@ class Moved(NamedTuple):
 class Forwarders:
     """Runs a forwarder for each topic of a consumer that has a delay topic."""
 
-    def __init__(self, feed: Feed, clock: Clock, supervisor: Supervisor) -> None:
-        """Nothing runs before `poll`."""
+    def __init__(
+        self, feed: Feed, clock: Clock, supervisor: Supervisor, channel: Channel | None = None
+    ) -> None:
+        """Nothing runs before `poll`. Only the worker of a queue has a `channel`."""
+        self._channel = channel
         self._feed = feed
         self._clock = clock
         self._supervisor = supervisor
@@ -140,6 +141,8 @@ class Forwarders:
                 await asyncio.sleep(RESTART_S)
 
     async def _keep_looking(self) -> None:
+        if self._channel is not None:  # Its reader looks for the topic already.
+            await self._channel.may_have_topic.wait()
         try:
             async with _connect(self._feed) as network:
                 while True:
@@ -168,7 +171,9 @@ class Forwarders:
             error_code = found[name].error_code if name in found else None
             if error_code == int(ErrorCode.NONE):
                 moved = self._moved.setdefault(topic, set())
-                forwarder = Forwarder(topic, feed, self._clock, self._supervisor, moved)
+                forwarder = Forwarder(
+                    topic, feed, self._clock, self._supervisor, moved, self._channel
+                )
                 run = self._supervisor.run(_moving(topic), forwarder.run())
                 self._running[topic] = forwarder, asyncio.create_task(run)
             elif error_code == int(ErrorCode.TOPIC_AUTHORIZATION_FAILED):
@@ -183,7 +188,13 @@ class Forwarder(RebalanceListener):
     """Moves the jobs in those steps of one delay topic that the group assigns to it."""
 
     def __init__(
-        self, topic: str, feed: Feed, clock: Clock, supervisor: Supervisor, moved: set[Moved]
+        self,
+        topic: str,
+        feed: Feed,
+        clock: Clock,
+        supervisor: Supervisor,
+        moved: set[Moved],
+        channel: Channel | None = None,
     ) -> None:
         """`topic` is that of the jobs, and `feed` the worker's. A forwarder runs only once."""
         self._topic = topic
@@ -205,12 +216,9 @@ class Forwarder(RebalanceListener):
         )
         self._feed = self._consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._copier = Copier(self._new_producer)
-        reader = Reader(
-            bootstrap_servers=feed.known_servers(),
-            connector=feed.consumer.connector,
-            client_id=CLIENT_ID,
-        )
-        self._request = LastRequest(self._name, reader)
+        self._channel = channel
+        if channel is not None:
+            channel.wake_forwarder = self._feed.interrupt
         self._held: dict[TopicPartition, deque[ConsumerRecord]] = {}
         self._moved: dict[TopicPartition, int] = {}
         """For each step, the offset below which all records are written to their next place."""
@@ -231,7 +239,6 @@ class Forwarder(RebalanceListener):
             self._seen = await see_topic(network, self._name)
             stack.push_async_callback(self._close_consumer)
             stack.push_async_callback(self._copier.close)
-            stack.push_async_callback(self._request.close)
             self._consumer.subscribe([self._name], listener=self)
             await self._consumer.start()
             await _until_one_ends(self._keep_moving(network), self._keep_deleting(network))
@@ -278,11 +285,8 @@ class Forwarder(RebalanceListener):
     async def _keep_moving(self, network: Network) -> None:
         while not self._is_stopping:
             await self._read()
-            if 0 in self._waits_ms() or (self._has_requests and self._request.is_stale):
-                if not await self._check_topic(network):
-                    return
-                if self._has_requests:
-                    await self._request.refresh()
+            if 0 in self._waits_ms() and not await self._check_topic(network):
+                return
             if leaving := self._take_leaving():
                 await self._move(network, leaving)
             if self._ends().items() - self._moved.items():
@@ -291,10 +295,6 @@ class Forwarder(RebalanceListener):
                 news = dict(self._ends().items() - self._moved.items())
                 self._moved |= news
                 await self._commit(news)
-
-    @property
-    def _has_requests(self) -> bool:
-        return (self._name, delay_steps.REQUESTS) in self._seen.leaders
 
     async def _read(self) -> None:
         """Read the steps that hold no records; wait until a held record can leave, at most."""
@@ -334,7 +334,10 @@ class Forwarder(RebalanceListener):
         return [self._wait_ms(held[0], now_ms) for held in self._held.values() if held]
 
     def _wait_ms(self, record: ConsumerRecord, now_ms: int) -> int:
-        return 0 if self._request.covers(record) else delay_steps.wait_ms(record, now_ms)
+        channel, wait_ms = self._channel, delay_steps.wait_ms(record, now_ms)
+        if channel is not None and not channel.is_current:  # A retry would miss its instruction.
+            return max(wait_ms, TURN_MS)
+        return 0 if channel is not None and channel.instructions.hurries(record) else wait_ms
 
     def _take_leaving(self) -> list[ConsumerRecord]:
         now_ms = self._now_ms()
@@ -383,7 +386,7 @@ class Forwarder(RebalanceListener):
             await self._park(record, "send_later() did not write it")
         else:
             now_ms = self._now_ms()
-            if self._request.covers(record) and is_retry(record):
+            if self._channel is not None and self._channel.instructions.makes_due(record):
                 job = job._replace(due_ms=now_ms)
             longest = delay_steps.longest_next_step(record, now_ms)
             moved = delay_steps.next_record(job, now_ms, longest)

@@ -13,9 +13,12 @@ outage has ended, it backs off alone.
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final, Generic
+from typing import Final, Generic, Literal
 
 from .queue import W, Work, WorkQueue
+
+Hold = Literal["operator", "cluster"]
+"""An operator has paused the worker's queue, or the worker cannot find out whether one has."""
 
 PROBE_S: Final = 10.0
 """If a probe takes longer, the next one starts: it may be a long job, which must delay no other."""
@@ -45,7 +48,7 @@ class _Schedule:
 
 
 class Pauses(Generic[W]):
-    """Whether a worker is paused, by its program or by an outage."""
+    """Whether a worker is paused, by its program, with its queue, or by an outage."""
 
     def __init__(self, queue: WorkQueue[W], backoff: Backoff) -> None:
         """Start without a pause."""
@@ -53,7 +56,11 @@ class Pauses(Generic[W]):
         self._queue = queue
         self._backoff = backoff
         self.is_requested = False
-        """Whether the program has paused the worker."""
+        """Whether the program has paused the worker, or its queue holds it."""
+        self.reason = ""
+        """The error with which the present outage has begun."""
+        self._hold: Hold | None = None
+        self._is_by_program = False
         self._probes: dict[W, float] = {}
         """The probes of this outage that have not ended, and their start."""
         self._is_outage = False
@@ -66,12 +73,24 @@ class Pauses(Generic[W]):
 
     def pause(self) -> None:
         """Start nothing until `resume`, not even a probe."""
-        self.is_paused = self.is_requested = True
+        self._is_by_program = True
+        self._update()
 
     def resume(self) -> None:
-        """End a pause of either kind."""
-        self.is_requested = False
+        """End the program's pause, and an outage."""
+        self._is_by_program = False
         self._end_outage()
+
+    def hold(self, cause: Hold | None) -> None:
+        """Start nothing until the next call with None, whatever the program and probes say."""
+        self._hold = cause
+        self._update()
+
+    @property
+    def causes(self) -> dict[str, str]:
+        """All that pauses the worker now, each with its reason if it has one."""
+        causes = filter(None, (self._hold, "program" if self._is_by_program else None))
+        return dict.fromkeys(causes, "") | ({"task": self.reason} if self._is_outage else {})
 
     @property
     def first_try_at_s(self) -> float:
@@ -99,11 +118,12 @@ class Pauses(Generic[W]):
         """Return whether another record has succeeded since this one first raised Pause."""
         return work.pauses > 0 and work.outage < self._outage
 
-    def begin_outage(self, now_s: float) -> float | None:
+    def begin_outage(self, now_s: float, reason: str = "") -> float | None:
         """Pause, and return the time until the first probe; None if the outage is known."""
         if self._is_outage:
             return None
         self.is_paused = self._is_outage = True
+        self.reason = reason
         return self._wait(now_s, self._any, self._untried)
 
     def requeue(self, work: W, now_s: float, after_s: float | None) -> float | None:
@@ -136,6 +156,14 @@ class Pauses(Generic[W]):
             self._outage += 1
             self._end_outage()
 
+    def call_skipped(self, work: W) -> None:
+        """Let another record probe in place of this one."""
+        self._probes.pop(work, None)
+
+    def _update(self) -> None:
+        self.is_requested = self._is_by_program or self._hold is not None
+        self.is_paused = self.is_requested or self._is_outage
+
     def _wait(self, now_s: float, *schedules: _Schedule) -> float:
         """Put off these kinds of probes; return the shortest delay."""
         for schedule in schedules:
@@ -144,7 +172,8 @@ class Pauses(Generic[W]):
         return min(schedule.at_s for schedule in schedules) - now_s
 
     def _end_outage(self) -> None:
-        self.is_paused, self._is_outage = self.is_requested, False
+        self._is_outage, self.reason = False, ""
+        self._update()
         self._probes.clear()
         self._held_until_s = 0.0
         self._any, self._untried = _Schedule(), _Schedule()

@@ -28,6 +28,7 @@ class Work:
         "is_overdue",
         "is_running",
         "job",
+        "job_id",
         "outage",
         "pauses",
         "record",
@@ -57,6 +58,7 @@ class Work:
         """The time limit of a call, instead of that of the worker."""
         self.job = ""
         """How messages name the job in the record, which may have had other offsets."""
+        self.job_id = ""
         self.task = ""
         """The task of that job."""
 

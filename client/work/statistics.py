@@ -49,6 +49,8 @@ class WorkStatistics:
 
     After 500 such combinations, new ones have "other" as their task and error.
     """
+    cancelled: int = 0
+    """Jobs of a queue that were dropped without a call, because they were cancelled."""
 
     def count_failure(self, task: str, error: str, attempt: int) -> None:
         """Add a failure to `task_failures`; `error` begins with its type."""

@@ -24,10 +24,17 @@ def _family(name: str, kind: str, meaning: str) -> Family:
 
 
 PAUSED: Final = _family("paused", "gauge", "1 while the worker is paused, otherwise 0")
+PAUSE_CAUSE: Final = Family(
+    "minikafka_worker_pause_cause",
+    "gauge",
+    "1 for each cause of the present pause: operator, task, program or cluster",
+    ("group", "cause", "reason"),
+)
 IN_FLIGHT: Final = _family("in_flight", "gauge", "records that are read but not finished")
 DONE: Final = _family("done_total", "counter", "records whose handler succeeded")
 RETRIED: Final = _family("retried_total", "counter", "failed calls that are repeated")
 POSTPONED: Final = _family("postponed_total", "counter", "calls that postponed their job")
+CANCELLED: Final = _family("cancelled_total", "counter", "cancelled jobs that the worker dropped")
 TASK_FAILURES: Final = Family(
     "minikafka_worker_task_failures_total",
     "counter",
@@ -102,12 +109,15 @@ def _add_worker(metrics: Page, worker: Worker, group: str) -> None:
         DONE: statistics.done,
         RETRIED: statistics.retried,
         POSTPONED: statistics.postponed,
+        CANCELLED: statistics.cancelled,
         FAILED: statistics.failed,
         OVERDUE: statistics.overdue,
         EXPIRED: statistics.expired,
         SIDE_FAILURES: statistics.side_failures,
     }
     metrics.add_row(row, format_labels(group=group))
+    for cause, reason in worker.pause_causes.items():
+        metrics.add(PAUSE_CAUSE, 1, format_labels(group=group, cause=cause, reason=reason))
     for (task, error, attempt), count in statistics.task_failures.items():
         labels = format_labels(group=group, task=task, error=error, attempt=attempt)
         metrics.add(TASK_FAILURES, count, labels)

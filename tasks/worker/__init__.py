@@ -4,6 +4,8 @@ queue_worker     QueueWorker, which puts the parts together
 job_source       fetches jobs from all partitions, and takes short ones ahead
 job_queue        how many jobs it takes ahead, and which it gives back
 delayed_retries  retries that wait in the cluster, as delayed jobs
+channel_watch    follows the pauses, cancellations and retries of operators
+compaction       deletes those that no longer apply
 scheduler        sends the ticks of schedules
 hook_sender      sends the jobs that call hooks; hook_log has the format of its progress
 receipt_writer   writes the receipts of finished jobs

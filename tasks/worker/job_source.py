@@ -102,7 +102,7 @@ class JobSource(ShareSource):
         dispatcher, jobs = self.dispatcher, self._jobs
         is_active = not (dispatcher.is_stopping or dispatcher.pauses.is_requested)
         for work in jobs.take_surplus(monotonic_s(), is_active=is_active):
-            if jobs.try_to_release(work):
+            if not dispatcher.pauses.is_requested and jobs.try_to_release(work):
                 self._consumer.acknowledge(work.delivery, "release")
                 continue
             delay_s = SUSPECT_DELAY_S if work.deliveries >= jobs.first_suspect_delivery else 0

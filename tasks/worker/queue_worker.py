@@ -5,11 +5,14 @@ import contextlib
 from collections.abc import AsyncGenerator, Generator
 from dataclasses import replace
 from functools import partial
+from random import Random
 from typing import Any, Final, cast
 
 from ...client.consumer import Consumer, GroupProtocol
+from ...client.queues.instructions import marked_client_id
 from ...client.share_consumer import ShareConsumer
 from ...client.work.calls import HandlerWithLifespan, LoadedByChild
+from ...client.work.channel import Channel
 from ...client.work.dead_letters.writing import LetterWriter
 from ...client.work.delayed_retries import Limits
 from ...client.work.dispatcher import Source, WorkSettings
@@ -30,6 +33,7 @@ from ..job import InvalidJob, Job
 from ..job_record import JobRecord
 from ..outbox import sweeper
 from ..queue import Queue
+from .channel_watch import ChannelWatch
 from .delayed_retries import DelayedRetries
 from .hook_sender import HookSender
 from .job_source import JobSource
@@ -93,8 +97,10 @@ class QueueWorker(Worker):
         self._has_children = isinstance(concurrency, Processes)
         if self._has_children and not isinstance(handler, LoadedByChild):
             handler = for_child(queue, handler)
+        client_id = marked_client_id(default_client_id(), Random().getrandbits(32))
+        self._channel = Channel(names.topic)
         options: dict[str, Any] = cluster.options | {
-            "client_id": default_client_id(),
+            "client_id": client_id,
             "group_id": names.group,
             "allow_auto_create_topics": False,
         }
@@ -124,6 +130,7 @@ class QueueWorker(Worker):
         )
         self.queue = queue
         self.upkeep = Upkeep(queue, self._dispatcher.supervisor)
+        self._watch = ChannelWatch(queue, self._channel, self._dispatcher, client_id)
         self._application = contextlib.AsyncExitStack()
         self._endings = contextlib.AsyncExitStack()
         self._sends_ticks = sends_ticks
@@ -150,7 +157,7 @@ class QueueWorker(Worker):
         )
 
     def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
-        settings = replace(settings, deletes_finished=True)
+        settings = replace(settings, deletes_finished=True, channel=self._channel)
         feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
         retries = DelayedRetries(self._read_job, feed, settings)
         if isinstance(consumer, ShareConsumer):
@@ -169,6 +176,8 @@ class QueueWorker(Worker):
             if self._sends_ticks:
                 self._application.enter_context(_refusing_schedules(self.queue))
             needs_scheduler = self._sends_ticks and await self._has_ever_had_schedules()
+            self._application.push_async_callback(self._watch.end)
+            await self._watch.begin()
             await super()._start()
         except BaseException:
             await self._endings.aclose()
@@ -231,7 +240,7 @@ class QueueWorker(Worker):
         except InvalidJob:
             return self.queue.limits
         work.record = JobRecord.holding(work.record, job)
-        work.task = job.task
+        work.task, work.job_id = job.task, job.id
         work.job = f"job {job.id!r:.70} of {job.task!r:.200}"
         return self.queue.limits_of(job.task)
 

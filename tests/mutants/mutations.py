@@ -58,6 +58,7 @@ SIMULATED_GROUPS = (
     "::test_the_new_groups_keep_their_invariants_while_a_node_loses_its_power"
 )
 STORE_FIRST = "tests/queue_sim/test_store_first.py"
+OPERATORS = "tests/queue_sim/test_operators.py"
 FAILED_JOB = f"{STORE_FIRST}::test_a_failed_job_is_finished_only_when_its_copy_is_stored"
 RUNNING_JOB = f"{STORE_FIRST}::test_a_running_job_is_neither_acknowledged_nor_deleted"
 NEW_TOPIC = f"{STORE_FIRST}::test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one"
@@ -1712,10 +1713,38 @@ MUTATIONS = (
         "tests/tasks/test_schedule.py",
     ),
     _mutation(
+        "operators: workers ignore a pause",
+        "tasks/worker/channel_watch.py",
+        '"operator" if is_paused else None',
+        "None",
+        f"{OPERATORS}::test_a_pause_survives_restarts_and_costs_no_delivery",
+    ),
+    _mutation(
+        "operators: a cancelled job runs",
+        "client/work/dispatcher.py",
+        "self._drop_cancelled(work)",
+        "runner.run(work)",
+        f"{OPERATORS}::test_a_cancelled_job_never_starts_again",
+    ),
+    _mutation(
+        "operators: a worker trusts old instructions",
+        "tasks/worker/channel_watch.py",
+        "TRUST_S: Final = 1.5",
+        "TRUST_S: Final = 60",
+        f"{OPERATORS}::test_a_suspended_worker_reads_the_channel_before_its_next_job",
+    ),
+    _mutation(
+        "operators: a cancellation expires before its job",
+        "client/queues/instructions.py",
+        "if job_id in stored:",
+        "if False:",
+        f"{OPERATORS}::test_a_compaction_keeps_only_what_still_applies",
+    ),
+    _mutation(
         "retry now: planned jobs run too",
-        "client/work/forwarder.py",
-        "self._request.covers(record) and is_retry(record)",
-        "self._request.covers(record)",
+        "client/queues/instructions.py",
+        "self.hurries(record) and is_retry(record)",
+        "self.hurries(record)",
         "tests/client/work/test_retry_now.py",
     ),
 )

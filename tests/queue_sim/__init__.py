@@ -11,6 +11,7 @@ world         runs a story with these, and checks the promises at its end
 waits         checks that no due job waits beside an idle worker
 endings       checks hooks and receipts
 ticks         decides which ticks of a schedule must become jobs
+operators     pauses the queue and cancels jobs, and checks that workers obey
 faults        what can go wrong: with workers, with brokers, and with topics
 seeds         draws a story from a seed
 """

@@ -41,6 +41,8 @@ def wrong_endings(stage: Stage) -> Iterator[str]:
     for job, outcome in _receipts(stage):
         if outcome == "done" and not job.successes:
             yield f"misrecorded: {job} is done, and has not succeeded"
+        if outcome == "cancelled" and not job.is_cancelled:
+            yield f"misrecorded: {job} was not cancelled"
     for job in stage.jobs:
         if job.hook_calls and not (job.is_dead_letter or job.may_be_deleted):
             yield f"hooked: {job} is no dead letter"

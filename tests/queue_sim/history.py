@@ -6,6 +6,8 @@
 3. No job starts before its time.
 4. Without a fault, no job succeeds twice.
 5. No tick of a schedule is sent twice.
+
+A cancelled job need not end; `operators` has the promises about it.
 """
 
 from collections.abc import Iterator
@@ -47,7 +49,9 @@ class JobHistory:
     duration_s: float
     delay_s: float
     created_s: float
+    job_id: str = ""
     is_acknowledged: bool = False
+    is_cancelled: bool = False
     may_be_deleted: bool = False
     """Whether it may have been in a topic when that was deleted."""
     starts_s: list[float] = field(default_factory=list)
@@ -84,7 +88,9 @@ class JobHistory:
     @property
     def is_pending(self) -> bool:
         """Whether the queue still has to bring this job to an end."""
-        return self.is_acknowledged and not self.has_ended and not self.may_be_deleted
+        return self.is_acknowledged and not (
+            self.has_ended or self.may_be_deleted or self.is_cancelled
+        )
 
     @property
     def is_owed(self) -> bool:

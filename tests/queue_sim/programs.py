@@ -90,6 +90,8 @@ class SenderProgram(Program):
             self._task.using(run_after=timedelta(seconds=each.delay_s) or None).job(each.number)
             for each in jobs
         ]
+        for job, call in zip(jobs, calls, strict=True):
+            job.job_id = call.id
         began_s = self.stage.loop.now_s
         try:
             await self._sender.send(calls)

@@ -13,8 +13,9 @@ from typing import TypeVar
 from minikafka.client.errors import KafkaError
 from minikafka.client.queue_admin.admin import QueueAdmin
 
-from .faults import CLUSTER_FAULTS, WORKER_FAULTS, lose_writes, stop
+from .faults import CLUSTER_FAULTS, WORKER_FAULTS, delete_topic, empty_cluster, lose_writes, stop
 from .history import AFTER_THE_RUN_S, RETRIED, JobHistory, Kind
+from .operators import Operator
 from .programs import SenderProgram, WorkerProgram
 from .stage import LOCK_S, Setup, log
 from .ticks import expect_ticks
@@ -62,6 +63,7 @@ class _Story:
         # In a consumer group, such a job blocks its partition for good.
         self._killer_count = random.choice((0, 0, 0, 1, 2)) if world.setup.share else 0
         self._senders = [SenderProgram(world), SenderProgram(world)]
+        self._operator = Operator(world)
         self._made_due: list[JobHistory] = []
         self._end_s = world.loop.now_s + LOAD_S
 
@@ -76,6 +78,10 @@ class _Story:
             self._repeat(self._harm_worker, 3),
             self._repeat(self._harm_cluster, 5),
             self._fix_application(),
+            *(
+                self._repeat(*each)
+                for each in self._some([(self._cancel, 1), (self._pause, 5)], 0.5)
+            ),
             expect_ticks(world, self._end_s if world.setup.has_schedule else 0),
             *(self._send_killer() for _ in range(self._killer_count)),
         )
@@ -83,6 +89,8 @@ class _Story:
         await asyncio.gather(*(each.send(world.job(), self._job()) for each in self._senders))
         await world.finish_jobs()
         await world.until(self._have_retries_left, lambda: "a retry still waits for its old time")
+        if {delete_topic, empty_cluster}.isdisjoint(self._cluster_faults):
+            self._operator.check()  # Those two faults delete the instructions.
         for task in background:
             task.cancel()
 
@@ -126,6 +134,20 @@ class _Story:
         random.shuffle(jobs)
         random.choice(self._senders).send(*jobs)
 
+    async def _cancel(self) -> None:
+        pending = [each for each in self._world.jobs if each.is_pending and each.job_id]
+        if jobs := self._some(pending[-10:], 0.5):
+            self._note(Operator.cancel, f"{len(jobs)} jobs")
+            await asyncio.gather(*map(self._operator.cancel, jobs))
+
+    async def _pause(self) -> None:
+        length_s, ends_by_itself = self._random.choice((3, 6)), self._random.random() < 0.5
+        self._note(Operator.pause, "the queue")
+        pausing = self._operator.pause(length_s) if ends_by_itself else self._operator.pause()
+        await asyncio.gather(pausing, asyncio.sleep(length_s))
+        if not ends_by_itself:
+            await self._operator.resume()
+
     async def _fix_application(self) -> None:
         """Let the broken jobs succeed, and make their retries due, as an operator would."""
         world = self._world
@@ -149,7 +171,8 @@ class _Story:
     def _have_retries_left(self) -> bool:
         """A job that has failed twice may have stored its second retry after the request."""
         delayed = self._world.stored(self._world.names.delay_topic)
-        return not any(job.long_backoffs == 1 and job in delayed for job in self._made_due)
+        due = [job for job in self._made_due if not job.is_cancelled]
+        return not any(job.long_backoffs == 1 and job in delayed for job in due)
 
     async def _harm_sender(self) -> None:
         self._note(lose_writes, self._senders[0])

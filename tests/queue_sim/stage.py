@@ -71,6 +71,8 @@ class Stage(SimulatedCluster):
         self.is_fixed = False
         """Whether jobs of the kind BROKEN succeed."""
         self._ticks: dict[int, JobHistory] = {}
+        self.paused_until_s = 0.0
+        """When the workers must have noticed the end of an operator's pause."""
         self.calm_from_s = 0.0
         """When the clients must have recovered from the last fault of the cluster."""
         self.loop.max_turns = MAX_TURNS

@@ -43,7 +43,9 @@ class WaitCheck:
             now_s, owed = world.loop.now_s, [job for job in world.jobs if job.is_owed]
             self._look_at_workers(now_s)
             idle = min(self._idle_from_s, key=self._idle_from_s.__getitem__, default=None)
-            free_from_s = max(self._idle_from_s.get(idle, math.inf), world.calm_from_s)
+            free_from_s = max(
+                self._idle_from_s.get(idle, math.inf), world.calm_from_s, world.paused_until_s
+            )
             # A call that has lost its lock may fail while the job runs in another worker.
             running = {job for worker in world.workers for job in worker.running}
             for job in owed:

@@ -7,13 +7,13 @@ from datetime import timedelta
 import pytest
 from playwright.sync_api import expect
 
-from minikafka import Acl, sync
+from minikafka import Acl, KafkaError, sync
 from minikafka.cli.admin.acl_options import AclOptions
 from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.options.security import connector_of
 from minikafka.client.options.security_options import security_options_of
 from minikafka.client.queues.names import TASK_PREFIX
-from minikafka.tasks import Queue, current_attempt
+from minikafka.tasks import Queue, Reject, current_attempt
 from minikafka.testing import Broker
 from minikafka.ui.queues import QueueReader
 from minikafka.ui.reading import ClusterReader
@@ -70,6 +70,12 @@ def test_a_user_gets_what_it_may_see_and_null_for_the_rest(secured, patience):
             for body in ({}, {"kind": []}, {"kind": "waiting", "dry_run": "yes"}):
                 with pytest.raises(ValueError, match="must be"):
                     await queues.purge(MAIL, body)
+            for change in (queues.pause, queues.cancel_job, queues.retry_job):
+                with pytest.raises(ValueError, match="must be"):
+                    await change(MAIL, {"for": 7})
+                with pytest.raises(KafkaError) as refusal:
+                    await change(MAIL, {"id": "0"})
+                assert refusal.value.code.name == "TOPIC_AUTHORIZATION_FAILED"
         finally:
             await queues.close()
             await reader.close()
@@ -140,3 +146,46 @@ def test_a_failing_job_is_found_by_its_argument_and_retried(kafka_broker, kafka_
         [17, 170],
         [[18]],
     )
+
+
+@pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed")
+def test_an_operator_pauses_cancels_one_job_and_retries_a_dead_one(kafka_broker, kafka_queues):
+    shop, calls = Queue("shop", keep_done=timedelta(days=1)), []
+
+    @shop.task
+    def confirm(order: int) -> None:
+        calls.append(order)
+        if calls == [16]:
+            raise Reject(HTML)
+
+    def press(name: str) -> None:
+        for place in (page, page.get_by_role("dialog")):
+            place.get_by_role("button", name=name).click()
+
+    def expect_state(order: int, state: str) -> None:
+        page.get_by_role("searchbox").fill(str(order))
+        page.keyboard.press("Enter")
+        expect(page.get_by_role("article").locator("dd").first).to_contain_text(state)
+
+    confirm.enqueue(16)
+    kafka_queues.run(shop)
+    shop.enqueue_many(map(confirm.job, (17, 18)))
+    expect.set_options(timeout=DEADLINE_MS)
+    with browse(kafka_broker.bootstrap_servers) as ui:
+        page = ui.open("queues/shop", viewport={"width": 360, "height": 800})
+        press("Pause queue")
+        expect(page.locator(".health")).to_contain_text("paused")
+        expect_state(17, "Waiting")
+        press("Cancel job")
+        expect(page.get_by_role("article")).to_contain_text("Cancelled")
+        expect(page.locator(".jobs.dead")).to_contain_text(HTML)
+        assert page.evaluate("document.documentElement.scrollWidth") == 360
+        page.get_by_role("button", name="Retry job").click()
+        expect(page.locator(".jobs.dead")).to_have_count(0)
+        page.get_by_role("button", name="Resume queue").click()
+        expect(page.get_by_role("button", name="Pause queue")).to_be_enabled()
+        assert sorted(job.args for job in kafka_queues.enqueued(shop)) == [[16], [18]]
+        kafka_queues.run(shop)
+        expect_state(16, "Done")
+        expect_state(17, "Cancelled")
+    assert sorted(calls) == [16, 16, 18]

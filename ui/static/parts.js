@@ -150,8 +150,8 @@ function compare(a, b) {
 /**
  * Ask a question in a dialog, and return whether the reader agreed. `action` names the button.
  */
-export function confirm(question, action) {
-  return ask(question, action, []).then((answer) => answer !== null);
+export function confirm(question, action, refusal) {
+  return ask(question, action, [], refusal).then((answer) => answer !== null);
 }
 
 /**
@@ -159,14 +159,14 @@ export function confirm(question, action) {
  * check }; `check` returns what is wrong with a text, or "".
  * Returns an object with the texts by name, or null if the reader cancelled.
  */
-export function ask(question, action, fields) {
+export function ask(question, action, fields, refusal = t("cancel")) {
   const dialog = create(h("dialog", { "aria-label": question },
     h("form", { method: "dialog" },
       h("p", { class: "question" }, question),
       fields.map((field) => h("label", null, field.label, input(field),
         field.hint && h("small", null, field.hint))),
       h("div", { class: "buttons" },
-        h("button", { type: "button", onclick: () => dialog.close() }, t("cancel")),
+        h("button", { type: "button", onclick: () => dialog.close() }, refusal),
         h("button", { class: "main", value: "yes" }, action)))));
   document.body.append(dialog);
   dialog.showModal();

@@ -11,7 +11,9 @@ import confluent_kafka
 import pytest
 import sqlalchemy as sa
 
-from minikafka import ConfigResource, Consumer, ShareConsumer, Worker, sync
+from minikafka import ConfigResource, Consumer, KafkaError, NewTopic, ShareConsumer, Worker, sync
+from minikafka.client.administration.side_topics import KEEP_ALL
+from minikafka.client.delay.steps import CHANNEL
 from minikafka.tasks import Queue, QueueWorker, Reject, current_attempt
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.sqlalchemy import Outbox
@@ -281,3 +283,35 @@ def test_one_role_covers_the_events_of_its_topics(secured, grant, minikafka, tmp
     assert [each in caplog.text for each in ids] == [True, True, False]
     assert {each.headers[0][1].decode() for each in secured.records("orders")} == {ids[2]}
     assert len(secured.records("mails")) == 1
+
+
+def test_the_roles_cover_pauses_and_cancellations_also_for_a_worker_without_alter(
+    secured, grant, as_app, minikafka, request
+):
+    def only(role: str) -> None:
+        minikafka("acl", "delete", "--user=app", "--all")
+        assert minikafka("acl", "add", "--user=app", role, "--queue=mail").status == 0
+
+    async def work() -> None:
+        async with asyncio.timeout(DEADLINE_S), QueueWorker(mail) as worker:
+            await worker.run(until=lambda now: now.done + now.cancelled == 3)
+
+    login, sent = {"sasl_plain_username": "app", "sasl_plain_password": "secret"}, []
+    mail = Queue("mail", **secured.client_options | login)
+    request.addfinalizer(lambda: close_senders(mail.cluster))
+    task = mail.task(name="send")(lambda number: sent.append(number))
+    with sync.AdminClient(**secured.client_options) as admin:  # as version 0.5.0 has made it
+        admin.create_topics([NewTopic(mail.names.delay_topic, CHANNEL, 1, KEEP_ALL)])
+    only("--producer")
+    first, second, _ = map(task.enqueue, range(3))
+    with pytest.raises(KafkaError, match=mail.names.delay_topic):
+        mail.cancel(first.id)
+    only("--operator")
+    for arguments in ("pause", "mail"), ("cancel", "mail", first.id), ("resume", "mail"):
+        as_app("queue", *arguments)
+    only("--producer")
+    mail.cancel(second.id)
+    only("--worker")
+    assert minikafka("acl", "delete", "--user=app", "--operation=alter", "--all").status == 0
+    asyncio.run(work())
+    assert sent == [2]

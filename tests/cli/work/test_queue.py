@@ -112,3 +112,27 @@ def test_a_failing_job_is_found_by_its_argument_and_retried(on_broker, shared_br
 def test_only_a_task_queue_can_be_retried(on_broker, mail):
     assert json.loads(on_broker("queue", "retry", mail, "-o", "json").out)["retries"] == 0
     assert on_broker("queue", "retry", "audit")[:2] == (1, "")
+
+
+def test_a_pause_shows_in_all_commands_until_it_is_resumed(on_broker, mail):
+    commands = ["list"], ["show", mail], ["jobs", mail]
+    for change, is_paused in (["pause", "--for=10m"], True), (["resume"], False):
+        assert on_broker("queue", *change, mail).status == 0
+        warnings = [on_broker("queue", *each).err for each in commands]
+        assert [f"{mail} is paused" in each for each in warnings] == [is_paused] * 3
+
+
+def test_bad_input_changes_nothing_and_the_start_of_an_id_is_enough(on_broker, shared_broker, mail):
+    for job_id in (b"ab1f", b"ab2f"):
+        shared_broker.produce(TASK_PREFIX + mail, envelope("welcome").replace(b"0" * 32, job_id))
+    wrong = [("pause", "nothing"), ("resume", "audit"), ("retry", mail, "ab1")]
+    wrong += [("cancel", mail, each) for each in ("ab", "ab3", "")] + [("retry", mail, "")]
+    for arguments in wrong:
+        status, out, err = on_broker("queue", *arguments)
+        assert (status, out, len(err.splitlines())) == (1, "", 1), arguments
+    for length in ("10", "0s", "-1m", "400d", "5ms", ""):
+        assert on_broker("queue", "pause", mail, f"--for={length}").status == 2
+    assert len(shared_broker.records(delay_topic_of(TASK_PREFIX + mail))) == 1
+    for before in ("waiting", "cancelled"):
+        result = json.loads(on_broker("queue", "cancel", mail, "ab1", "-o", "json").out)
+        assert (result["job_id"], result["was"]) == ("ab1f", before)

@@ -26,7 +26,7 @@ RETRY = {ATTEMPT_HEADER: b"2"}
 async def working(queue: Queue):
     async with QueueWorker(queue) as worker:
         running = asyncio.create_task(worker.run())
-        yield
+        yield worker
     await running
 
 
@@ -68,13 +68,13 @@ async def test_retries_run_now_and_once_while_other_jobs_keep_their_times(server
 async def test_a_retry_that_moves_just_before_the_request_gets_another(servers, admin, monkeypatch):
     shop, requests = Shop(servers, admin, TASK_PREFIX), []
 
-    async def move_and_note(request) -> None:
+    async def move_and_note(state, instruction) -> None:
         if not requests:
             await shop.send(envelope("moved"), envelope("new"), delay_s=3000, headers=RETRY)
-        requests.append(request.value.split()[14:16])
+        requests.append(instruction.split()[14:16])
 
     await shop.send(envelope("moved"), delay_s=WAIT_S, headers=RETRY)
-    monkeypatch.setattr(admin, "_request", move_and_note)
+    monkeypatch.setattr(admin, "instruct", move_and_note)
     monkeypatch.setattr(admin_module, "MOVE_S", 0)
     assert await admin.retry_now(await shop.state()) == 1
     assert requests == [[b"0", b"1"], [b"1", b"1"]]

@@ -1,17 +1,18 @@
-// The search for jobs on the page of a queue, and one job with its traceback.
+// The search for jobs on the page of a queue, one job with its traceback, and the dead jobs.
 
 import { listen, path } from "../api.js";
 import { h } from "../dom.js";
 import { number, t, time } from "../language.js";
 import { Table, facts, select, sentence, state } from "../parts.js";
 
-const STATES = ["retrying", "dead", "parked", "waiting", "delayed"];
+const STATES = ["retrying", "dead", "parked", "waiting", "delayed", "cancelled", "done"];
 const MAX_CELL_CHARACTERS = 200;
 
 /** A search reads all jobs of the queue, so it runs only when the reader asks. */
 export class JobSearch {
   #groupId;
   #redraw;
+  #buttonsOf;
   #table;
   #query = null;
   #stream = null;
@@ -19,25 +20,27 @@ export class JobSearch {
   #found = null;
   #opened = null;
 
-  constructor(groupId, redraw) {
+  /** `buttonsOf` returns the buttons that change a job. */
+  constructor(groupId, redraw, buttonsOf) {
+    this.#buttonsOf = buttonsOf;
     this.#groupId = groupId;
     this.#redraw = redraw;
     this.#table = new Table([
       { title: "state", value: (job) => job.state, cell: stateOf },
-      { title: "task", value: (job) => job.task ?? "", cell: (job) => jobButton(job, () => this.#open(job)) },
+      { title: "task", value: (job) => job.task ?? "", cell: (job) => jobButton(job, () => this.open(job)) },
       { title: "arguments", cell: (job) => h("code", null, cut(job.arguments)) },
-      { title: "due", isMinor: true, value: (job) => job.time_ms, cell: (job) => second(job.time_ms) },
+      { title: "time", isMinor: true, value: (job) => job.time_ms, cell: (job) => second(job.time_ms) },
       { title: "lastError", isMinor: true, cell: (job) => cut(job.error) || "–" },
     ], redraw);
   }
 
   /** Search by `state`, `task`, `id` and `search`; without a query, repeat the last search, if any. */
   start(query = this.#query) {
+    this.#opened = null;
     if (!query) return;
     this.close();
     this.#query = query;
-    const url = `${path`/api/queues/${this.#groupId}/jobs`}?${new URLSearchParams(query)}`;
-    this.#stream = listen(() => url, { search: (found) => this.#show(found) });
+    this.#stream = search(this.#groupId, query, (found) => this.#show(found));
     this.#show({ done: 0, total: 0 });
   }
 
@@ -58,6 +61,7 @@ export class JobSearch {
         h("label", null, t("state"),
           select({ name: "state" }, [["", t("all")], ...STATES.map((each) => [each, t(`jobs.${each}`)])], "")),
         h("button", null, t("search"))),
+      this.#opened && details(this.#opened, this.#buttonsOf(this.#opened)),
       this.#found && this.#result(this.#found));
   }
 
@@ -68,7 +72,8 @@ export class JobSearch {
     this.#redraw();
   }
 
-  #open(job) {
+  /** Show a job that this or another search has found. */
+  open(job) {
     this.#opened = job;
     this.#redraw();
     scrollToSearch();
@@ -84,11 +89,61 @@ export class JobSearch {
     }
     if (!jobs.length) return h("p", { class: "quiet", role: "status" }, t("noJobFound"));
     return [
-      this.#opened && details(this.#opened),
       jobs.length > 1 && this.#table.render(jobs, () => undefined),
       hasMore && h("p", { class: "quiet" }, t("moreJobs", jobs.length)),
       jobs.some((job) => job.state === "waiting") && h("p", { class: "quiet" }, t("waitingMayRun")),
     ];
+  }
+}
+
+/** The dead jobs of a queue, which are read again when their number changes. */
+export class DeadJobs {
+  #groupId;
+  #redraw;
+  #table;
+  #stream = null;
+  #count = 0;
+  #found = { jobs: [] };
+
+  constructor(groupId, redraw, open, buttonsOf) {
+    this.#groupId = groupId;
+    this.#redraw = redraw;
+    this.#table = new Table([
+      { title: "time", isMinor: true, value: (job) => job.time_ms, cell: (job) => second(job.time_ms) },
+      { title: "task", value: (job) => job.task ?? "", cell: (job) => jobButton(job, () => open(job)) },
+      { title: "arguments", cell: (job) => h("code", null, cut(job.arguments)) },
+      { title: "lastError", isMinor: true, cell: (job) => cut(job.error) || "–" },
+      { title: "jobAction", cell: (job) => buttonsOf(job) || "–" },
+    ], redraw);
+  }
+
+  update(count) {
+    if (this.#stream || count === this.#count) return;
+    this.#count = count;
+    this.#stream = search(this.#groupId, { state: "dead" }, (found) => {
+      if (found.total !== undefined) return;
+      this.close();
+      this.#found = found;
+      this.#redraw();
+    });
+  }
+
+  /** Let the next update read the jobs: one that was retried may have died again. */
+  expire() {
+    this.#count = undefined;
+  }
+
+  close() {
+    this.#stream?.close();
+    this.#stream = null;
+  }
+
+  render() {
+    const { jobs, has_more: hasMore, error } = this.#found;
+    return (Boolean(error) || jobs.length > 0) && h("section", { key: "dead", class: "jobs dead" },
+      h("h2", null, t("jobsTitle.dead")),
+      h("p", { class: "lead" }, error ? sentence(error) : t("deadJobsLead", hasMore && jobs.length)),
+      jobs && this.#table.render(jobs, () => undefined));
   }
 }
 
@@ -107,23 +162,32 @@ export function second(ms) {
   return time(ms).replace(/\.\d+$/, "");
 }
 
-function details(job) {
+function search(groupId, query, onEvent) {
+  const url = `${path`/api/queues/${groupId}/jobs`}?${new URLSearchParams(query)}`;
+  return listen(() => url, { search: onEvent });
+}
+
+function details(job, buttons) {
+  const hasEnded = job.state === "dead" || job.duration_ms !== null;
+  const timeTitle = { waiting: "waitingSince", cancelled: "time" }[job.state] ?? (hasEnded ? "time" : "due");
   const texts = [["arguments", job.arguments], ["lastError", job.error], ["traceback", job.traceback]];
   return h("article", { key: "job", class: "job" },
     facts(
       [t("state"), stateOf(job)],
       [t("task"), job.task ?? "–"],
-      [t(job.state === "dead" ? "jobAttempts" : "nextAttempt"), number(job.attempt)],
-      [t({ dead: "time", waiting: "waitingSince" }[job.state] ?? "due"), second(job.time_ms)],
+      ...job.state === "cancelled" ? [] : [[t(hasEnded ? "jobAttempts" : "nextAttempt"), number(job.attempt)]],
+      [t(timeTitle), second(job.time_ms)],
+      ...job.state === "done" ? [[t("jobDuration"), `${number(Math.round(job.duration_ms))} ms`]] : [],
       [t("jobId"), h("code", null, job.job_id ?? "–")],
     ),
+    buttons,
     h("dl", { class: "record" }, texts.map(([name, text]) => text !== "" && [
       h("dt", null, t(name)), h("dd", null, h("pre", { tabindex: 0 }, text)),
     ])));
 }
 
 function stateOf(job) {
-  const kind = { retrying: "warning", parked: "warning", dead: "error" }[job.state];
+  const kind = { retrying: "warning", parked: "warning", dead: "error", done: "ok" }[job.state];
   return kind ? state(kind, t(`jobs.${job.state}`)) : t(`jobs.${job.state}`);
 }
 

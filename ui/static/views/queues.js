@@ -4,14 +4,20 @@ import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { groupType } from "../groups.js";
 import { duration, number, t } from "../language.js";
-import { Table, confirm, facts, numberColumn, report, state } from "../parts.js";
-import { JobSearch, jobButton, scrollToSearch, second } from "./jobs.js";
+import { Table, ask, confirm, facts, numberColumn, report, state } from "../parts.js";
+import { DeadJobs, JobSearch, jobButton, scrollToSearch, second } from "./jobs.js";
 
 const KINDS = ["waiting", "delayed", "dead"];
+const PAUSE_MINUTES = [10, 60, 480];
+/** What an operator can do with a job in each state. */
+const VERBS = { waiting: ["cancel"], delayed: ["cancel"], retrying: ["retry", "cancel"], dead: ["retry"] };
 
 /** Return the sentences about what needs attention in a queue of /api/queues. */
 export function queueWarnings(queue) {
   return [
+    queue.is_paused && t("queueIsPaused", queue.name, queue.paused_until_ms && second(queue.paused_until_ms)),
+    queue.is_paused && oldWorkers(queue),
+    ...queue.outages.map((each) => `${t("queueHasOutage", queue.name, each.workers)}: ${each.reason}`),
     queue.needs_worker && t("queueNeedsWorker", queue.name),
     ...queue.failing.map(({ task, error, jobs }) => t("queueHasFailingJobs", queue.name, jobs, task) + (error && `: ${error}`)),
     queue.new_dead > 0 && t("queueHasDeadLetters", queue.name, queue.new_dead),
@@ -35,7 +41,7 @@ export class QueuesView {
 
   constructor(app) {
     this.#table = new Table([
-      { title: "name", value: (row) => row.name, cell: (row) => queueLink(row) },
+      { title: "name", value: (row) => row.name, cell: (row) => [queueLink(row), " ", pauseMark(row)] },
       { title: "type", isMinor: true, value: kindOf, cell: kindOf },
       numberColumn("jobs.waiting", "waiting"),
       numberColumn("oldestJob", "oldest_age_ms", { isMinor: true, cell: (row) => duration(row.oldest_age_ms) }),
@@ -61,7 +67,7 @@ export class QueuesView {
   }
 }
 
-/** One queue, at #/queues/GROUP. */
+/** One queue, at #/queues/GROUP; a task queue also under its short name. */
 export class QueueView {
   #app;
   #id;
@@ -69,7 +75,8 @@ export class QueueView {
   #tables = null;
   #search;
   #schedules;
-  #isRetrying = false;
+  #dead;
+  #isChanging = false;
 
   get title() {
     return this.#queue?.name ?? this.#id;
@@ -78,7 +85,9 @@ export class QueueView {
   constructor(app, [id]) {
     this.#app = app;
     this.#id = id;
-    this.#search = new JobSearch(id, app.redraw);
+    const buttonsOf = (job) => this.#jobButtons(job);
+    this.#search = new JobSearch(id, app.redraw, buttonsOf);
+    this.#dead = new DeadJobs(id, app.redraw, (job) => this.#search.open(job), buttonsOf);
     this.#schedules = new Table([
       { title: "name", value: (row) => row.name, cell: (row) => row.name },
       { title: "task", isMinor: true, cell: (row) => row.task },
@@ -90,11 +99,13 @@ export class QueueView {
 
   close() {
     this.#search.close();
+    this.#dead.close();
   }
 
   async load() {
     this.#queue = await poll(path`/api/queues/${this.#id}`);
     this.#tables ??= { waiting: this.#jobTable("waitingSince"), delayed: this.#jobTable("due") };
+    this.#dead.update(this.#queue.dead ?? 0);
     return this.#queue;
   }
 
@@ -133,12 +144,14 @@ export class QueueView {
           : "–"],
         [t("deadLetterTopics"), topicLinks(queue.dead_letter_topics)],
       )),
-      this.#app.cluster?.can_write && purgeable.length > 0 && h("div", { key: "purge", class: "buttons" },
-        (queue.retrying > 0 || queue.may_have_more_retries) && h("button", {
-          key: "retry", class: "main", disabled: this.#isRetrying, onclick: () => this.#retryNow(),
-        }, t("retryNow")),
+      this.#app.cluster?.can_write && h("div", { key: "buttons", class: "buttons" },
+        queue.is_task_queue && (queue.is_paused
+          ? this.#button("resumeQueue", () => this.#change("resume"), "main")
+          : this.#button("pauseQueue", () => this.#pause())),
+        (queue.retrying > 0 || queue.may_have_more_retries) && this.#button("retryNow", () => this.#change("retry"), "main"),
         purgeable.map((kind) => h("button", { key: kind, onclick: () => this.#purge(kind) }, t(`purge.${kind}`)))),
       this.#search.render(),
+      this.#dead.render(),
       queue.schedules.length > 0 && h("section", { key: "schedules", class: "jobs" },
         h("h2", null, t("schedules")),
         this.#schedules.render(queue.schedules, (row) => row.name)),
@@ -169,18 +182,46 @@ export class QueueView {
     scrollToSearch();
   }
 
-  async #retryNow() {
-    this.#isRetrying = true;
+  #button(text, onclick, kind) {
+    return h("button", { key: text, class: kind, disabled: this.#isChanging, onclick }, t(text));
+  }
+
+  #jobButtons(job) {
+    const verbs = this.#app.cluster?.can_write && job.job_id && VERBS[job.state];
+    return verbs && h("div", { class: "buttons" },
+      verbs.map((verb) => this.#button(`job.${verb}`, () => this.#changeJob(verb, job))));
+  }
+
+  async #pause() {
+    const options = [["", t("untilResumed")], ...PAUSE_MINUTES.map((each) => [`${each}m`, duration(each * 60_000)])];
+    const lines = [t("pauseQuestion", this.#queue.name), oldWorkers(this.#queue)].filter(Boolean);
+    const answer = await ask(lines.join("\n"), t("pauseQueue"), [{ name: "for", label: t("pauseLength"), options }]);
+    if (answer) await this.#change("pause", answer.for ? answer : {});
+  }
+
+  async #changeJob(verb, job) {
+    const lines = [
+      verb === "cancel" && t("cancelQuestion", job.task, job.job_id),
+      job.state !== "dead" && oldWorkers(this.#queue),
+    ].filter(Boolean);
+    if (lines.length && !await confirm(lines.join("\n"), t(`job.${verb}`), t("keepJob"))) return;
+    await this.#change(`${verb}-job`, { id: job.job_id });
+  }
+
+  async #change(verb, body) {
+    this.#isChanging = true;
     this.#app.redraw();
-    const isDone = await report(send("POST", path`/api/queues/${this.#id}/retry`).then(this.#app.reload));
-    this.#isRetrying = false;
+    const result = await report(send("POST", path`/api/queues/${this.#queue.group_id}/${verb}`, body));
+    if (result?.was === "dead") this.#dead.expire();
+    if (result && !("is_paused" in result)) this.#search.start();
+    this.#isChanging = false;
     this.#app.redraw();
-    if (isDone) this.#search.start();
+    await this.#app.reload();
   }
 
   /** Say what will be deleted, and who else loses it, before anything changes. */
   async #purge(kind) {
-    const url = path`/api/queues/${this.#id}/purge`;
+    const url = path`/api/queues/${this.#queue.group_id}/purge`;
     const plan = await report(send("POST", url, { kind, dry_run: true }));
     if (!plan) return;
     const lines = [
@@ -192,6 +233,14 @@ export class QueueView {
     if (!await confirm(lines.filter(Boolean).join("\n"), t("delete"))) return;
     await report(send("POST", url, { kind }).then(this.#app.reload));
   }
+}
+
+function oldWorkers(queue) {
+  return queue.old_workers.length > 0 && t("queueHasOldWorkers", queue.name, queue.old_workers.length);
+}
+
+function pauseMark(queue) {
+  return (queue.is_paused || queue.outages.length > 0) && state("warning", t("queuePaused"));
 }
 
 function kindOf(queue) {

@@ -1,0 +1,38 @@
+"""Finds the retries in a delay topic, for the instruction that makes them due."""
+
+from collections.abc import Callable
+
+from ..delay.steps import STEP_COUNT
+from ..queues.attempts import attempt_of, is_retry
+from ..queues.envelope import id_in
+from ..reading import Scan
+
+
+class Retries:
+    """The retries that a command has found, and for each step the offset behind the last."""
+
+    def __init__(self, is_wanted: Callable[[str | None], bool]) -> None:
+        """`is_wanted` selects jobs by their ids."""
+        self.ends = [0] * STEP_COUNT
+        self._is_wanted = is_wanted
+        self._known: set[int] = set()
+
+    @property
+    def count(self) -> int:
+        """The number of retries."""
+        return len(self._known)
+
+    async def find_in(self, scan: Scan) -> bool:
+        """Read on in the steps; return whether that calls for a new instruction.
+
+        The first call takes all retries. A later one takes only those of them that have moved to
+        another step before their forwarder knew of the instruction.
+        """
+        before, is_first = self.ends.copy(), not self._known
+        async for records in scan.new_records():
+            for record in filter(is_retry, records):
+                identity = hash((record.value, attempt_of(record)))
+                if identity in self._known or (is_first and self._is_wanted(id_in(record.value))):
+                    self._known.add(identity)
+                    self.ends[record.partition] = record.offset + 1
+        return self.ends != before

@@ -1,0 +1,166 @@
+"""What operators have told the workers of a queue: pauses, cancellations and retries. PURE.
+
+Each instruction is a record in the queue's channel (see work/channel), with one of these values:
+
+    {"kind": "pause", "since_ms": 1798236000000, "until_ms": null}    also ends or shortens a pause
+    {"kind": "cancel", "job_id": "9f3c", "seen_ms": 1798236000000}
+    {"kind": "retry", "job_id": "9f3c", "ends": [0, 0, 0, 17, 0, ...]}
+    retry-now 0 0 0 17 0 ...                                          the same for all retries
+    {"kind": "outage", "worker": "web-17-q3fa2c1", "reason": "Pause: no SMTP"}    from a worker
+
+Readers skip all other records. Workers of version 0.5.0 know only `retry-now`.
+
+A single record cannot be deleted from a step, so a copy of a retry would run now, and the original
+again at its old time. Instead, the records below `ends` leave their steps at once. A retry goes to
+its topic, and any other job enters a step again with the same due time. A job that fails once more
+is beyond these offsets, so an instruction costs each job one attempt at most.
+
+Workers compact the channel: they write again what still applies, and delete all before it. Such a
+copy may land behind a newer instruction, so no copy can undo one: cancellations and retries only
+add up, and the copy of a pause has the `offset` of its original.
+"""
+
+import json
+import re
+from collections.abc import Container, Iterator, Sequence
+from typing import Any, Final, NamedTuple
+
+from ..delay.steps import STEP_COUNT
+from ..record import ConsumerRecord
+from .attempts import is_retry
+from .envelope import id_in
+
+KEEP_CANCELLED_MS: Final = 7 * 24 * 3600 * 1000
+"""How long a cancellation stays while its job is not found: it may be moving, or in an outbox."""
+MAX_ID_CHARACTERS: Final = 1000
+MAX_REASON_CHARACTERS: Final = 200
+
+_RETRY_ALL: Final = re.compile(rb"retry-now( \d{1,19}){%d}" % STEP_COUNT)
+_WORKER_MARK: Final = re.compile(r"-q[0-9a-f]{6}$")
+
+
+class QueuePause(NamedTuple):
+    """The last pause of a queue; times are in ms since 1970, and `until_ms` is None for no end."""
+
+    offset: int = -1
+    since_ms: int = 0
+    until_ms: int | None = 0
+
+    def applies(self, now_ms: int) -> bool:
+        """Return whether the queue is paused."""
+        return self.until_ms is None or max(now_ms, 0) < self.until_ms
+
+
+def pause(since_ms: int, until_ms: int | None) -> bytes:
+    """Return the instruction to start no job before a time, or with None before `resume`."""
+    return _encode("pause", since_ms=since_ms, until_ms=until_ms)
+
+
+def resume() -> bytes:
+    """Return the instruction that ends a pause, whatever the clocks of the workers say."""
+    return pause(0, 0)
+
+
+def cancel(job_id: object, now_ms: int) -> bytes:
+    """Return the instruction never to start a job; raises TypeError or ValueError."""
+    if not isinstance(job_id, str):
+        raise TypeError(f"expected the id of a job, as from `job.id`, not {job_id!r:.100}")
+    if not 0 < len(job_id) <= MAX_ID_CHARACTERS:
+        raise ValueError(f"a job's id has 1 to {MAX_ID_CHARACTERS} characters, not {len(job_id)}")
+    return _encode("cancel", job_id=job_id, seen_ms=now_ms)
+
+
+def retry(job_id: str | None, ends: Sequence[int]) -> bytes:
+    """Return the instruction for one retry, or for all, below an offset in each step."""
+    if job_id is None:
+        return b"retry-now" + b"".join(b" %d" % end for end in ends)
+    return _encode("retry", job_id=job_id, ends=ends)
+
+
+def outage(worker: str, reason: str) -> bytes:
+    """Return a worker's report that a task has paused it; an empty reason ends that."""
+    return _encode("outage", worker=worker, reason=reason)
+
+
+def marked_client_id(client_id: str, random_number: int) -> str:
+    """Return a unique client id, which tells commands that its worker follows instructions."""
+    return f"{client_id}-q{random_number % 16**6:06x}"
+
+
+def follows_instructions(client_id: str) -> bool:
+    """Return False for a worker of version 0.5.0 or older."""
+    return _WORKER_MARK.search(client_id) is not None
+
+
+class Instructions:
+    """The state that the records of a channel add up to."""
+
+    def __init__(self) -> None:
+        self.pause = QueuePause()
+        self.cancelled: dict[str, int] = {}
+        """For each id, when it was cancelled, or when its job was last found in the queue."""
+        self.outages: dict[str, str] = {}
+        """The reasons by client id, also of workers that have ended."""
+        self._retries: dict[str | None, list[int]] = {}
+        self._ends = [0] * STEP_COUNT
+
+    def apply(self, offset: int, value: bytes) -> None:
+        """Add a record of the channel."""
+        match fields := _decode(value):
+            case {"kind": "pause", "since_ms": int(since), "until_ms": int() | None as until}:
+                original = fields.get("offset", offset)
+                if isinstance(original, int) and self.pause.offset < original <= offset:
+                    self.pause = QueuePause(original, since, until)
+            case {"kind": "cancel", "job_id": str(job_id), "seen_ms": int(seen_ms)}:
+                self.cancelled[job_id] = max(seen_ms, self.cancelled.get(job_id, 0))
+            case {"kind": "retry", "job_id": str() | None as job_id, "ends": [*ends]}:
+                if [type(each) for each in ends] == [int] * STEP_COUNT:
+                    self._retries[job_id] = [*map(max, ends, self._retries.get(job_id, ends))]
+                    self._ends = [*map(max, ends, self._ends)]
+            case {"kind": "outage", "worker": str(worker), "reason": str(reason)}:
+                self.outages[worker] = reason
+            case _:
+                pass
+
+    def hurries(self, record: ConsumerRecord) -> bool:
+        """Return whether a record has to leave its step now."""
+        return record.offset < self._ends[record.partition]
+
+    def makes_due(self, record: ConsumerRecord) -> bool:
+        """Return whether the job in a record of a step has to run now."""
+        if not (self.hurries(record) and is_retry(record)):
+            return False
+        found = map(self._retries.get, (None, id_in(record.value)))
+        return any(ends and record.offset < ends[record.partition] for ends in found)
+
+    def compacted(
+        self, stored: Container[str], step_starts: Sequence[int], now_ms: int
+    ) -> Iterator[bytes]:
+        """Yield the instructions that still apply; `stored` has the ids of unfinished jobs.
+
+        A pause that has ended stays too, because a slower worker may still copy an earlier one.
+        Outages are left out: a worker that misses its report writes it again.
+        """
+        if self.pause.offset >= 0:
+            yield _encode("pause", **self.pause._asdict())
+        for job_id, seen_ms in self.cancelled.items():
+            if job_id in stored:
+                yield _encode("cancel", job_id=job_id, seen_ms=now_ms)
+            elif now_ms < seen_ms + KEEP_CANCELLED_MS:
+                yield _encode("cancel", job_id=job_id, seen_ms=seen_ms)
+        for job_id, ends in self._retries.items():
+            if any(start < end for start, end in zip(step_starts, ends, strict=True)):
+                yield retry(job_id, ends)
+
+
+def _encode(kind: str, **fields: object) -> bytes:
+    return json.dumps({"kind": kind, **fields}).encode()
+
+
+def _decode(value: bytes) -> Any:
+    if _RETRY_ALL.fullmatch(value):
+        return {"kind": "retry", "job_id": None, "ends": [*map(int, value.split()[1:])]}
+    try:
+        return json.loads(value)
+    except (ValueError, RecursionError):
+        return None

@@ -1,0 +1,77 @@
+"""Bounds the size of a queue's channel, which has no retention.
+
+    read the channel ──> find the cancelled jobs ──> write what still applies ──> delete the rest
+
+A crash in between, or two workers that compact at once, only leave copies that change nothing; for
+these rules see client/queues/instructions.
+"""
+
+import math
+from collections.abc import Container
+from random import Random
+from typing import Final
+
+from ...client.delay.steps import CHANNEL, STEP_COUNT
+from ...client.network.network import Network
+from ...client.network.requests import EARLIEST, list_offsets
+from ...client.queues.envelope import id_in
+from ...client.reading import Reader, Scan
+from ...client.work.channel import TIMEOUT_MS, Channel, send_instructions
+from ...client.work.deleting import see_topic
+from ...client.work.real_time import monotonic_s
+from ...protocol.topic_partition import TopicPartition
+from ..cluster import QueueCluster
+
+MAX_AGE_MS: Final = 24 * 3600 * 1000
+MAX_SPARE_RECORDS: Final = 10_000
+SPREAD_S: Final = 300.0
+"""Each worker first waits for a random part of this time, so usually only one does the work."""
+REST_S: Final = 3600.0
+"""The least time between two runs in one worker, since a run that cannot delete adds records."""
+
+
+class Compaction:
+    """Decides when one worker compacts the channel, and does so."""
+
+    def __init__(self, topic: str, cluster: QueueCluster, random: Random) -> None:
+        """`topic` is that of the jobs."""
+        self._topic = topic
+        self._cluster = cluster
+        self._random = random
+        self._due_s: float | None = None
+        self._last_run_s = -math.inf
+
+    def is_due(self, channel: Channel) -> bool:
+        """Return whether to call `run` now."""
+        count, now_s = len(channel.offsets), monotonic_s()
+        is_old = count > 0 and channel.oldest_ms < self._cluster.now_ms() - MAX_AGE_MS
+        if not (is_old or count > 2 * len(channel.instructions.cancelled) + MAX_SPARE_RECORDS):
+            self._due_s = None
+        elif self._due_s is None:
+            self._due_s = now_s + self._random.uniform(0, SPREAD_S)
+        return self._due_s is not None and now_s >= max(self._due_s, self._last_run_s + REST_S)
+
+    async def run(self, network: Network) -> None:
+        """Replace the records of the channel by those that still apply; raises KafkaError."""
+        self._last_run_s = monotonic_s()
+        channel = Channel(self._topic)
+        seen = await see_topic(network, channel.name.topic)
+        await channel.read(network)
+        known, places = channel.instructions, [TopicPartition(seen.name, n) for n in range(CHANNEL)]
+        firsts = await list_offsets(network, dict.fromkeys(places, EARLIEST), TIMEOUT_MS)
+        starts = [firsts[step].offset for step in places[:STEP_COUNT]]
+        places += (await see_topic(network, self._topic)).epochs
+        stored = await self._find(known.cancelled, places) if known.cancelled else ()
+        copies = known.compacted(stored, starts, self._cluster.now_ms())
+        await send_instructions(self._cluster.options, self._topic, copies)
+        await seen.delete_below({channel.name: channel.offsets.stop})
+
+    async def _find(self, ids: Container[str], places: list[TopicPartition]) -> set[str]:
+        async with Reader(**self._cluster.options) as reader:
+            scan = Scan(reader, dict.fromkeys(places, 0), TIMEOUT_MS)
+            return {
+                job_id
+                async for records in scan.new_records()
+                for record in records
+                if (job_id := id_in(record.value)) and job_id in ids
+            }

@@ -1,0 +1,123 @@
+"""Pauses, cancellations and single retries. tests/kafka runs these tests with Apache Kafka too."""
+
+from datetime import timedelta
+from random import Random
+
+import pytest
+
+from minikafka.client.queue_admin import operating
+from minikafka.client.queue_admin.search import JobQuery, Search
+from minikafka.client.queues.names import TASK_PREFIX
+from minikafka.tasks import Pause, Queue, Reject, Retry
+from minikafka.tasks.sending import close_senders
+from minikafka.tasks.service.metrics import page
+from minikafka.tasks.worker.compaction import Compaction
+
+from ...waiting import until
+from ..work.test_retry_now import WAIT_S, working
+from . import test_admin
+from .test_admin import Shop, now_ms
+
+admin, servers = test_admin.admin, test_admin.servers
+
+
+class Mail(Shop):
+    """A task queue whose jobs raise the `errors` for their arguments."""
+
+    def __init__(self, servers, admin) -> None:
+        super().__init__(servers, admin, TASK_PREFIX)
+        name = self.name.removeprefix(TASK_PREFIX)
+        self.queue = Queue(
+            name, bootstrap_servers=servers, keep_done=timedelta(days=1), enqueue_timeout_s=60
+        )
+        self.task = self.queue.task(self.deliver)
+        self.later = self.task.using(run_after=timedelta(seconds=WAIT_S))
+        self.errors: dict[str, Exception] = {}
+        self.sent: list[str] = []
+
+    async def deliver(self, to: str) -> None:
+        if to in self.errors:
+            raise self.errors[to]
+        self.sent.append(to)
+
+    async def jobs(self, *states: str) -> dict[str, str]:
+        await self.admin.search(await self.state(), search := Search(JobQuery(states), 10))
+        return {each.arguments.strip('"'): each.state for each in search.result()[0]}
+
+
+@pytest.fixture
+def mail(servers, admin):
+    yield (mail := Mail(servers, admin))
+    close_senders(mail.queue.cluster)
+
+
+async def test_a_pause_holds_jobs_and_a_cancelled_one_never_runs(mail, admin):
+    async with working(mail.queue) as worker:
+        await operating.pause(admin, await mail.state(workers=1, old_workers=()), now_ms(), None)
+        await until(lambda: "operator" in worker.pause_causes)
+        worker.resume()  # A program cannot end an operator's pause.
+        ann, bob = [await mail.task.aenqueue(each) for each in ("ann", "bob")]
+        await mail.queue.acancel((await mail.later.aenqueue("eve")).id)
+        state = await mail.state(is_paused=True, delayed=0)
+        await operating.cancel(admin, state, ann.id[:12], now_ms())
+        assert await mail.jobs("cancelled") == {"ann": "cancelled", "eve": "cancelled"}
+        assert mail.sent == []
+        await operating.resume(admin, state)
+        await mail.state(is_paused=False, waiting=0)
+    assert (mail.sent, worker.statistics.cancelled) == (["bob"], 1)
+    assert await mail.jobs() == {"ann": "cancelled", "bob": "done", "eve": "cancelled"}
+    with pytest.raises(ValueError, match=bob.id):
+        await operating.cancel(admin, state, bob.id, now_ms())
+
+
+async def test_only_the_named_retry_or_dead_job_runs(mail, admin):
+    mail.errors = {"ann": Retry(WAIT_S), "bob": Retry(WAIT_S), "eve": Reject(), "joe": Reject()}
+    async with working(mail.queue):
+        await mail.task.aenqueue("ann")
+        await mail.state(retrying=1)  # So it is ahead of the other retry.
+        bob, eve, _ = [await mail.task.aenqueue(each) for each in ("bob", "eve", "joe")]
+        state = await mail.state(waiting=0, retrying=2, dead=2)
+        mail.errors = {}
+        for job in bob, eve:
+            await operating.retry(admin, state, job.id)
+        await until(lambda: len(mail.sent) >= 2)
+        await mail.state(waiting=0, retrying=1, dead=1)
+    assert await mail.jobs() == {"ann": "retrying", "bob": "done", "eve": "done", "joe": "dead"}
+
+
+async def test_a_task_that_pauses_its_worker_gives_the_reason(mail):
+    mail.errors = {"ann": Pause("no SMTP", after_s=0.1)}
+    ann = await mail.task.aenqueue("ann")
+    async with working(mail.queue) as worker:
+        await mail.state(outages=(("Pause: no SMTP", 1),), is_paused=False)
+        metrics = await page({"mail": worker}, {}, "/metrics")
+        assert b'cause="task",group="mail",reason="Pause: no SMTP"} 1' in b"".join(metrics.parts)
+        await mail.queue.acancel(ann.id)
+        await until(lambda: worker.statistics.cancelled)
+        await mail.task.aenqueue("bob")
+        await mail.state(outages=(), waiting=0)
+
+
+async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin):
+    await mail.queue.acancel((await mail.task.aenqueue("ann")).id)
+    await operating.pause(admin, state := await mail.state(), now_ms(), None)
+    await Compaction(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    await admin.purge(await admin.plan_purge(state, ["delayed"]))
+    assert (await mail.state()).is_paused
+    assert await mail.jobs() == {"ann": "cancelled"}
+
+
+async def test_a_worker_without_the_mark_counts_as_old(mail):
+    async with mail.worker(print, share=True):
+        assert len((await mail.state(workers=1)).old_workers) == 1
+
+
+@pytest.mark.parametrize("job_id", ["", "x" * 1001, None, 7])
+def test_only_an_id_can_be_cancelled(job_id, servers):
+    with pytest.raises((TypeError, ValueError)):
+        Queue("mail", bootstrap_servers=servers).cancel(job_id)
+
+
+def test_the_length_of_a_pause_has_units():
+    lengths = map(operating.parse_duration_ms, ["30s", "10m", "10 min", "1h30m", "0.5d"])
+    assert [each / 1000 for each in lengths] == [30, 600, 600, 5400, 43_200]

@@ -1,0 +1,53 @@
+"""The records of a channel add up to the same instructions, whenever workers compact them."""
+
+import pytest
+
+from minikafka.client.delay.steps import STEP_COUNT
+from minikafka.client.queues.instructions import (
+    KEEP_CANCELLED_MS,
+    Instructions,
+    cancel,
+    outage,
+    pause,
+    resume,
+    retry,
+)
+
+STARTS = [5] * STEP_COUNT
+
+
+def read(*values: bytes, first: int = 0) -> Instructions:
+    known = Instructions()
+    for offset, value in enumerate(values, first):
+        known.apply(offset, value)
+    return known
+
+
+@pytest.mark.parametrize(("old", "new"), [(pause(1, None), resume()), (resume(), pause(1, None))])
+def test_a_late_copy_undoes_no_newer_instruction(old, new):
+    slow, quick = ([*read(*each).compacted((), STARTS, 0)] for each in ([old], [old, new]))
+    expected = read(old, new).pause
+    assert read(new, *slow, first=1).pause == read(*quick, *slow, first=2).pause == expected
+
+
+def test_a_pause_ends_at_its_time():
+    assert [read(pause(1, 9)).pause.applies(each) for each in (0, 8, 9)] == [True, True, False]
+
+
+def test_a_cancellation_ends_only_long_after_its_job_was_last_found():
+    found_ms = 50 * KEEP_CANCELLED_MS
+    known = read(*read(cancel("a", 0), cancel("b", 0)).compacted({"a"}, STARTS, found_ms))
+    for later_ms, left in (KEEP_CANCELLED_MS - 1, ["a"]), (KEEP_CANCELLED_MS, []):
+        assert [*read(*known.compacted((), STARTS, found_ms + later_ms)).cancelled] == left
+
+
+def test_a_retry_stays_until_its_records_have_left_their_steps():
+    pending = [retry(each, [6] * STEP_COUNT) for each in (None, "a")]
+    known = read(*pending, retry("a", STARTS), retry("b", STARTS), outage("w", "down"))
+    assert [*known.compacted((), STARTS, 0)] == pending
+
+
+def test_other_records_are_skipped():
+    others = [b"", b"\xff", b"[" * 100_000, b"7", b'{"kind": "new"}', b"retry-now 9"]
+    others += [retry("a", [9]), retry("a", ["9"] * STEP_COUNT), pause(1, "never")]
+    assert [*read(*others).compacted((), STARTS, 0)] == []
