@@ -20,6 +20,8 @@ schema      a schema and a version as values
 errors      Confluent's error codes
 decoding    shows the records of serializers as JSON, for `minikafka consume` and the web UI
 encoding    writes JSON as such records, for `minikafka produce`
+schema_file reads the schema for that from a file
+imports     finds the other files that it uses
 
 Left out: contexts, exporters, data contracts with their rules, and encryption.
 """

@@ -7,12 +7,14 @@ r"""The output formats of `minikafka consume`: kcat's format tokens, or JSON. PU
 
 Keys and values are written as they are; null is written as nothing. JSON has one object per line;
 bytes that are not UTF-8 become {"base64": "..."}. `parse_json_line` is the inverse, for
-`minikafka produce`.
+`minikafka produce`. A line lists as "decoded" a key or a value that had a schema, but looks as if
+it had none.
 """
 
 import json
 import re
 from base64 import b64decode, b64encode
+from collections import Counter
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any, Final, NamedTuple, cast
@@ -84,9 +86,9 @@ def json_line(record: ConsumerRecord) -> bytes:
 
 
 def is_json_line(line: bytes) -> bool:
-    """Return whether a line has exactly the fields that `json_line` writes."""
+    """Return whether a line has the fields that `json_line` writes."""
     try:
-        return b'"timestamp_type"' in line and _json_object(line).keys() == set(JSON_FIELDS)
+        return b'"timestamp_type"' in line and _json_object(line).keys() >= set(JSON_FIELDS)
     except ValueError:
         return False
 
@@ -99,6 +101,9 @@ def parse_json_line(
     Only "value" is required; a missing topic is "". The broker decides offset and timestamp type.
     """
     fields = _json_object(line)
+    decoded = fields.pop("decoded", [])
+    if decoded not in ([], ["key"], ["value"], ["key", "value"]):
+        raise ValueError('"decoded" must be ["key"], ["value"] or ["key", "value"]')
     for name in fields:
         if name not in JSON_FIELDS:
             raise ValueError(f"unknown field {name[:50]!r}; a record has {', '.join(JSON_FIELDS)}")
@@ -112,8 +117,8 @@ def parse_json_line(
     headers = [each for each in _headers_of(fields.get("headers", [])) if each[0] not in outdated]
     return ProducerRecord(
         topic,
-        _part_of(fields, "value", schemas),
-        _part_of(fields, "key", schemas),
+        _part_of(fields, "value", schemas, decoded),
+        _part_of(fields, "key", schemas, decoded),
         (*headers, *more_headers),
         _number_of(fields, "partition", 0),
         _number_of(fields, "timestamp", -1),
@@ -171,7 +176,14 @@ def _with_decoded(fields: dict[str, Any]) -> str:
             value.decode() if isinstance(value, Decoded) else json.dumps(value, ensure_ascii=False)
         )
 
+    if decoded := [part for part in Schemas._fields if _looks_plain(fields[part])]:
+        fields = fields | {"decoded": decoded}
     return "{" + ", ".join(f'"{name}": {text(each)}' for name, each in fields.items()) + "}"
+
+
+def _looks_plain(part: object) -> bool:
+    """Return whether a part is decoded, and `json_value` could return the same for other bytes."""
+    return isinstance(part, Decoded) and _PLAIN.match(part) is not None
 
 
 def _json_object(line: bytes) -> dict[str, Any]:
@@ -184,13 +196,22 @@ def _json_object(line: bytes) -> dict[str, Any]:
 def _unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     fields = dict(pairs)
     if len(fields) < len(pairs):
-        raise ValueError("two fields have the same name")
+        [(name, _)] = Counter(name for name, _ in pairs).most_common(1)
+        raise ValueError(f"two fields have the same name, {name[:50]!r}")
     return fields
 
 
-def _part_of(fields: dict[str, Any], part: str, schemas: Schemas) -> bytes | None:
-    if (value := fields.get(part)) is not None and getattr(schemas, part):
+def _part_of(
+    fields: dict[str, Any], part: str, schemas: Schemas, decoded: list[str]
+) -> bytes | None:
+    value = fields.get(part)
+    if getattr(schemas, part) and (value is not None or part in decoded):
         return schemas.encode(part, value)
+    if part in decoded:
+        raise ValueError(
+            f"the {part} was decoded with a schema: add --{part}-schema, or copy the records "
+            "without --decode"
+        )
     return _bytes_of(value, f'"{part}"', f"; other JSON needs --{part}-schema")
 
 
@@ -259,6 +280,7 @@ def _header(name: str, value: bytes | None) -> bytes:
 
 
 _JSON: Final = json.JSONDecoder(object_pairs_hook=_unique, parse_float=Decimal)
+_PLAIN: Final = re.compile(rb'\s*("|null|\{\s*"base64")')
 _CONTROLS: Final = re.compile(r"[\x7f-\x9f\u2028\u2029]")
 """JSON allows these unescaped, but terminals execute them, or programs take them for line ends."""
 _PARTS: Final = re.compile(r"%(?P<token>.?)|\\(?:x(?P<hex>[0-9a-fA-F]{2})|(?P<escape>.?))|[^%\\]+")

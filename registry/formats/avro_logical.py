@@ -1,4 +1,4 @@
-"""Avro's logical types as text: dates and times in ISO 8601, and decimals. PURE.
+"""Avro's logical types as text: dates and times in ISO 8601, decimals and UUIDs. PURE.
 
 A conversion is exact, or it raises ValueError or ArithmeticError. Nothing is rounded.
 """
@@ -8,7 +8,8 @@ from datetime import UTC, date, datetime, time, timedelta
 from decimal import Context, Decimal, Inexact, InvalidOperation
 from typing import Final
 
-from .avro_types import Attributes
+from .avro_types import INTEGERS, Attributes
+from .json_text import NUMBER
 
 MAX_DECIMAL_BYTES: Final = 4096
 """The time to convert a decimal grows with the square of its size."""
@@ -24,6 +25,30 @@ _UNITS: Final = {
     ("long", "timestamp-micros"): timedelta(microseconds=1),
 }
 _BELOW_MICROSECONDS: Final = re.compile(r"[.,]\d{6}0*[1-9]")
+_FRACTION_OF_SECOND: Final = re.compile(r"(:\d\d:\d\d|\d{6})[.,]")
+_UUID: Final = re.compile(rb"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.I)
+
+
+def check_number(kind: Attributes, number: int) -> None:
+    """Raise ValueError for a date or a time that readers fail on, often one in the wrong unit."""
+    name, limits = str(kind.get("logicalType")), INTEGERS[kind["type"]]
+    if number in (limits[0], limits[-1]) and not name.startswith("time-"):
+        return  # Programs in Java write these on purpose, for "always" and "never".
+    if is_time(in_utc := kind | {"logicalType": name.removeprefix("local-")}):
+        try:
+            time_text(in_utc, number)
+        except OverflowError:
+            raise ValueError(f"{number} is out of range for {name}: check its unit") from None
+
+
+def check_bytes(kind: Attributes, data: bytes) -> None:
+    """Raise ValueError for a string, a UUID or a decimal that readers fail on."""
+    if kind["type"] == "string":
+        text = data.decode()
+        if kind.get("logicalType") == "uuid" and not _UUID.fullmatch(data):
+            raise ValueError(f"{text!r:.50} is not a UUID, with 8-4-4-4-12 hexadecimal digits")
+    elif is_decimal(kind):
+        decimal_text(kind, data)
 
 
 def is_time(kind: Attributes) -> bool:
@@ -45,6 +70,10 @@ def time_text(kind: Attributes, number: int) -> str:
 def time_number(kind: Attributes, text: str) -> int:
     """Return the number that Avro stores for a text."""
     name = kind["logicalType"]
+    if re.search("[.,]", text) and not _FRACTION_OF_SECOND.search(text):
+        raise ValueError(f"{text!r:.50} is not in ISO 8601, or has a fraction but no seconds")
+    if text.isdecimal() and name != "date":
+        raise ValueError(f"{text!r:.50} is ambiguous: write a time with colons, or a bare number")
     if name == "date":
         moment = datetime.combine(date.fromisoformat(text), time(), UTC)
     elif name.startswith("time-"):
@@ -80,6 +109,8 @@ def decimal_text(kind: Attributes, data: bytes) -> str:
 
 def decimal_bytes(kind: Attributes, value: str | int | Decimal) -> bytes:
     """Return the bytes that Avro stores for a number or its text."""
+    if not NUMBER.fullmatch(str(value)):
+        raise ValueError(f"{value!r:.50} is not a decimal number")
     precision, scale = min(kind["precision"], MAX_DECIMAL_DIGITS), kind.get("scale", 0)
     unscaled = Decimal(value).scaleb(scale, _EXACT)
     if unscaled != unscaled.to_integral_value() or (unscaled and unscaled.adjusted() >= precision):

@@ -34,16 +34,21 @@ _NUMBER: Final = re.compile(r"[-+]?[0-9]+(\.[0-9]*)?([eE][-+]?[0-9]{1,3})?")
 class Types:
     """A schema as its `root` type, and the definitions of all `named` types by their full names."""
 
-    def __init__(self, schema: Any, references: Iterable[Any]) -> None:
-        """Read the JSON of a schema and of its references; raises ValueError."""
+    def __init__(self, schema: Any, references: Iterable[Any], *, is_part: bool = False) -> None:
+        """Read the JSON of a schema and of its references; raises ValueError.
+
+        With `is_part`, it may use types that are `undefined`.
+        """
         self.named: dict[str, Attributes] = {}
         self._used: set[str] = set()
         for each in references:
             self._read(each, "")
         self._imported = set(self.named)
         self.root: Type = self._read(schema, "")
-        if unknown := self._used - self.named.keys():
-            raise ValueError(f"the type {min(unknown)!r} is not defined here or in a reference")
+        self.undefined = self._used - self.named.keys()
+        if self.undefined and not is_part:
+            name = min(self.undefined)
+            raise ValueError(f"the type {name!r} is not defined here or in a reference")
 
     def attributes(self, kind: Type) -> Attributes:
         """Return any type but a union as an object."""

@@ -7,12 +7,11 @@
     a union                    the value of its branch, or {"NAME": value} to name the branch
 
 A value that has no such form stays as Avro stores it: a time as its number, and a decimal or a
-string as {"base64": "..."}. `encode` takes all that `decode` returns.
+string as {"base64": "..."}. `encode` takes all that `decode` returns, unless readers fail on it.
 """
 
 import json
 import math
-import struct
 from base64 import b64decode, b64encode
 from collections.abc import Iterator
 from contextlib import suppress
@@ -22,17 +21,22 @@ from typing import Any, Final, cast
 from ...protocol.records import encode_varint
 from . import avro_logical, json_text
 from .avro_types import INTEGERS, NOT_FINITE, Attributes, Type, Types, name_of
+from .floats import LAYOUTS, nearest
+from .parsed import Misfit
 
 FREE_VALUES: Final = 1000
 VALUES_PER_BYTE: Final = 16
 """These limit the values in a record. Its size would not: an array of nulls takes no bytes."""
-_FLOATS: Final = {"float": struct.Struct("<f"), "double": struct.Struct("<d")}
 _LAST_CHOICES: Final = {"double": 2, "float": 3, "bytes": 4, "fixed": 4}
 """In a union, these types get only the values that no other branch takes."""
+_INTERCHANGEABLE: Final = ({"int", "long", "float", "double"}, {"string", "enum"})
+"""A value means the same in these branches."""
 
 
 def decode(types: Types, data: bytes) -> Any:
     """Return the value in these bytes; raises ValueError."""
+    if name_of(types.root) == "bytes":
+        return _shown_bytes(types.attributes(types.root), data)
     reader = _Reader(types, data)
     value = reader.read(types.root)
     if reader.position < len(data):
@@ -42,7 +46,29 @@ def decode(types: Types, data: bytes) -> Any:
 
 def encode(types: Types, value: Any) -> bytes:
     """Return the bytes of a value; raises ValueError, which names the field."""
-    return _Writer(types).write(types.root, value, "")
+    writer = _Writer(types)
+    data = writer.write(types.root, value, "")
+    if writer.has_named_branch:
+        _refuse_avro_json(types, value, data)
+    if name_of(types.root) == "bytes":  # For this schema, serializers leave out the length.
+        return _Reader(types, data).sized()
+    return data
+
+
+def _refuse_avro_json(types: Types, value: Any, data: bytes) -> None:
+    """Raise Misfit if the value is valid in Avro's own JSON encoding, with another meaning."""
+    other = _AvroJsonWriter(types)
+    try:
+        other.write(types.root, value, "")
+    except Misfit:
+        return
+    if other.paths_of_bytes and json_text.load(json.dumps(decode(types, data))) != value:
+        raise Misfit(
+            other.paths_of_bytes[0],
+            "it is ambiguous, because the line names its branches as in Avro's JSON encoding, "
+            'where each character is a byte. Write a decimal as a number, and bytes as {"base64": '
+            '"..."}',
+        )
 
 
 class _Reader:
@@ -66,10 +92,10 @@ class _Reader:
             case "int" | "long":
                 return _shown_integer(kind, self._long())
             case "float" | "double" as name:
-                (number,) = _FLOATS[name].unpack(self._take(_FLOATS[name].size))
+                (number,) = LAYOUTS[name].unpack(self._take(LAYOUTS[name].size))
                 return number if math.isfinite(number) else json.dumps(number)
             case "string" | "bytes":
-                return _shown_bytes(kind, self._take(self._long()))
+                return _shown_bytes(kind, self.sized())
             case "fixed":
                 return _shown_bytes(kind, self._take(kind["size"]))
             case "enum":
@@ -81,16 +107,15 @@ class _Reader:
             case _:
                 return {each["name"]: self.read(each["type"]) for each in kind["fields"]}
 
+    def sized(self) -> bytes:
+        return self._take(self._long())
+
     def _union(self, branches: list[Type]) -> Any:
-        """Name a record only if it would pass for an earlier one, with the same fields."""
         branch = self._one_of(branches)
         value = self.read(branch)
-        alike = [each for each in branches if _has_fields(self._types.attributes(each), value)]
-        for other in alike[: alike.index(branch)] if branch in alike else ():
-            with suppress(_Misfit):
-                self._writer.write(other, value, "")
-                return {branch: value}
-        return value
+        return (
+            {name_of(branch): value} if self._writer.needs_name(branches, branch, value) else value
+        )
 
     def _items(self) -> Iterator[int]:
         while count := self._long():
@@ -99,7 +124,7 @@ class _Reader:
             yield from range(abs(count))
 
     def _key(self) -> str:
-        return self._take(self._long()).decode(errors="backslashreplace")
+        return self.sized().decode(errors="backslashreplace")
 
     def _one_of(self, choices: list[Any]) -> Any:
         if not 0 <= (index := self._long()) < len(choices):
@@ -140,20 +165,24 @@ def _shown_bytes(kind: Attributes, data: bytes) -> str | dict[str, str]:
     return b64encode(data).decode()
 
 
-class _Misfit(ValueError):
-    """The value at a path, such as `.lines[2].price`, does not fit its type."""
-
-    def __init__(self, path: str, reason: str) -> None:
-        super().__init__(f"field {path.removeprefix('.'):.200}: {reason}" if path else reason)
-        self.path = path
-
-
 class _Writer:
     def __init__(self, types: Types, *, is_default: bool = False) -> None:
         """With `is_default`, values are spelled as in a schema: bytes are text in ISO 8859-1."""
         self._types, self._is_default = types, is_default
-        self._tried: dict[tuple[int, int], bytes | _Misfit] = {}
+        self._tried: dict[tuple[int, int], bytes | Misfit] = {}
         """By the identity of branch and object. Nested unions would take exponential time."""
+        self.has_named_branch = False
+
+    def needs_name(self, branches: list[Type], branch: Type, value: Any) -> bool:
+        """Return whether the value of a branch would pass for something else without its name."""
+        if len(branches) == 2 and "null" in branches and value.__class__ is not dict:
+            return False
+        for index, content in self._choices(branches, value):
+            if branches[index] is branch and content is value:
+                break
+            if isinstance(self._try(branches[index], content, ""), bytes):
+                return not _are_alike(*map(self._types.attributes, (branch, branches[index])))
+        return False
 
     def write(self, kind: Type, value: Any, path: str) -> bytes:
         if isinstance(kind, list):
@@ -171,7 +200,7 @@ class _Writer:
         except ArithmeticError:
             data = None
         except ValueError as error:
-            raise _Misfit(path, str(error)) from error
+            raise Misfit(path, str(error)) from error
         if data is None:
             raise _wrong_type(path, value, [kind])
         return data
@@ -182,7 +211,7 @@ class _Writer:
     def _record(self, kind: Attributes, value: dict[str, Any], path: str) -> bytes:
         unknown = value.keys() - {each["name"] for each in kind["fields"]}
         if unknown and not self._is_default:
-            raise _Misfit(f"{path}.{min(unknown)}", f"{kind['name']} has no such field")
+            raise Misfit(f"{path}.{min(unknown)}", f"{kind['name']} has no such field")
         parts: list[bytes] = []
         for field in kind["fields"]:
             where = f"{path}.{field['name']}"
@@ -192,14 +221,15 @@ class _Writer:
                 writer = _Writer(self._types, is_default=True)
                 parts.append(writer.write(field["type"], field["default"], where))
             else:
-                raise _Misfit(where, "it is missing, and has no default")
+                raise Misfit(where, "it is missing, and has no default")
         return b"".join(parts)
 
     def _union(self, branches: list[Type], value: Any, path: str) -> bytes:
-        misfits: list[_Misfit] = []
+        misfits: list[Misfit] = []
         for index, content in self._choices(branches, value):
             result = self._try(branches[index], content, path)
             if isinstance(result, bytes):
+                self.has_named_branch |= content is not value
                 return encode_varint(index) + result
             misfits.append(result)
         deepest = max(misfits, key=lambda each: each.path.count("."), default=None)
@@ -215,15 +245,18 @@ class _Writer:
             if (name == "null") == (value is None):
                 ranked.append((0 if self._is_default else _rank(kind, value), index, value))
             if hasattr(value, "keys") and value.keys() == {name}:
-                ranked.append((-1 if "fields" in kind else 5, index, value[name]))
+                is_name = "fields" in kind or (
+                    name != "map" and self.needs_name(branches, branch, value[name])
+                )
+                ranked.append((-1 if is_name else 5, index, value[name]))
         return [each[1:] for each in sorted(ranked)]
 
-    def _try(self, branch: Type, value: Any, path: str) -> bytes | _Misfit:
+    def _try(self, branch: Type, value: Any, path: str) -> bytes | Misfit:
         key = id(branch), id(value)
         if (result := self._tried.get(key)) is None:
             try:
                 result = self.write(branch, value, path)
-            except _Misfit as misfit:
+            except Misfit as misfit:
                 result = misfit
             if isinstance(value, dict):
                 self._tried[key] = result
@@ -237,21 +270,23 @@ class _Writer:
             case name, bool():
                 return bytes([value]) if name == "boolean" else None
             case "int" | "long", str() if avro_logical.is_time(kind):
-                return encode_varint(avro_logical.time_number(kind, value))
-            case (("int" | "long") as name, int() | Decimal()):
-                is_in_range = INTEGERS[name].start <= value < INTEGERS[name].stop
-                return encode_varint(int(value)) if is_in_range and value == int(value) else None
+                return _integer(kind, avro_logical.time_number(kind, value))
+            case "int" | "long", int() | Decimal():
+                return _integer(kind, value)
             case (("float" | "double") as name, float()):
-                return _FLOATS[name].pack(value)
+                return LAYOUTS[name].pack(value)
             case (("float" | "double") as name, int() | Decimal()):
-                return _FLOATS[name].pack(float(value)) if math.isfinite(value) else None
+                return LAYOUTS[name].pack(
+                    float(value) if self._is_default else nearest(name, value)
+                )
             case (("float" | "double") as name, str()) if value in NOT_FINITE:
-                return _FLOATS[name].pack(float(value))
+                return LAYOUTS[name].pack(float(value))
             case "enum", str() if value in kind["symbols"]:
                 return encode_varint(kind["symbols"].index(value))
-            case "string" | "bytes", _ if (data := self._bytes(kind, value)) is not None:
-                return encode_varint(len(data)) + data
-            case "fixed", _ if (data := self._bytes(kind, value)) is not None:
+            case "string" | "bytes" | "fixed", _ if (data := self._bytes(kind, value)) is not None:
+                avro_logical.check_bytes(kind, data)
+                if kind["type"] != "fixed":
+                    return encode_varint(len(data)) + data
                 return data if len(data) == kind["size"] else None
             case _:
                 return None
@@ -264,6 +299,8 @@ class _Writer:
                 return value.encode("latin-1")
             case str() | int() | Decimal() if avro_logical.is_decimal(kind):
                 return avro_logical.decimal_bytes(kind, value)
+            case str() if "decimal" in str(kind.get("logicalType")) and value.isdecimal():
+                raise ValueError('a decimal without a valid precision needs {"base64": "..."}')
             case str():
                 return _from_base64(value)
             case {"base64": str(text), **others} if not others:
@@ -272,12 +309,44 @@ class _Writer:
                 return None
 
 
+class _AvroJsonWriter(_Writer):
+    """Takes Avro's JSON encoding, which names each branch but null, and has bytes in ISO 8859-1."""
+
+    def __init__(self, types: Types) -> None:
+        super().__init__(types, is_default=True)
+        self.paths_of_bytes: list[str] = []
+
+    def write(self, kind: Type, value: Any, path: str) -> bytes:
+        is_text = isinstance(value, str) and value != ""
+        if is_text and name_of(self._types.attributes(kind)) in ("bytes", "fixed"):
+            self.paths_of_bytes.append(path)
+        return super().write(kind, value, path)
+
+    def _choices(self, branches: list[Type], value: Any) -> list[tuple[int, Any]]:
+        choices = super()._choices(branches, value)
+        return [(index, each) for index, each in choices if each is not value or each is None]
+
+
+def _integer(kind: Attributes, value: int | Decimal) -> bytes | None:
+    limits = INTEGERS[kind["type"]]
+    if not limits.start <= value < limits.stop or value != int(value):
+        return None
+    if "logicalType" in kind:
+        avro_logical.check_number(kind, int(value))
+    return encode_varint(int(value))
+
+
+def _are_alike(*kinds: Attributes) -> bool:
+    names = {str(each.get("logicalType", each["type"])) for each in kinds}
+    return any(names <= each for each in _INTERCHANGEABLE)
+
+
 def _rank(kind: Attributes, value: Any) -> int:
     """Rank a branch of a union. The lowest is the one for which `decode` returns such a value."""
     if _has_fields(kind, value):
         return -2
     if avro_logical.is_time(kind):
-        return -1 if isinstance(value, str) else 4
+        return -1 if isinstance(value, str) and not value.isdecimal() else 4
     if "fields" in kind or (isinstance(value, dict) and "values" not in kind):
         return 1
     if isinstance(value, Decimal) and kind["type"] in INTEGERS:
@@ -292,9 +361,9 @@ def _has_fields(kind: Attributes, value: Any) -> bool:
     return value.keys() == {each["name"] for each in kind["fields"]}
 
 
-def _wrong_type(path: str, value: Any, kinds: list[Attributes]) -> _Misfit:
+def _wrong_type(path: str, value: Any, kinds: list[Attributes]) -> Misfit:
     names = (str(each.get("name") or each.get("logicalType") or each["type"]) for each in kinds)
-    return _Misfit(path, f"{json_text.dump(value):.50} does not fit the type {' or '.join(names)}")
+    return Misfit(path, f"{json_text.dump(value):.50} does not fit the type {' or '.join(names)}")
 
 
 def _from_base64(text: str) -> bytes:

@@ -21,6 +21,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, cast
 from referencing.exceptions import Unresolvable
 from referencing.jsonschema import DRAFT202012
 
+from .json_patterns import for_python
 from .json_text import dump
 
 TYPES: Final = ("null", "boolean", "number", "integer", "string", "array", "object")
@@ -312,7 +313,9 @@ def _property(node: Node, name: str) -> list[Node]:
     """Return the schemas that the property with this name must all satisfy."""
     declared = node.keywords.get("properties", {})
     found = [node.child(declared[name])] if name in declared else []
-    found += (each for pattern, each in _patterns(node).items() if re.search(pattern, name))
+    found += (
+        each for pattern, each in _patterns(node).items() if re.search(for_python(pattern), name)
+    )
     return found or [_other_properties(node)]
 
 

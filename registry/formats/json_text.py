@@ -7,6 +7,8 @@ from typing import Any, Final, NoReturn, cast
 
 MAX_DEPTH: Final = 128
 MAX_INTEGER_DIGITS: Final = 100
+NUMBER: Final = re.compile(r"[-+]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]+)?")
+"""A number in a string. Python's own parsers would skip spaces, control characters and `_`."""
 _STRING: Final = r'("(?:[^"\\]|\\.)*+"?)'
 _COMMENT: Final = re.compile(_STRING + r"|//[^\r\n]*|/\*.*?\*/|(/\*.*)", re.S)
 _CONSTANT: Final = re.compile(_STRING + "|NaN|-?Infinity")

@@ -9,6 +9,14 @@ Encode: TypeAlias = Callable[[Any], bytes]
 """Takes a value of JSON with Decimal in place of float. Its ValueError names the field."""
 
 
+class Misfit(ValueError):
+    """The value at a path, such as `.lines[2].price`, does not fit its type."""
+
+    def __init__(self, path: str, reason: str) -> None:
+        super().__init__(f"field {path.removeprefix('.'):.200}: {reason}" if path else reason)
+        self.path = path
+
+
 class Parsed(Protocol):
     """A usable schema. Its class takes the text and its `Dependencies`, and raises ValueError."""
 

@@ -2,22 +2,33 @@
 
 The library gives up on a whole message if one well-known type in it has no form in JSON: an Any of
 an unknown type, or a Timestamp after the year 9999. Here such a value appears with its fields, like
-any other message, and `encode` takes that back. The library has no public hook for this.
+any other message, and `encode` takes that back.
+
+Its parser also changes values silently: it rounds long numbers, takes 1.5 for an enum and true for
+a float, and drops characters that are not Base64. Here these are exact, or errors. The library has
+no public hook for either.
 """
 
 import json
 import math
-from base64 import b64decode
-from typing import Any, Final
+import re
+from base64 import b64decode, urlsafe_b64encode
+from contextlib import suppress
+from decimal import Decimal
+from typing import Any, Final, Self
 
 from google.protobuf import json_format
 from google.protobuf.message import Error
 from google.protobuf.message_factory import GetMessageClass
 
-from . import json_text
+from . import floats, json_text
 
 _SPECIAL: Final = {
     f"google.protobuf.{name}" for name in ("Any", "Timestamp", "Duration", "FieldMask")
+}
+_TIMES: Final = {
+    "google.protobuf.Duration": re.compile(r"[-+]?\d+(\.\d{0,9}0*)?s"),
+    "google.protobuf.Timestamp": re.compile(r"[-\d]+T[:\d]+(\.\d*)?(Z|[-+][012]?\d:[0-5]\d)"),
 }
 _FAILURES: Final = (Error, json_format.Error, ValueError, TypeError, LookupError, ArithmeticError)
 _LIBRARY: Final[Any] = json_format
@@ -41,7 +52,8 @@ def encode(kind: Any, value: Any) -> bytes:
     message = GetMessageClass(kind)()
     parser: Any = _Parser(False, kind.file.pool, json_text.MAX_DEPTH)
     try:
-        parser.ConvertMessage(json.loads(json_text.dump(value)), message, kind.name)
+        fields = json.loads(json_text.dump(value), parse_float=_Number)
+        parser.ConvertMessage(fields, message, kind.name)
         return message.SerializeToString()
     except (*_FAILURES, AttributeError) as error:
         raise ValueError(str(error).partition("\n")[0].rstrip(".")[:500]) from error
@@ -64,37 +76,88 @@ class _Printer(_LIBRARY._Printer):
         return _LIBRARY._Printer._ValueMessageToJsonObject(self, message)
 
 
+class _Number(float):
+    """A float for the library, which still has all its digits for us."""
+
+    text: str
+
+    def __new__(cls, text: str) -> Self:
+        number = super().__new__(cls, text)
+        number.text = text
+        return number
+
+    def __str__(self) -> str:
+        return self.text
+
+
 class _Parser(_LIBRARY._Parser):
+    """The library adds the name of the field to a ValueError."""
+
     def ConvertMessage(self, value: Any, message: Any, path: str) -> None:
-        is_special = message.DESCRIPTOR.full_name in _SPECIAL
-        if is_special and isinstance(value, dict) and "@type" not in value:
-            self._ConvertFieldValuePair(value, message, path)
-        else:
-            _LIBRARY._Parser.ConvertMessage(self, value, message, path)
+        name = message.DESCRIPTOR.full_name
+        if name in _TIMES and isinstance(value, str) and not _TIMES[name].fullmatch(value):
+            raise ValueError(f"{value!r:.50} is not a valid {name}")
+        if name == "google.protobuf.Value" and type(value) in (int, float, _Number):
+            value = floats.nearest("double", _decimal(value))
+        try:
+            if name in _SPECIAL and hasattr(value, "keys") and "@type" not in value:
+                self._ConvertFieldValuePair(value, message, path)
+            else:
+                _LIBRARY._Parser.ConvertMessage(self, value, message, path)
+        except (KeyError, AttributeError) as error:
+            raise ValueError(f"{json.dumps(value):.200} is not a valid {name}") from error
 
     def _ConvertFieldValuePair(self, fields: Any, message: Any, path: str) -> None:
-        """The library would take [] for a message, and drop characters that are not Base64."""
         if not hasattr(fields, "keys"):
-            raise json_format.ParseError(f"{path} must be an object, not {json.dumps(fields):.50}")
-        for field in message.DESCRIPTOR.fields:
-            if _holds_bytes(field):
-                given = fields.get(field.name, fields.get(field.json_name))
-                for each in json_text.children(given) or [given]:
-                    _check_base64(each, f"{path}.{field.name}")
+            raise ValueError(f"{path} must be an object, not {json.dumps(fields):.50}")
+        for each in message.DESCRIPTOR.fields:
+            if each.name in fields and each.json_name != each.name and each.json_name in fields:
+                raise ValueError(f"{path}.{each.name} is also given as {each.json_name}")
         _LIBRARY._Parser._ConvertFieldValuePair(self, fields, message, path)
 
+    def _ConvertMapFieldValue(self, value: Any, message: Any, field: Any, path: str) -> None:
+        if hasattr(given := value, "keys"):
+            entry = field.message_type.fields_by_name
+            value = {_exact(entry["key"], key): _exact(entry["value"], given[key]) for key in given}
+            if len(value) < len(given):
+                raise ValueError("two keys stand for the same number")
+        _LIBRARY._Parser._ConvertMapFieldValue(self, value, message, field, path)
 
-def _holds_bytes(field: Any) -> bool:
-    if (inner := field.message_type) is None:
-        return field.type == field.TYPE_BYTES
-    if inner.GetOptions().map_entry:
-        return _holds_bytes(inner.fields_by_name["value"])
-    return inner.full_name == "google.protobuf.BytesValue"
+    def _ConvertAndSetScalar(self, message: Any, field: Any, value: Any, path: str) -> None:
+        _LIBRARY._Parser._ConvertAndSetScalar(self, message, field, _exact(field, value), path)
+
+    def _ConvertAndAppendScalar(self, message: Any, field: Any, value: Any, path: str) -> None:
+        _LIBRARY._Parser._ConvertAndAppendScalar(self, message, field, _exact(field, value), path)
 
 
-def _check_base64(value: Any, path: str) -> None:
+def _exact(field: Any, value: Any) -> Any:
+    """Return a value in a form that the library does not change; raises ValueError."""
+    if field.type == field.TYPE_BYTES:
+        return _base64(value)
+    if field.cpp_type in (field.CPPTYPE_STRING, field.CPPTYPE_BOOL, field.CPPTYPE_MESSAGE):
+        return value
+    if field.type == field.TYPE_ENUM and isinstance(value, str):
+        return value
+    if field.type in (field.TYPE_FLOAT, field.TYPE_DOUBLE):
+        name = "float" if field.type == field.TYPE_FLOAT else "double"
+        is_word = isinstance(value, str) and value.lstrip("+-").isalpha()  # Such as "Infinity".
+        return value if is_word else floats.nearest(name, _decimal(value))
+    if (number := _decimal(value)).copy_abs() > 2**64 or number != int(number):
+        raise ValueError(f"{value!s:.50} is not a whole number of at most 64 bits")
+    return int(number)
+
+
+def _decimal(value: Any) -> Decimal:
+    with suppress(ArithmeticError):
+        if json_text.NUMBER.fullmatch(str(value)):
+            return Decimal(str(value))
+    raise ValueError(f"{json.dumps(value):.50} is not a number")
+
+
+def _base64(value: Any) -> str:
+    """The mapping allows both alphabets, with or without padding."""
     try:
-        if isinstance(value, str):
-            b64decode(value + "=" * (-len(value) % 4), b"-_", validate=True)
-    except ValueError:
-        raise json_format.ParseError(f"{path} must be in Base64, not {value!r:.50}") from None
+        standard = value.replace("-", "+").replace("_", "/") + "=" * (-len(value) % 4)
+        return urlsafe_b64encode(b64decode(standard, validate=True)).decode()
+    except (ValueError, AttributeError):
+        raise ValueError(f"bytes must be in Base64, not {value!r:.50}") from None

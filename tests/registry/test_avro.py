@@ -130,6 +130,7 @@ PAID, REFUNDED = (json.loads(record(field("int"), name=each)) for each in ("Paid
     [
         (["null", "string"], None, None),
         (["bytes", "string"], "soup", "soup"),
+        (["bytes", "string"], b"a", {"bytes": "YQ=="}),
         (["double", "int", "long"], ("long", -(2**63)), -(2**63)),
         (["float", "int", "double"], ("double", 1.0), 1.0),
         (["int", "boolean"], True, True),
@@ -138,10 +139,8 @@ PAID, REFUNDED = (json.loads(record(field("int"), name=each)) for each in ("Paid
         (TIME, -1, "1969-12-31T23:59:59.999000+00:00"),
         (["null", TIME], 2**63 - 1, 2**63 - 1),
         ({"type": "int", "logicalType": "time-millis"}, 1500, "00:00:01.500000"),
-        ({"type": "int", "logicalType": "time-millis"}, 86_400_000, 86_400_000),
         (MONEY, (10**39 + 1).to_bytes(17), f"{10**37}.01"),
         (MONEY, b"\x80", "-1.28"),
-        (MONEY, b"", {"base64": ""}),
         (MONEY | {"type": "fixed", "name": "F", "size": 2, "precision": 3}, b"\0\1", "0.01"),
         (
             {"type": "map", "values": {"type": "array", "items": "bytes"}},
@@ -154,11 +153,16 @@ PAID, REFUNDED = (json.loads(record(field("int"), name=each)) for each in ("Paid
     ],
 )
 def test_the_bytes_of_another_library_become_json_and_the_same_bytes_again(kind, stored, shown):
-    schema, data = avro(json.dumps(kind)), BytesIO()
+    schema, data = avro(record(field(kind))), BytesIO()
     fastavro.schemaless_writer(data, kind, stored)
     text = schema.decode(data.getvalue())
-    assert text == json.dumps(shown)
+    assert text == json.dumps({"price": shown})
     assert schema.encoder()(json_text.load(text)) == data.getvalue()
+
+
+def test_a_value_that_other_readers_fail_on_is_shown_as_it_is_stored():
+    schema = avro(record(field({"type": "int", "logicalType": "time-millis"}, "at"), field(MONEY)))
+    assert json.loads(schema.decode(b"\1\0")) == {"at": -1, "price": {"base64": ""}}
 
 
 def test_a_missing_field_gets_its_default_and_a_wrapper_names_a_branch():

@@ -74,6 +74,30 @@ def test_produce_takes_back_the_records_that_consume_has_decoded(run, registry, 
         assert [(each.key, each.value, list(each.headers)) for each in copies] == expected
 
 
+def test_a_copy_does_not_take_a_decoded_string_or_null_for_a_plain_one(run, shared_broker):
+    Path("text.avsc").write_text('["null", "string"]')
+    schemas = "--key-schema text.avsc", "--value-schema text.avsc"
+    run(f"produce names {' '.join(schemas)} --key-delimiter :", '"alice":null', '"carol":')
+    lines = run("consume names --decode -o json").out
+    for options, status in (schemas[0], 1), (schemas[1], 1), (" ".join(schemas), 0):
+        assert run(f"produce same --input-format json {options}", lines).status == status
+    original, copy = (
+        [(each.key, each.value) for each in shared_broker.records(topic)]
+        for topic in ("names", "same")
+    )
+    assert len(original) == 2
+    assert copy == original
+
+
+def test_the_schema_bytes_has_no_length_as_for_serializers(run, registry, shared_broker):
+    Path("raw.avsc").write_text('"bytes"')
+    run("produce raw --value-schema raw.avsc", '"YQ=="')
+    (written,) = shared_broker.records("raw")
+    with SchemaRegistryClient(registry.client_config) as client:
+        assert CASES[0].deserializer(client)(written.value, context("raw")) == b"a"
+    assert run("consume raw --decode").out == '"YQ=="\n'
+
+
 def test_numbers_keep_all_their_digits(run):
     Path("any.json").write_text("{}")
     numbers = "[0.100000000000000000001,1E+999]"
