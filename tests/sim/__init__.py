@@ -39,6 +39,7 @@ operator    moves partitions, changes options, and recreates a topic
 nemesis     injects faults
 restoring   restores a backup of all nodes, while clients keep running
 world       runs a cluster with all of these, and checks safety and liveness
+search      runs the worlds of many seeds, for `python -m tests.sim`
 scenario    a world without clients and random faults, which a test drives step by step
 three_nodes three nodes with one partition, without checks of invariants
 watch       checks invariants during the run

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from .. import effort
-from .__main__ import stored_seeds
+from .search import stored_seeds
 from .setup import Setup
 from .world import run_seed
 
