@@ -1,6 +1,7 @@
 """The sink counts each id once, whoever brings it and how often."""
 
 import asyncio
+from contextlib import closing
 from pathlib import Path
 
 from minikafka.tutorials.labs.sink import Sink
@@ -24,7 +25,8 @@ async def test_an_id_that_comes_twice_counts_once_and_is_seen_to_have_come_twice
 async def test_what_is_confirmed_is_there_for_others(tmp_path: Path):
     sink = Sink(tmp_path / "sink.db")
     await sink.add("a")
-    assert Sink(tmp_path / "sink.db").count() == 1
+    with closing(Sink(tmp_path / "sink.db")) as other:
+        assert other.count() == 1
     sink.close()
 
 
@@ -34,4 +36,5 @@ async def test_closing_writes_what_nobody_waited_for(tmp_path: Path):
     await asyncio.sleep(0)
     sink.close()
     await waiting
-    assert Sink(tmp_path / "sink.db").count() == 1
+    with closing(Sink(tmp_path / "sink.db")) as other:
+        assert other.count() == 1
