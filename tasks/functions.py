@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
+from ..client.options.signatures import signature_of
 from ..client.work.handler import is_generator
 
 log = logging.getLogger("minikafka.tasks")
@@ -23,13 +24,13 @@ class Parameters:
 
     def __init__(self, function: Callable[..., object]) -> None:
         """Look behind a decorator that takes any arguments, because most pass them on."""
-        outer = _signature_of(function, follow_wrapped=False)
+        outer = _signature_or_none(function, follow_wrapped=False)
         self._accepts_any = (
             outer is not None
             and tuple(each.kind for each in outer.parameters.values()) == _VARIADIC
         )
         is_hidden = outer is None or self._accepts_any
-        self._signature = _signature_of(function, follow_wrapped=True) if is_hidden else outer
+        self._signature = _signature_or_none(function, follow_wrapped=True) if is_hidden else outer
         parameters = self._signature.parameters.values() if self._signature else ()
         self.positional = [each.name for each in parameters if each.kind in _POSITIONAL]
         self._checked: set[tuple[object, ...]] = set()
@@ -119,12 +120,12 @@ def _is_unbound_method(function: Any) -> bool:
     if not inspect.isfunction(inner := inspect.unwrap(function)):
         return False
     scope = inner.__qualname__.rpartition(".")[0]
-    first = next(iter(inspect.signature(inner).parameters), None)
+    first = next(iter(signature_of(inner).parameters), None)
     return bool(scope) and not scope.endswith("<locals>") and first in ("self", "cls")
 
 
-def _signature_of(function: Any, follow_wrapped: bool) -> inspect.Signature | None:
+def _signature_or_none(function: Any, follow_wrapped: bool) -> inspect.Signature | None:
     try:
-        return inspect.signature(function, follow_wrapped=follow_wrapped)
+        return signature_of(function, follow_wrapped=follow_wrapped)
     except ValueError:  # Functions in C may have none, such as the wrapper of `lru_cache`.
         return None

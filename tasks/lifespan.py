@@ -2,12 +2,12 @@
 
 import asyncio
 import contextlib
-import inspect
 from collections.abc import AsyncGenerator, Callable
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Final
 
+from ..client.options.signatures import signature_of
 from ..client.work.handler import is_async, is_generator
 
 Lifespan = Callable[[], AbstractAsyncContextManager[object] | AbstractContextManager[object]]
@@ -17,7 +17,7 @@ def require_lifespan(lifespan: object) -> None:
     """Raise TypeError for what a worker could not enter."""
     with contextlib.suppress(TypeError, ValueError):
         if callable(lifespan) and not (is_generator(lifespan) or is_async(lifespan)):
-            inspect.signature(lifespan).bind()
+            signature_of(lifespan).bind()
             return
     raise TypeError(
         "lifespan must be a function without parameters that returns a context manager, as with "

@@ -14,6 +14,7 @@ from typing import Any, cast
 
 import click
 
+from ...client.options.signatures import signature_of
 from ...client.work.failure_report import describe
 from ...client.work.handler import Handler, is_generator
 from ...tasks.outbox.service import OutboxService
@@ -78,7 +79,7 @@ def _checked(name: str, found: object) -> Handler:
         raise click.UsageError(f"{name} is a generator, which a call does not run: remove `yield`")
     try:
         # A decorator may supply arguments of the function that it wraps.
-        inspect.signature(found, follow_wrapped=False).bind("record")
+        signature_of(found, follow_wrapped=False).bind("record")
     except TypeError as error:
         raise click.UsageError(f"{name} must take one argument, the record: {error}") from error
     except ValueError:

@@ -4,4 +4,5 @@ config            their names, defaults and checks
 config_file       reads them from a properties file
 security_options  the options for TLS and SASL
 security          their connector
+signatures        the parameters of a user's function or class
 """

@@ -28,6 +28,7 @@ from .security_options import (
     is_security_name,
     security_options_of,
 )
+from .signatures import signature_of
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -121,7 +122,7 @@ def options_of(client_class: Callable[..., Any], config: Mapping[str, object]) -
 
     Raises ValueError for an option that is unknown or not supported.
     """
-    known = inspect.signature(client_class).parameters
+    known = signature_of(client_class).parameters
     class_name = getattr(client_class, "__name__", "this client")
     options = security_options_of(config)
     java_names: dict[str, str] = {}
