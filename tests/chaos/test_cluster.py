@@ -33,10 +33,7 @@ ANY, FIRST = "any_fault", "the_first_three_faults"
 CHOSEN = [ANY] if MINUTES else list(FAULTS) if ROUNDS else [FIRST]
 
 # Clients leave the sockets of failed connections to the garbage collector.
-pytestmark = [
-    pytest.mark.filterwarnings("ignore::ResourceWarning"),
-    pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning"),
-]
+pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
 
 
 @pytest.fixture

@@ -163,7 +163,6 @@ async def secure(nodes: list[Node]) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning")
 def test_a_cluster_is_upgraded_and_secured_node_by_node_under_load(tmp_path):
     unpack("e687fdc", tmp_path / "release")
     files = {

@@ -37,10 +37,7 @@ LATEST = "6793a972"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
-pytestmark = [
-    pytest.mark.filterwarnings("ignore::ResourceWarning"),
-    pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning"),
-]
+pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
 
 
 @pytest.fixture(scope="module", params=RELEASES)

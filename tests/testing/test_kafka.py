@@ -150,7 +150,6 @@ def test_records_are_written_again_after_a_restart():
         assert [each.value for each in broker.records("orders")] == [b"before", b"after"]
 
 
-@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_forked_process_writes_records_too():
     with Broker() as broker:
         broker.produce("orders", b"1")

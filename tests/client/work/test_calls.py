@@ -217,7 +217,6 @@ async def test_close_cancels_an_async_handler_of_a_thread():
 
 
 @pytest.mark.starts_process
-@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 @IN_PROCESS
 async def test_a_child_that_a_handler_has_forked_can_exit(concurrency):
     def handle(record: ConsumerRecord) -> int:
