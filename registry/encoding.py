@@ -68,7 +68,7 @@ class Encoders:
             if not inherited:
                 raise
             files = Imports(path, schema._replace(references=inherited), known)
-        # An invalid file or a wrong name of a message must not register anything.
+        # A syntax error or a wrong name of a message must not register anything.
         _payload(_source(state, files, known), message)
         for name, file in files.uses.items():
             own_subject = known[name].subject if name in known else name

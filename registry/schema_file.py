@@ -22,7 +22,8 @@ SIGNS_OF_JSON_SCHEMA: Final = frozenset(
 
 def read(path: Path, kind: str | None = None) -> Schema:
     """Return the schema in a file; `kind` is its format, if that is known. Raises ValueError."""
-    text = _text_of(path)
+    if not (text := _text_of(path)).strip():
+        raise ValueError("the file is empty")
     kind = kind or EXTENSIONS.get(path.suffix.lower())
     match content := _json_of(text):
         case {"schema": str()} if SIGNS_OF_JSON_SCHEMA.isdisjoint(content):
@@ -35,7 +36,11 @@ def read(path: Path, kind: str | None = None) -> Schema:
             schema = Schema(kind or JSON, text)
         case _:
             schema = Schema(kind or _type_of(content), text)
-    check_limits(schema.type, schema.text, ())
+    try:
+        check_limits(schema.type, schema.text, ())
+    except ValueError as error:
+        where = "" if schema.text is text else "in the string with the schema: "
+        raise ValueError(f"{where}{error}") from error
     return schema
 
 

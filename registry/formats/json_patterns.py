@@ -3,6 +3,7 @@ r"""Translates the patterns of JSON Schema, which are JavaScript's (ECMA-262), f
     \p{Lu}, \P{L}             a general category of Unicode by its short name, and its complement
     (?<name>...), \k<name>    a named group, and its text
     \u{1F34E}, \cJ, [^]       a code point, a control character, any character
+    [\w-.]                    a hyphen beside a set of characters, which makes no range
 
 A pattern that `re` understands keeps the meaning that it has for Python's deserializers.
 Left out: other properties such as scripts, for which Python has no tables.
@@ -18,6 +19,7 @@ from typing import Final
 _TOKEN: Final = re.compile(
     r"\\[pP]\{[\w=]+\}|\\u\{[0-9a-fA-F]+\}|\\k<\w+>|\\c[a-zA-Z]|\\.|\(\?<(?![=!])|\[\^\]|.", re.S
 )
+_SET: Final = re.compile(r"\\[dpsw]", re.I)
 _OUTSIDE_OF_CLASSES: Final = {"(?<": "(?P<", "[^]": r"[\s\S]"}
 MAX_CATEGORIES: Final = 100
 """The limit for one pattern. Each category becomes thousands of characters."""
@@ -45,11 +47,13 @@ def for_python(pattern: str) -> str:
 def _translated(pattern: str) -> str:
     parts: list[str] = []
     is_in_class = False
-    for token in _TOKEN.findall(pattern):
+    tokens = _TOKEN.findall(pattern)
+    for index, token in enumerate(tokens):
         if token.startswith("\\"):
             parts.append(_escape(token, is_in_class))
         elif is_in_class:
-            parts.append(token)
+            is_hyphen = token == "-" and any(map(_SET.match, tokens[index - 1 : index + 2]))
+            parts.append(r"\-" if is_hyphen else token)
             is_in_class = not token.endswith("]")
         else:
             parts.append(_OUTSIDE_OF_CLASSES.get(token) or token)

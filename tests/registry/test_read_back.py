@@ -305,6 +305,7 @@ def test_json_is_written_if_and_only_if_pythons_deserializer_accepts_it(rule, dr
     ("pattern", "match", "other"),
     [
         (r"^\p{L}+$", "Zoë주", "Z0"),
+        (r"^[\w-.]+@[a-c]$", "a-b.c@b", "a@-"),
         (r"^[^\P{gc=Lu}A]\\p$", r"É\p", r"A\p"),
         (r"^(?<a>.)(?<!b)[(?<]\k<a>$", "a<a", "aPa"),
         (r"^\u{1F34E}\cI[^]$", "🍎\t\n", "🍎I\n"),
