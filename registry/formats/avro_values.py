@@ -113,9 +113,8 @@ class _Reader:
     def _union(self, branches: list[Type]) -> Any:
         branch = self._one_of(branches)
         value = self.read(branch)
-        return (
-            {name_of(branch): value} if self._writer.needs_name(branches, branch, value) else value
-        )
+        needs_name = self._writer.needs_name(branches, branch, value)
+        return {name_of(branch): value} if needs_name else value
 
     def _items(self) -> Iterator[int]:
         while count := self._long():
@@ -173,14 +172,14 @@ class _Writer:
         """By the identity of branch and object. Nested unions would take exponential time."""
         self.has_named_branch = False
 
-    def needs_name(self, branches: list[Type], branch: Type, value: Any) -> bool:
+    def needs_name(self, branches: list[Type], branch: Type, value: Any, path: str = "") -> bool:
         """Return whether the value of a branch would pass for something else without its name."""
         if len(branches) == 2 and "null" in branches and value.__class__ is not dict:
             return False
-        for index, content in self._choices(branches, value):
+        for index, content in self._choices(branches, value, path):
             if branches[index] is branch and content is value:
                 break
-            if isinstance(self._try(branches[index], content, ""), bytes):
+            if isinstance(self._try(branches[index], content, path), bytes):
                 return not _are_alike(*map(self._types.attributes, (branch, branches[index])))
         return False
 
@@ -226,7 +225,7 @@ class _Writer:
 
     def _union(self, branches: list[Type], value: Any, path: str) -> bytes:
         misfits: list[Misfit] = []
-        for index, content in self._choices(branches, value):
+        for index, content in self._choices(branches, value, path):
             result = self._try(branches[index], content, path)
             if isinstance(result, bytes):
                 self.has_named_branch |= content is not value
@@ -237,7 +236,7 @@ class _Writer:
             raise deepest
         raise _wrong_type(path, value, list(map(self._types.attributes, branches)))
 
-    def _choices(self, branches: list[Type], value: Any) -> list[tuple[int, Any]]:
+    def _choices(self, branches: list[Type], value: Any, path: str) -> list[tuple[int, Any]]:
         """Return the indexes of the branches to try, best first, and the value for each."""
         ranked: list[tuple[int, int, Any]] = []
         for index, branch in enumerate(branches):
@@ -246,7 +245,7 @@ class _Writer:
                 ranked.append((0 if self._is_default else _rank(kind, value), index, value))
             if hasattr(value, "keys") and value.keys() == {name}:
                 is_name = "fields" in kind or (
-                    name != "map" and self.needs_name(branches, branch, value[name])
+                    name != "map" and self.needs_name(branches, branch, value[name], path)
                 )
                 ranked.append((-1 if is_name else 5, index, value[name]))
         return [each[1:] for each in sorted(ranked)]
@@ -276,9 +275,8 @@ class _Writer:
             case (("float" | "double") as name, float()):
                 return LAYOUTS[name].pack(value)
             case (("float" | "double") as name, int() | Decimal()):
-                return LAYOUTS[name].pack(
-                    float(value) if self._is_default else nearest(name, value)
-                )
+                number = float(value) if self._is_default else nearest(name, value)
+                return LAYOUTS[name].pack(number)
             case (("float" | "double") as name, str()) if value in NOT_FINITE:
                 return LAYOUTS[name].pack(float(value))
             case "enum", str() if value in kind["symbols"]:
@@ -322,8 +320,8 @@ class _AvroJsonWriter(_Writer):
             self.paths_of_bytes.append(path)
         return super().write(kind, value, path)
 
-    def _choices(self, branches: list[Type], value: Any) -> list[tuple[int, Any]]:
-        choices = super()._choices(branches, value)
+    def _choices(self, branches: list[Type], value: Any, path: str) -> list[tuple[int, Any]]:
+        choices = super()._choices(branches, value, path)
         return [(index, each) for index, each in choices if each is not value or each is None]
 
 

@@ -179,6 +179,7 @@ def test_a_missing_field_gets_its_default_and_a_wrapper_names_a_branch():
         *((PAID, each) for each in ("{}", '{"price": 1, "other": 2}', "[]")),
         ("float", "1e39"),
         ("bytes", '"a b"'),
+        ([PAID, {"type": "map", "values": ["int", "Paid"]}, "bytes"], '{"bytes": {"price": {}}}'),
         ("string", '"\\ud800"'),
         (["null", "int", enum("A")], '"B"'),
     ],
