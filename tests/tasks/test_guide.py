@@ -12,7 +12,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.trace import get_current_span
 from sqlalchemy import create_engine
 
-from minikafka.tasks import Job, QueueWorker
+from minikafka.tasks import Job, QueueWorker, Reject
 
 from ..postgres import running_postgres
 from ..waiting import block_until
@@ -113,10 +113,16 @@ def test_the_status_follows_the_attempts(app, kafka_queues):
     task.limits = task.limits._replace(retry_backoff_s=0)
     app["mail"].enqueue_many(map(task.job, range(2)))
     kafka_queues.run(app["mail"])
-    assert (statuses[0][1::2], statuses[1]) == (
-        ["waiting", "waiting", "failed"],
-        ["running", "done"],
-    )
+    assert statuses == (["running"] * 3 + ["failed"], ["running", "done"])
+
+
+def test_the_programs_about_failed_jobs(kafka_queues):
+    page = (Path(__file__).parents[2] / "docs/failed-jobs.md").read_text()
+    app = {"__name__": "app", "send_confirmation": Mock(side_effect=Reject), "mark_order": Mock()}
+    exec("\n".join(re.findall(r"(?s)```py\n(.*?)```", page)), app)  # noqa: S102
+    app["confirm"].enqueue(17)
+    kafka_queues.run(app["mail"])
+    app["mark_order"].assert_called_once_with(17, kafka_queues.dead_letters(app["mail"])[0].error)
 
 
 def test_jobs_of_earlier_signatures_still_run(app, kafka_queues):
