@@ -59,7 +59,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants hostile clients labs \
+.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants mutants-draw hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs mysql testcontainers pyodide mermaid
 
@@ -153,6 +153,9 @@ sim-queue: $(VENV)/.dev ## simulate a task queue with random failures (SEEDS=200
 
 mutants: $(VENV)/.dev ## check that the tests find deliberate mistakes (some of them: ARGS="fsync")
 	$(BIN)/python -m tests.mutants $(ARGS)
+
+mutants-draw: $(VENV)/.dev ## try 100 random mistakes in the code that can lose a job (SEED=2, ARGS="--count 20")
+	$(BIN)/python -m tests.mutants.draw $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 hostile: $(VENV)/.dev ## check for 300 s that misbehaving clients do not disturb others
 	MINIKAFKA_HOSTILE_SECONDS=300 $(LONG_RUN) tests/hostile $(ARGS)

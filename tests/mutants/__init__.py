@@ -2,4 +2,5 @@
 
 mutations   the mistakes, each an exact change of the source, and the tests that must find it
 __main__    copies the code, makes one mistake in each copy, runs those tests there
+draw/       lets a program choose the mistakes
 """

@@ -1,0 +1,53 @@
+"""A drawn change has an effect only when it is on, and a slow machine finds no mutant."""
+
+import ast
+
+import pytest
+
+from . import switch
+from .__main__ import CODE, ROOT, TESTS
+from .changes import changes_in, with_switches
+from .search import counts
+from .trials import FAILED, HUNG, PASSED, Result
+
+SOURCE = """
+def parts(count):
+    found = []
+    if count < 3 and count:
+        found.append(max(count - 1, -count))
+    return found
+"""
+
+
+def test_each_change_differs_from_the_code_and_only_where_it_says_so(monkeypatch):
+    module, plain, changed = ast.parse(SOURCE), {}, {"_switch": switch}
+    changes = dict(enumerate(changes_in(module)))
+    exec(SOURCE, plain)  # noqa: S102
+    exec(with_switches(module, changes).partition("\n")[2], changed)  # noqa: S102
+    found = set()
+    for number in switch.NONE, *changes:
+        monkeypatch.setattr(switch, "active", number)
+        for count in range(5):
+            monkeypatch.setattr(switch, "affected", bytearray(switch.MAX_CHANGES))
+            if changed["parts"](count) != plain["parts"](count):
+                assert switch.affected[number]
+                found.add(number)
+    assert found == set(range(11))
+
+
+@pytest.mark.parametrize(
+    ("outcome", "control", "control_s", "is_found"),
+    [
+        (FAILED, PASSED, 20, True),
+        (FAILED, FAILED, 1, False),
+        (HUNG, PASSED, 1, True),
+        (HUNG, PASSED, 11, False),
+        (HUNG, HUNG, 30, False),
+    ],
+)
+def test_a_failure_counts_only_if_its_control_passes_in_time(outcome, control, control_s, is_found):
+    assert counts(Result("t", outcome, 30), Result("t", control, control_s)) is is_found
+
+
+def test_the_listed_code_and_tests_exist():
+    assert [each for each in (*CODE, *TESTS) if not any(ROOT.glob(each))] == []

@@ -1,0 +1,118 @@
+"""Runs tests in a fork of pytest, which has imported all of them already.
+
+The fork has a temporary directory and a session of its own. Both end with the trial.
+"""
+
+import os
+import signal
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from importlib import import_module
+from itertools import zip_longest
+from multiprocessing import Pipe
+from multiprocessing.connection import Connection
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+from _pytest.runner import runtestprotocol
+
+from .switch import MAX_CHANGES
+
+PASSED, FAILED, HUNG = "passed", "failed", "hung"
+LOOK_EVERY_S = 1.0
+
+
+class Result(NamedTuple):
+    """One run of one test."""
+
+    test: str
+    outcome: str
+    duration_s: float = 0.0
+    cpu_s: float = 0.0
+    """Of all its processes, without the share of the fixtures."""
+    affected_by: Sequence[int] = ()
+
+
+def run(tests: Sequence[pytest.Item], change: int, limit_s: Callable[[str], float]) -> list[Result]:
+    """Run tests with one change on, up to the first that does not pass."""
+    results: list[Result] = []
+    ours, theirs = Pipe(duplex=False)
+    with ours, tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
+        if (child := os.fork()) == 0:
+            try:
+                _run_in_fork(tests, change, Path(directory), theirs)
+            finally:
+                os._exit(0)
+        theirs.close()
+        try:
+            for test in tests:
+                results.append(_receive(ours, test.nodeid, limit_s))
+                if results[-1].outcome != PASSED:
+                    break
+        finally:
+            for process in {child, *dict(_processes_of(child))}:
+                with suppress(ProcessLookupError):
+                    os.kill(process, signal.SIGKILL)
+            os.waitpid(child, 0)
+    return results
+
+
+def _receive(pipe: Connection, test: str, limit_s: Callable[[str], float]) -> Result:
+    began_s = time.monotonic()
+    while not pipe.poll(LOOK_EVERY_S):
+        if (waited_s := time.monotonic() - began_s) > limit_s(test):
+            return Result(test, HUNG, waited_s)
+    try:
+        return pipe.recv()
+    except EOFError:
+        return Result(test, FAILED)
+
+
+def _run_in_fork(
+    tests: Sequence[pytest.Item], change: int, directory: Path, pipe: Connection
+) -> None:
+    os.setsid()
+    for stream in range(3):
+        os.dup2(os.open(os.devnull, os.O_RDWR), stream)
+    directory.chmod(0o755)  # Database servers run as other users.
+    tempfile.tempdir = os.environ["TMPDIR"] = str(directory)
+    (directory / "affected").write_bytes(bytes(MAX_CHANGES))
+    switch, watch = import_module("minikafka._switch"), _Watch(pipe)
+    switch.turn_on(change, str(directory / "affected"))
+    tests[0].config.pluginmanager.register(watch)
+    for test, following in zip_longest(tests, tests[1:]):
+        switch.affected[:], began_s = bytes(MAX_CHANGES), time.monotonic()
+        runtestprotocol(test, log=False, nextitem=following)
+        numbers = [number for number, byte in enumerate(switch.affected[:]) if byte]
+        pipe.send(Result(test.nodeid, PASSED, time.monotonic() - began_s, watch.cpu_s, numbers))
+
+
+class _Watch:
+    """The plugin that measures a test, and reports a failure before the fixtures are closed."""
+
+    def __init__(self, pipe: Connection) -> None:
+        self._pipe = pipe
+        self.cpu_s = 0.0
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self) -> Iterator[None]:
+        before_s = sum(cpu_s for _, cpu_s in _processes_of(os.getpid()))
+        yield
+        self.cpu_s = max(0, sum(cpu_s for _, cpu_s in _processes_of(os.getpid())) - before_s)
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo) -> None:
+        if call.excinfo and not call.excinfo.errisinstance(pytest.skip.Exception):
+            self._pipe.send(Result(item.nodeid, FAILED))
+
+
+def _processes_of(session: int) -> Iterator[tuple[int, float]]:
+    """Yield the id of each process, and its CPU time with that of its ended children."""
+    for process in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with suppress(OSError):
+            if os.getsid(process) == session:
+                fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
+                yield process, sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
