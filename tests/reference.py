@@ -42,7 +42,13 @@ SHARED = (AdminClient, Consumer)
 INTERNAL = {
     *("applies_to", "entry_fields", "from_message", "matches", "message_fields", "resource_fields"),
     *("get_loop", "node_id", "of", "running"),
-    *("Job.create", "Job.repeated", "Outbox.attach", "Task.import_path"),
+    *(
+        "QueueWorker.next_ticks_ms",
+        "Job.create",
+        "Job.repeated",
+        "Outbox.attach",
+        "Task.import_path",
+    ),
     *("Queue.ahandle", "Queue.cluster", "Queue.living"),
 }
 """Members of public classes that only the library itself uses."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from unittest import mock
 
 import pytest
 
@@ -155,3 +156,25 @@ async def test_a_stall_in_a_share_group_is_logged(topic, limit, caplog, monkeypa
     options = {"concurrency": Tasks(10), "max_in_flight": 1000 if limit == "window" else 10}
     async with working(Worker(topic.consumer("share"), wait_or_work, **options)):
         await until(lambda: is_stall_logged(caplog))
+
+
+async def test_a_second_start_changes_nothing_and_a_plain_failure_is_not_overdue(topic):
+    await topic.create([b"wait"])
+    async with Worker(topic.consumer("assign"), wait_or_work) as worker:
+        runner = worker._dispatcher.runner
+        assert (await worker.start())._dispatcher.runner is runner
+        await worker.run(until=lambda statistics: statistics.retried)
+    assert worker.statistics.overdue == 0
+
+
+async def test_a_short_stop_costs_a_share_group_no_rebalance(topic, monkeypatch):
+    async def handle(record) -> None:
+        worker.stop()
+        await asyncio.sleep(0.05)
+
+    monkeypatch.setattr("minikafka.client.work.shares.source.RETIRE_AFTER_S", 3600)
+    await topic.create([b"job"])
+    async with Worker(topic.consumer("share"), handle) as worker:
+        with mock.patch.object(type(worker._source.feed), "retire") as retire:
+            await worker.run()
+    assert (worker.statistics.done, retire.call_count) == (1, 0)

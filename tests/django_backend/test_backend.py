@@ -12,11 +12,13 @@ from unittest import mock
 import pytest
 from asgiref.sync import async_to_sync
 from django.core import checks
+from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import connections, transaction
 from django.test import override_settings, utils
 from django.utils import timezone
 
+from minikafka.django_backend import outbox
 from minikafka.django_backend.backend import TASK_HOOKS, KafkaBackend
 from minikafka.django_backend.framework import base, signals, task_backends
 from minikafka.django_backend.hooks import on_dead
@@ -346,6 +348,17 @@ def test_an_async_task_that_blocks_the_shared_loop_is_named(database, monkeypatc
     project.aquery.using(queue_name="blocking").enqueue(database)
     queues.run(task_backends[database].queue("blocking"))
     assert project.aquery.module_path in caplog.text
+
+
+def test_each_outbox_has_its_own_name_for_the_metrics():
+    services = map(task_backends["default"].outbox_service, ["default", "postgres"])
+    assert [each.database.name for each in services] == ["default", "default.postgres"]
+
+
+def test_an_event_for_another_kind_of_backend_is_refused(monkeypatch):
+    monkeypatch.setattr(outbox, "task_backends", {"default": object()})
+    with pytest.raises(ImproperlyConfigured):
+        outbox.publish("orders", b"")
 
 
 def test_the_migrations_match_the_model(database):

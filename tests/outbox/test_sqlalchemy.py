@@ -3,7 +3,8 @@
 import subprocess
 import sys
 import uuid
-from contextlib import closing
+from contextlib import closing, nullcontext
+from unittest import mock
 
 import pytest
 import sqlalchemy as sa
@@ -13,7 +14,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 from minikafka.tasks import Queue
-from minikafka.tasks.sqlalchemy import Outbox
+from minikafka.tasks.sqlalchemy import Outbox, sqlite
 from minikafka.testing import Queues
 
 from ..waiting import DEADLINE_S
@@ -140,3 +141,17 @@ def test_an_outbox_needs_an_engine_that_the_relay_can_reach(engine):
             Outbox(sa.create_engine(url, poolclass=sa.StaticPool), sa.MetaData())
     with pytest.raises(TypeError, match="Engine"):
         Queue("mail", outbox=engine)
+
+
+@pytest.mark.parametrize(
+    ("name", "is_private"),
+    [
+        ("file:shop?mode=memory&uri=true", True),
+        ("file:shop?mode=memory&uri=true&cache=shared", False),
+        ("file:shop?uri=true", False),
+        ("file::memory:", False),  # Without `uri`, this is the name of a file.
+    ],
+)
+def test_only_private_memory_is_refused(name, is_private):
+    with pytest.raises(ValueError, match="memory") if is_private else nullcontext():
+        sqlite.prepare(mock.Mock(url=sa.make_url(f"sqlite:///{name}")))

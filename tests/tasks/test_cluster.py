@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.tasks import Queue
+from minikafka.tasks import Queue, kit_brokers
 from minikafka.tasks.cluster import ClusterOptions, Overrides
 
 SOURCES = ["argument", "option", "file-of-option", "variable", "file-of-variable", "earlier-file"]
@@ -23,3 +23,11 @@ def test_the_first_source_decides(first, tmp_path, monkeypatch):
     if "file-of-variable" in files:
         monkeypatch.setenv("MINIKAFKA_CLIENT_CONFIG", files["file-of-variable"])
     assert Queue("mail", bootstrap_servers=given.get("argument")).cluster.servers == given[first]
+
+
+def test_a_port_is_that_of_the_kit_only_on_this_machine_and_while_its_broker_exists(monkeypatch):
+    monkeypatch.setenv(kit_brokers.VARIABLE, "")
+    for exists in True, False:
+        kit_brokers.note_kit_broker(7, exists)
+        assert kit_brokers.are_kit_brokers([("127.0.0.1", 7)]) is exists
+        assert not kit_brokers.are_kit_brokers([("127.0.0.1", 7), ("192.0.2.1", 7)])

@@ -1,6 +1,7 @@
 """Which ticks a schedule has, and which of them a worker sends; without a cluster."""
 
 from datetime import datetime, timedelta
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -90,6 +91,10 @@ def test_days_mean_what_they_do_in_cron_and_the_zone_is_utc(cron, days):
         ({"cron": "@daily", "args": "x"}, TypeError, "args"),
         ({"cron": "@daily", "args": [1, 2]}, TypeError, "report"),
         ({"cron": "@daily", "kwargs": {"region": {1}}}, TypeError, "region"),
+        ({"cron": "@daily", "kwargs": ["eu"]}, TypeError, "kwargs"),
+        ({"cron": "@daily", "timezone": 1}, TypeError, "timezone"),
+        ({"cron": "@daily", "name": "a\n"}, ValueError, "name"),
+        ({"cron": "@daily", "name": 7}, ValueError, "name"),
         ({"cron": "@daily", "name": ""}, ValueError, "name"),
     ],
 )
@@ -186,3 +191,10 @@ def test_a_schedule_is_off_when_a_worker_without_it_has_waited_in_vain(started, 
     assert stored["report"].is_overdue(now) is not is_off
     assert ticks(plan(daily, stored, now, now, now)) == ([] if is_off else [DAY])
     assert ticks(plan(daily, stored, 0, now)) == [DAY]  # by a worker that was only cut off
+
+
+def test_the_stored_text_of_a_timing_stays_the_same():
+    assert (
+        str(timing_of("*/60 * * * *", None, ZoneInfo("Asia/Seoul"))) == "*/60 * * * * (Asia/Seoul)"
+    )
+    assert str(timing_of(None, timedelta(minutes=90), None)) == "every 90 min"

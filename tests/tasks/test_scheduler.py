@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import time_machine
 
-from minikafka import KafkaError, TopicPartition
+from minikafka import KafkaError, KafkaTimeout, TopicPartition
 from minikafka.client.copies import CopyProducer
 from minikafka.client.reading import Reader, Scan
 from minikafka.client.work.calls import HandlerCall
@@ -192,3 +192,10 @@ def test_a_child_process_refuses_a_schedule_that_its_parent_cannot_see():
     call = HandlerCall(for_child(task.queue, task.queue.handle))
     with contextlib.closing(call), pytest.raises(RuntimeError):
         task.schedule(cron="@daily")
+
+
+async def test_a_tick_that_takes_too_long_counts_as_an_outage(hourly, monkeypatch):
+    monkeypatch.setattr("minikafka.tasks.worker.scheduler.TIMEOUT_MS", 1)
+    monkeypatch.setattr(Scheduler, "_read", lambda _: asyncio.Event().wait())
+    with pytest.raises(KafkaTimeout):
+        await hourly.send(hourly.one, 1)

@@ -8,7 +8,7 @@ from unittest import mock
 
 import pytest
 
-from minikafka.tasks import Job, Queue
+from minikafka.tasks import Job, Queue, current_job, functions
 
 reports = Queue("reports")
 
@@ -136,3 +136,18 @@ def test_tasks_and_their_queues_are_pickled_by_name():
     assert same == [report, reports]
     job = make_job()
     assert (job.run_after - job.enqueued_at, job.metadata) == (timedelta(days=1), {"a": 1})
+
+
+def test_a_task_remembers_only_a_bounded_number_of_checked_calls(monkeypatch):
+    monkeypatch.setattr(functions, "MAX_SHAPES", 2)
+    parameters = functions.Parameters(lambda **fields: None)
+    for name in "abc":
+        parameters.check("note", [], {name: 1})
+    assert len(parameters._checked) == 2
+
+
+def test_a_name_is_no_function_and_only_a_worker_has_a_current_job():
+    with pytest.raises(TypeError):
+        Queue("mail").task("welcome", name="welcome")
+    with pytest.raises(LookupError):
+        current_job()

@@ -166,6 +166,7 @@ def test_reload_lets_jobs_finish_and_survives_a_syntax_error(app, start: Start, 
     worker.wait_for("started first")
     Path("app.py").write_text("def")
     worker.wait_for("stopping")
+    assert "app.py" in worker.output
     Path("first").touch()
     worker.wait_for("(?s)ended first.*SyntaxError.*status 1")
     app.short.enqueue(1)

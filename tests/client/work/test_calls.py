@@ -18,13 +18,14 @@ from minikafka import (
     ConsumerRecord,
     Inline,
     Processes,
+    ProducerRecord,
     Tasks,
     ThreadPerRecord,
     Threads,
     Worker,
 )
 from minikafka.client.work.failure_report import report_of
-from minikafka.client.work.handler import HandlerTimeout
+from minikafka.client.work.handler import HandlerTimeout, outputs_of
 from minikafka.client.work.queue import Work
 from minikafka.client.work.runners import make_runner
 from minikafka.tests.client.worker_handlers import (
@@ -253,3 +254,9 @@ async def test_the_locals_of_failed_calls_are_freed_without_a_collection(
             assert (counts, len(alive)) == ([0, 0, 0], 0)
     finally:
         gc.enable()
+
+
+@pytest.mark.parametrize("result", [b"value", [ProducerRecord("t", b""), None], ("t", b"")])
+def test_a_result_that_is_no_record_is_not_silently_dropped(result):
+    with pytest.raises(TypeError):
+        outputs_of(result)

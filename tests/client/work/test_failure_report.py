@@ -84,3 +84,11 @@ def test_the_frames_of_causes_and_of_a_group_are_freed():
     assert all(each() is not None for each in references)
     drop_frames(error)
     assert all(each() is None for each in references)
+
+
+def test_errors_that_cause_each_other_have_a_report_and_lose_their_frames():
+    one, other = chained(KeyError()), chained(ValueError())
+    one.__cause__, other.__cause__ = other, one
+    assert report_of(one).error.count("ValueError") == 1
+    drop_frames(one)
+    assert one.__traceback__ is other.__traceback__ is None

@@ -7,6 +7,7 @@ import uuid
 from collections.abc import AsyncGenerator
 from datetime import UTC, datetime
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -294,3 +295,13 @@ async def test_a_committed_offset_skips_no_job_after_the_broker_has_lost_moved_r
     await asyncio.to_thread(broker.start)
     await send_and_forward(b"at the same offset")
     assert values(broker.records("t")) == [b"at the same offset", b"moved, but not deleted"]
+
+
+async def test_a_step_is_not_read_into_memory_behind_a_job_that_waits(broker):
+    broker.create_topic("t")
+    async with producer_of(broker) as producer:
+        stored = await (await producer.send_later("t", b"late", delay_s=DAY_S))
+    step = TopicPartition(DELAYS, stored.partition)
+    with mock.patch.object(Consumer, "pause", autospec=True, side_effect=Consumer.pause) as pause:
+        async with working(worker_of(broker, print)):
+            await until(lambda: any(step in each.args for each in pause.mock_calls))

@@ -12,6 +12,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -173,6 +174,13 @@ def test_a_timeout_ends_the_children_of_a_handler(fifo):
         with pytest.raises(HandlerTimeout):
             process(record(b"hang", fifo.path))
     assert b"" in (fifo.read(), fifo.read())
+
+
+def test_a_handler_gets_no_further_time_after_its_timeout(fifo):
+    waiting = mock.patch("minikafka.client.work.handler_process.wait", return_value=[])
+    with waiting as wait, pytest.raises(HandlerTimeout):
+        HandlerProcess(leave_a_child, 0.01)(record(b"hang", fifo.path))
+    wait.assert_called_once_with(mock.ANY, 0)
 
 
 def test_a_crash_ends_the_children_of_a_handler(fifo, monkeypatch):

@@ -276,3 +276,16 @@ async def test_queued_records_can_be_taken_back():
     await until(lambda: len(calls.finished) == 2 and calls.closed == 1)
     await runner.close()
     assert calls.made == calls.closed == 2
+
+
+async def test_a_record_runs_although_the_idle_task_was_just_cancelled():
+    tasks, errors = [], []
+    runner = TaskRunner(
+        lambda _: tasks.append(asyncio.current_task()), 1, None, lambda *end: errors.append(end[2])
+    )
+    runner.run(work())
+    await until(lambda: runner._idle)
+    tasks[0].cancel()
+    runner.run(work())
+    await until(lambda: errors == [None, None])
+    await runner.close()

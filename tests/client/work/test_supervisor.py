@@ -26,3 +26,13 @@ async def test_each_failure_counts_and_each_kind_is_logged_once(caplog, monkeypa
     assert TASK.role in caplog.messages[0]
     assert await supervisor.run(TASK, attempt())
     assert (len(failures), supervisor.backoff_s(TASK)) == (20, 0)
+
+
+def test_the_backoff_doubles_and_starts_again_after_a_quiet_minute(caplog, monkeypatch):
+    supervisor, backoffs_s = Supervisor(lambda: None), []
+    for now_s in 0, 1, 61.5, 123:
+        monkeypatch.setattr(module, "_now_s", lambda now_s=now_s: now_s)
+        supervisor.failed(TASK, KeyError())
+        backoffs_s.append(supervisor.backoff_s(TASK))
+    assert backoffs_s == [0.25, 0.5, 1, 0.25]
+    assert [each.exc_info[0] for each in caplog.records] == [KeyError] * 2

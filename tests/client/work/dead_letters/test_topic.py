@@ -6,6 +6,7 @@ import os
 import time
 from functools import partial, partialmethod
 from typing import NamedTuple
+from unittest import mock
 
 import pytest
 
@@ -28,7 +29,7 @@ from minikafka.client.work.dead_letters import resending
 from minikafka.client.work.dead_letters.letter import Failure, copies_of
 from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
 
-from ....waiting import DEADLINE_S
+from ....waiting import DEADLINE_S, until
 
 NOW_MS = int(time.time() * 1000)
 HEADERS = (("trace", b"\x00"), ("trace", None), ("dead-letter.error", b"of the application"))
@@ -420,3 +421,56 @@ async def test_a_record_of_a_topic_that_was_created_again_is_another_one(shop):
             record = ConsumerRecord(shop.topic, 1, 0, timestamp, 0, None, b"job", (), 0)
             await producer.send(*dead_letter(shop.dead, record, "ValueError", 1))
     assert await shop.letters.resend() == (2, 0)
+
+
+def test_the_digest_in_a_stored_claim_stays_the_same():
+    record = ProducerRecord("orders", b"value", b"key", [("trace", None)])
+    assert resending._contents_digest(record) == "53c2bafa36100a1cfa22a3f789ea8c33"
+
+
+async def test_a_run_waits_for_a_claim_only_until_it_has_a_result(shop, monkeypatch):
+    shop.fail([b"a"])
+    write, end_claim, is_waiting, others = resending._write, resending.Run._end_claim, [], []
+
+    async def write_late(*arguments):
+        others.append(asyncio.create_task(shop.letters.resend()))
+        await until(lambda: is_waiting)
+        return await write(*arguments)
+
+    def wait(run, claim):
+        is_waiting.append(True)
+        return end_claim(run, claim)
+
+    monkeypatch.setattr(resending.Run, "_end_claim", wait)
+    with mock.patch.multiple(resending, _write=write_late, WRITE_S=DEADLINE_S, CLAIM_S=3600):
+        assert (await shop.letters.resend(), await others[0]) == ((1, 0), (0, 1))
+
+
+@pytest.mark.parametrize(
+    "code", [ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.REQUEST_TIMED_OUT]
+)
+async def test_a_forbidden_topic_is_left_out_but_an_outage_ends_the_run(shop, monkeypatch, code):
+    async def describe(admin, names):
+        if names == ["unusable"]:
+            raise KafkaError.of(code)
+        return await AdminClient.describe_topics(admin, names)
+
+    shop._replace(topic="unusable").fail([b"a"])
+    shop.fail([b"b"])
+    monkeypatch.setattr(resending._Admin, "describe_topics", describe)
+    with pytest.raises(KafkaError) as raised:
+        await shop.letters.resend()
+    assert raised.value.code is code
+    assert shop.values() == ([] if code is ErrorCode.REQUEST_TIMED_OUT else [b"b"])
+
+
+async def test_a_run_asks_for_the_partitions_of_a_topic_once(shop, monkeypatch):
+    def describe(admin, names):
+        asked.extend(names)
+        return AdminClient.describe_topics(admin, names)
+
+    asked = []
+    shop.fail([b"a", b"b"])
+    monkeypatch.setattr(resending._Admin, "describe_topics", describe)
+    assert await shop.letters.resend(dry_run=True) == (2, 0)
+    assert asked.count(shop.topic) == 1
