@@ -4,6 +4,7 @@ A *step* is what a coroutine does between two waits. The process may be paused i
 task is named only if its slow steps add up.
 """
 
+import inspect
 import logging
 import types
 from collections.abc import Coroutine, Generator
@@ -21,9 +22,9 @@ _windows: Final[dict[str, tuple[float, float]]] = {}
 """For each task, the start of its current window, and the sum of its slow steps since then."""
 
 
-def watched(result: Any, task: str) -> object:
+def watched(result: object, task: str) -> object:
     """Return the result of a call; for a coroutine, another one that measures its steps."""
-    return _run(result, task) if type(result) is types.CoroutineType else result  # pyright: ignore[reportUnknownArgumentType]
+    return _run(result, task) if inspect.iscoroutine(result) else result
 
 
 async def _run(coroutine: Coroutine[Any, Any, object], task: str) -> object:

@@ -77,7 +77,7 @@ class Queue:
     ```
     """
 
-    started_workers = 0
+    started_workers: int = 0
     """How many workers in this process have read the schedules, and would miss a new one."""
 
     @suggest_keywords

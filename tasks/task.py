@@ -43,6 +43,7 @@ class _Owner(Protocol):
 
     name: str
     schedules: dict[str, Schedule]
+    started_workers: int
     hooks: MutableMapping[str, Hook]
     outbox: SessionOutbox | None
 
