@@ -195,7 +195,9 @@ class Worker:
         try:
             await self._dispatcher.start()
             await self._source.start()
-            self._dispatcher.start_runner()
+            runner = self._dispatcher.start_runner()
+            if isinstance(self._source, ShareSource):  # Each fetch costs its records a delivery.
+                await runner.wait_until_ready()
         except BaseException:
             await self._close_parts()
             raise

@@ -114,6 +114,8 @@ def end_if_forked(process_id: int, error: BaseException) -> None:
 class ThreadCall:
     """Calls a handler in a thread; if the handler is async, the worker's event loop runs it."""
 
+    start_error = None
+
     def __init__(
         self,
         handler: Handler,

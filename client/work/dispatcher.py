@@ -178,7 +178,7 @@ class Dispatcher(Generic[W]):
         self.idle = asyncio.Event()
         self.idle.set()
 
-    def start_runner(self) -> None:
+    def start_runner(self) -> Runner:
         """Start the tasks, threads or processes."""
         settings = self._settings
         self.runner = make_runner(
@@ -188,6 +188,7 @@ class Dispatcher(Generic[W]):
             cast("Any", self._finished),  # A runner returns the objects that it has got.
             needs_results=self._keep is not None,
         )
+        return self.runner
 
     async def close(self) -> None:
         """End the handlers and the dead letters that are not finished."""

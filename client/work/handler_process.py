@@ -109,10 +109,11 @@ class HandlerProcess:
         self._is_ready = False
         self._is_busy = False
         self._is_abandoned = False
-        # The first call reports it.
-        with contextlib.suppress(EOFError, OSError, CannotStartHandler):
-            _, connection = self._start()
-            self._wait_until_ready(connection)
+        self.start_error: CannotStartHandler | None = None
+        try:
+            self._send(None)
+        except CannotStartHandler as error:  # The first call tries again.
+            self.start_error = error
 
     def __call__(
         self, record: ConsumerRecord, attempt: int = 1, timeout_s: float | None = None
@@ -154,7 +155,7 @@ class HandlerProcess:
         """Stop the child, which is idle."""
         self._end()
 
-    def _send(self, data: bytes) -> Connection:
+    def _send(self, data: bytes | None) -> Connection:
         """Send to a child that is ready; replace one that has exited while it was idle."""
         status = ""
         for _ in range(START_ATTEMPTS):
@@ -162,7 +163,8 @@ class HandlerProcess:
                 _, connection = self._child or self._start()
                 if not self._is_ready:
                     self._wait_until_ready(connection)
-                connection.send_bytes(data)
+                if data is not None:
+                    connection.send_bytes(data)
                 return connection
             except (EOFError, OSError) as error:
                 status = self._end() or str(error)

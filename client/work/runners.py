@@ -149,6 +149,10 @@ Finished = Callable[[Work, float, BaseException | None], None]
 class Runner(Protocol):
     """Calls a handler for records."""
 
+    async def wait_until_ready(self) -> None:
+        """Wait until the threads and processes have started; raises CannotStartHandler."""
+        ...
+
     def run(self, work: Work) -> None:
         """Queue a record. `finished` is called in the event loop when its handler has returned."""
         ...
@@ -224,6 +228,9 @@ class TaskRunner:
         self._tasks: dict[asyncio.Task[None], Work | None] = {}
         """Each task, and the record whose handler it runs."""
         self._is_closed = False
+
+    async def wait_until_ready(self) -> None:
+        """Do nothing: tasks start when records need them."""
 
     def run(self, work: Work) -> None:
         """Queue a record for the next idle task."""
@@ -320,6 +327,10 @@ IDLE_S: Final = 10.0
 class Call(Protocol):
     """Calls the handler in one thread."""
 
+    @property
+    def start_error(self) -> CannotStartHandler | None:
+        """Why the child process has not started when this object was created."""
+
     def __call__(self, record: ConsumerRecord, attempt: int, timeout_s: float | None) -> object:
         """Return the handler's result, or raise its error; `timeout_s` replaces the usual limit."""
 
@@ -359,12 +370,24 @@ class ThreadRunner:
         """The number of queued and running records."""
         self._peak = 0
         self._calls: dict[threading.Thread, Call] = {}
-        with contextlib.suppress(CannotStartHandler):  # The record that lacks a thread reports it.
+        self._starting = minimum
+        self._ready = asyncio.Event()
+        self._start_error: CannotStartHandler | None = None
+        try:
             for _ in range(minimum):
                 self._add_thread()
+        except CannotStartHandler as error:  # A record that lacks a thread reports it too.
+            self._thread_started(error)
         self._timer: asyncio.TimerHandle | None = None
         if minimum < maximum and not is_thread_per_record:
             self._timer = self._loop.call_later(IDLE_S, self._shrink)
+
+    async def wait_until_ready(self) -> None:
+        """Wait until the first threads can call the handler; raises CannotStartHandler."""
+        if self._minimum:
+            await self._ready.wait()
+        if self._start_error is not None:
+            raise self._start_error
 
     def run(self, work: Work) -> None:
         """Queue a record; start a thread if all are busy, up to the maximum."""
@@ -428,6 +451,8 @@ class ThreadRunner:
         try:
             with contextlib.closing(self._make_call()) as call:
                 self._calls[thread] = call
+                if self._starting > 0:
+                    self._call_in_loop(self._thread_started, call.start_error)
                 while (work := self._queue.get()) is not None:
                     error = None
                     work.began_s = monotonic_s()
@@ -460,6 +485,12 @@ class ThreadRunner:
     def _report(self, work: Work, ended_s: float, error: BaseException | None) -> None:
         if not self._is_closed:
             self._finished(work, ended_s, error)
+
+    def _thread_started(self, error: CannotStartHandler | None) -> None:
+        self._starting -= 1
+        self._start_error = self._start_error or error
+        if error is not None or not self._starting:
+            self._ready.set()
 
     def _thread_ended(self) -> None:
         self._alive -= 1

@@ -11,6 +11,7 @@ from ...client.errors import CannotConnect, KafkaError, KafkaTimeout
 from ...client.lifecycle.signals import handling_stop_signals
 from ...client.network.reaching import reach_cluster
 from ...client.work.failure_report import LoggedNote, describe
+from ...client.work.handler import CannotStartHandler
 from ...client.work.service import default_client_id
 from ...client.worker import Worker
 from ...hosting.installation import how_to_install
@@ -61,6 +62,8 @@ async def _start(services: Sequence[Service], client_id: str) -> None:
                 await started.enter_async_context(service.worker)
             except KafkaTimeout as error:
                 raise CannotConnect(str(error)) from error
+            except CannotStartHandler as error:
+                raise ServiceFailed(f"the worker cannot start: {describe(error)}") from error
             log.info("worker %s started: %s", client_id, service.description)
         started.pop_all()  # `run_until_signal` closes them.
 
