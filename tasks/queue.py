@@ -24,7 +24,7 @@ from ..client.queues.names import QueueNames
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
-from ..client.work.handler import is_async
+from ..client.work.handler import NotCalled, is_async
 from .blocked_loop import watched
 from .cluster import Overrides, QueueCluster, find_cluster
 from .functions import are_siblings, have_same_source
@@ -50,8 +50,11 @@ MAX_SECONDS: Final = 14 * 24 * 3600
 _CURRENT: Final = ContextVar[Job]("job")
 
 
-class UnknownTask(LookupError):
-    """A worker does not have the task of a job, perhaps not yet; the job is retried."""
+class UnknownTask(LookupError, NotCalled):
+    """A worker does not have the task of a job, perhaps not yet.
+
+    The job is offered to the workers again for about a day, which uses none of its attempts.
+    """
 
 
 def current_job() -> Job:

@@ -5,6 +5,7 @@
     minikafka-traceback    its traceback, in at most 8 KiB
     minikafka-postponed    the attempt in which the task has raised `Postpone`
     minikafka-deliveries   the deliveries that the job had used when a worker gave it back
+    minikafka-unknown      how often workers have lacked its task since its last call
 
 A dead letter that is resent starts again, so these headers do not count for it.
 """
@@ -18,6 +19,7 @@ ERROR_HEADER: Final = "minikafka-error"
 TRACEBACK_HEADER: Final = "minikafka-traceback"
 POSTPONED_HEADER: Final = "minikafka-postponed"
 DELIVERIES_HEADER: Final = "minikafka-deliveries"
+UNKNOWN_HEADER: Final = "minikafka-unknown"
 RESENT_HEADER: Final = "dead-letter.resent"
 MAX_ERROR_BYTES: Final = 1024
 
@@ -32,15 +34,21 @@ def earlier_deliveries_of(record: ConsumerRecord) -> int:
     return _count_in(record, DELIVERIES_HEADER) if record.headers else 0
 
 
+def unknown_count_of(record: ConsumerRecord) -> int:
+    """Return how often workers have lacked the task of a job since its last call."""
+    return _count_in(record, UNKNOWN_HEADER) if record.headers else 0
+
+
 def is_retry(record: ConsumerRecord) -> bool:
-    """Return whether the last call of a job has failed, unlike that of a postponed one."""
+    """Return whether the last try of a job has failed, unlike that of a postponed one."""
     attempt = attempt_of(record)
-    return attempt > 1 and attempt != _count_in(record, POSTPONED_HEADER)
+    has_failed = attempt > 1 and attempt != _count_in(record, POSTPONED_HEADER)
+    return has_failed or unknown_count_of(record) > 0
 
 
 def failure_of(record: ConsumerRecord) -> tuple[str, str]:
     """Return the last error of a job and its traceback; each is empty if none is stored."""
-    headers = dict(record.headers) if attempt_of(record) > 1 else {}
+    headers = dict(record.headers) if attempt_of(record) > 1 or is_retry(record) else {}
     error, traceback = (headers.get(name) or b"" for name in (ERROR_HEADER, TRACEBACK_HEADER))
     return error.decode(errors="ignore"), traceback.decode(errors="ignore")
 
@@ -52,12 +60,17 @@ def retry_headers(attempt: int, error: str, traceback: str) -> dict[str, bytes |
         ERROR_HEADER: error.encode(errors="replace")[:MAX_ERROR_BYTES],
         TRACEBACK_HEADER: traceback.encode(errors="replace"),
         POSTPONED_HEADER: None,
+        UNKNOWN_HEADER: None,
     }
 
 
 def postponed_headers(attempt: int) -> dict[str, bytes | None]:
     """Return the headers that change when a job is postponed in this attempt."""
-    return dict.fromkeys((ATTEMPT_HEADER, POSTPONED_HEADER), b"%d" % attempt)
+    return {
+        ATTEMPT_HEADER: b"%d" % attempt,
+        POSTPONED_HEADER: b"%d" % attempt,
+        UNKNOWN_HEADER: None,
+    }
 
 
 def _count_in(record: ConsumerRecord, header: str) -> int:

@@ -390,16 +390,20 @@ class Dispatcher(Generic[W]):
         if isinstance(error, HandlerTimeout) and not work.is_overdue:
             self.statistics.overdue += 1
         attempts, decision = work.failures + 1, decision_of(error)
-        max_attempts, backoff = self.retries.limits_of(work)
+        tries = self.retries.tries_of(work, decision)
         if work.task:
             self.statistics.count_failure(work.task, describe(error), attempts)
         if isinstance(error, CannotStartHandler | KeyboardInterrupt):
             self._stop_at(work, error)
-        elif attempts < max_attempts and not isinstance(decision, Reject):
+        elif tries.made >= tries.allowed or isinstance(decision, Reject):
+            self.give_up(work, error)
+        elif not tries.are_attempts:
+            self._pass_on(work, error, tries.delay_s())
+        else:
             self.statistics.retried += 1
             delay_s = decision.after_s if isinstance(decision, Retry) else None
             if delay_s is None:
-                delay_s = backoff.delay_s(work.failures)
+                delay_s = tries.delay_s()
             is_traced = self.retries.TRACES_FIRST_FAILURE and attempts == 1 and decision is None
             log.warning(
                 "%s: attempt %d failed, trying again in %.1f s: %s",
@@ -408,21 +412,23 @@ class Dispatcher(Generic[W]):
             )
             writing = self.retries.store(work, delay_s, error)
             self._repeat(work, writing, partial(self._back_off, work, delay_s))
-        else:
-            self.give_up(work, error)
+
+    def _pass_on(self, work: W, error: BaseException, delay_s: float) -> None:
+        self.statistics.retried += 1
+        log.warning("%s: not called, trying again in %.1f s: %s", work, delay_s, describe(error))
+        writing = self.retries.store(work, delay_s, error)
+        self._repeat(work, writing, partial(self._wait, work, delay_s))
 
     def _postpone(self, work: W, delay_s: float | None) -> None:
         if delay_s is None:
-            _, backoff = self.retries.limits_of(work)
-            delay_s = backoff.delay_s(work.failures)
+            delay_s = self.retries.tries_of(work, None).delay_s()
         self.statistics.postponed += 1
         job_log.debug("%s: postponed for %.1f s", work, delay_s)
+        self._repeat(work, self.retries.postpone(work, delay_s), partial(self._wait, work, delay_s))
 
-        def keep() -> None:
-            self._queue.back_off(work, self._backoff_now_s() + delay_s)
-            self._dispatch_after(delay_s)
-
-        self._repeat(work, self.retries.postpone(work, delay_s), keep)
+    def _wait(self, work: W, delay_s: float) -> None:
+        self._queue.back_off(work, self._backoff_now_s() + delay_s)
+        self._dispatch_after(delay_s)
 
     def _repeat(
         self, work: W, writing: Coroutine[Any, Any, bool] | None, keep: Callable[[], None]

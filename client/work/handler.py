@@ -101,7 +101,11 @@ class Postpone(_Wait):
     """
 
 
-Decision = Reject | Retry | Pause | Postpone
+class NotCalled(Exception):
+    """This worker lacks the function for a job, which another worker may have."""
+
+
+Decision = Reject | Retry | Pause | Postpone | NotCalled
 
 
 class HandlerTimeout(Exception):
@@ -144,6 +148,8 @@ def decision_of(error: BaseException | None) -> Decision | None:
             return Retry(after_s=error.after_s)
         case Reject():
             return Reject()
+        case NotCalled():
+            return NotCalled()
         case BaseExceptionGroup():  # from a TaskGroup
             return next(filter(None, map(decision_of, error.exceptions)), None)
         case _:

@@ -6,10 +6,25 @@ DelayedRetries    the worker of a queue writes it to the cluster (see tasks/work
 
 from collections.abc import Coroutine
 from dataclasses import dataclass
-from typing import Any, ClassVar, Protocol
+from typing import Any, ClassVar, NamedTuple, Protocol
 
+from .handler import Decision
 from .pauses import Backoff
 from .queue import Work
+
+
+class Tries(NamedTuple):
+    """How often a record has been tried, how often it may be, and how long it waits in between."""
+
+    made: int
+    allowed: int
+    backoff: Backoff
+    are_attempts: bool = True
+    """False for the tries of workers that do not have the job's task."""
+
+    def delay_s(self) -> float:
+        """Return the backoff before the next try."""
+        return self.backoff.delay_s(self.made - 1)
 
 
 class RetryPolicy(Protocol):
@@ -22,8 +37,8 @@ class RetryPolicy(Protocol):
         """Give a record its name, its earlier failures and its time limit, before a call."""
         ...
 
-    def limits_of(self, work: Work) -> tuple[int, Backoff]:
-        """Return the attempts of a record, including the first, and its backoff."""
+    def tries_of(self, work: Work, decision: Decision | None) -> Tries:
+        """Return the tries of a record, including the one that has just ended in this way."""
         ...
 
     def store(
@@ -53,9 +68,9 @@ class RetriesInMemory:
     def prepare(self, work: Work) -> None:
         """Do nothing: the count of attempts starts again when a record is read."""
 
-    def limits_of(self, work: Work) -> tuple[int, Backoff]:
-        """Return the worker's limits."""
-        return self.max_attempts, self.backoff
+    def tries_of(self, work: Work, decision: Decision | None) -> Tries:
+        """Return the attempts, with the worker's limits."""
+        return Tries(work.failures + 1, self.max_attempts, self.backoff)
 
     def store(self, work: Work, delay_s: float, error: BaseException) -> None:
         """Write nothing."""

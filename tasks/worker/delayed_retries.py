@@ -7,7 +7,8 @@ order of its key. The copy has its attempt and its error in headers (see queues/
 cannot be written, the record backs off in memory instead. A postponed job takes the same way.
 
 A worker also writes a copy to give back a job that it has not started (see job_queue). That
-copy keeps its attempt, and a second header has the deliveries that the job has used so far.
+copy keeps its attempt, and a second header has the deliveries that the job has used so far. So
+does the copy of a job whose task this worker lacks, which has a count and a backoff of its own.
 """
 
 from collections.abc import Callable, Coroutine, Mapping
@@ -23,21 +24,28 @@ from ...client.queues.attempts import (
     ERROR_HEADER,
     RESENT_HEADER,
     TRACEBACK_HEADER,
+    UNKNOWN_HEADER,
     attempt_of,
     postponed_headers,
     retry_headers,
+    unknown_count_of,
 )
 from ...client.record import ConsumerRecord
 from ...client.work.clock import time_s
 from ...client.work.delayed_retries import Limits
 from ...client.work.dispatcher import WorkSettings
 from ...client.work.failure_report import report_of
+from ...client.work.handler import Decision, NotCalled, decision_of
 from ...client.work.pauses import Backoff
 from ...client.work.queue import Work
+from ...client.work.retries import Tries
+from ...client.work.shares.queue import ShareWork
 from ...client.work.supervisor import SideTask
 from ...protocol.errors import KafkaError
 
 MAX_DELAY_S: Final = MAX_DELAY_DAYS * 24 * 3600
+UNKNOWN: Final = Limits(max_attempts=30, retry_backoff_s=0.5, retry_backoff_max_s=7200.0)
+"""The tries to find a worker that has a job's task; they last about a day."""
 
 _Changes = Mapping[str, bytes | None]
 """The new values of headers; None removes one."""
@@ -64,24 +72,29 @@ class DelayedRetries:
         work.failures = work.failures or attempt_of(work.record) - 1
         work.timeout_s = self._read_job(work).timeout_s
 
-    def limits_of(self, work: Work) -> tuple[int, Backoff]:
-        """Return the attempts and the backoff of a job's task."""
-        max_attempts, first_s, max_s, _ = self._read_job(work)
-        return max_attempts, Backoff(first_s, max_s, self._random.random)
+    def tries_of(self, work: Work, decision: Decision | None) -> Tries:
+        """Return the attempts of a job, or the tries to find a worker that has its task."""
+        made, (allowed, first_s, max_s, _) = work.failures + 1, self._read_job(work)
+        if is_unknown := isinstance(decision, NotCalled):
+            made, allowed = unknown_count_of(work.record) + 1, max(allowed, UNKNOWN.max_attempts)
+            first_s, max_s = UNKNOWN.retry_backoff_s, UNKNOWN.retry_backoff_max_s
+        return Tries(made, allowed, Backoff(first_s, max_s, self._random.random), not is_unknown)
 
     def store(self, work: Work, delay_s: float, error: BaseException) -> Coroutine[Any, Any, bool]:
         """Write the next attempt of a record; the result is False if that has failed."""
         # The dispatcher drops the frames of the error before the write begins.
-        return self._copy(work, delay_s, retry_headers(work.failures + 2, *report_of(error)))
+        new = retry_headers(work.failures + 2, *report_of(error))
+        if isinstance(decision_of(error), NotCalled):
+            new |= _unused(work) | {UNKNOWN_HEADER: b"%d" % (unknown_count_of(work.record) + 1)}
+        return self._copy(work, delay_s, new)
 
     async def postpone(self, work: Work, delay_s: float) -> bool:
         """Write the same attempt for a later time; return False if that has failed."""
         return await self._copy(work, delay_s, postponed_headers(work.failures + 1))
 
-    async def give_back(self, work: Work, delay_s: float, used_deliveries: int) -> bool:
+    async def give_back(self, work: Work, delay_s: float) -> bool:
         """Write the same attempt again, for any worker; return False if that has failed."""
-        counts = {ATTEMPT_HEADER: attempt_of(work.record), DELIVERIES_HEADER: used_deliveries}
-        return await self._copy(work, delay_s, {name: b"%d" % n for name, n in counts.items()})
+        return await self._copy(work, delay_s, _unused(work))
 
     async def close(self) -> None:
         """Close the producer at once."""
@@ -95,6 +108,8 @@ class DelayedRetries:
 
     async def _write(self, record: ConsumerRecord, delay_s: float, new: _Changes) -> None:
         old = {*new, DELIVERIES_HEADER, RESENT_HEADER}
+        if not unknown_count_of(record):  # A resent letter has a count that no longer holds.
+            old.add(UNKNOWN_HEADER)
         headers = [each for each in record.headers if each[0] not in old]
         headers += [(name, value) for name, value in new.items() if value is not None]
         producer = await self._copier.producer()
@@ -116,3 +131,10 @@ class DelayedRetries:
             connector=self._feed.consumer.connector,
             wall_clock=lambda: time_s(self._clock),
         )
+
+
+def _unused(work: Work) -> dict[str, bytes | None]:
+    """Return the headers with which a copy uses neither this attempt nor this delivery."""
+    # A job that has raised Pause has shown that it does not kill its worker.
+    used = work.deliveries - 1 if isinstance(work, ShareWork) and not work.pauses else 0
+    return {ATTEMPT_HEADER: b"%d" % attempt_of(work.record), DELIVERIES_HEADER: b"%d" % used}

@@ -106,7 +106,7 @@ class JobSource(ShareSource):
                 self._consumer.acknowledge(work.delivery, "release")
                 continue
             delay_s = SUSPECT_DELAY_S if work.deliveries >= jobs.first_suspect_delivery else 0
-            writing = self._retries.give_back(work, delay_s, work.deliveries - 1)
+            writing = self._retries.give_back(work, delay_s)
             dispatcher.finish_after(work, writing, partial(jobs.keep, work))
         dispatcher.count_in_flight()
 
