@@ -175,8 +175,11 @@ class Worker:
         return PartitionSource(consumer, settings, retries)
 
     def _new_forwarders(self, clock: Clock) -> Forwarders:
-        dispatcher = self._dispatcher
-        return Forwarders(self._source.feed, clock, dispatcher.supervisor, dispatcher.channel)
+        return Forwarders(self._source.feed, clock, self._dispatcher)
+
+    def _needs_ready_runner(self) -> bool:
+        """In a share group, each fetch costs its records a delivery."""
+        return isinstance(self._source, ShareSource)
 
     def _count_side_failure(self) -> None:
         self.statistics.side_failures += 1
@@ -196,7 +199,7 @@ class Worker:
             await self._dispatcher.start()
             await self._source.start()
             runner = self._dispatcher.start_runner()
-            if isinstance(self._source, ShareSource):  # Each fetch costs its records a delivery.
+            if self._needs_ready_runner():
                 await runner.wait_until_ready()
         except BaseException:
             await self._close_parts()

@@ -5,6 +5,7 @@
     minikafka-traceback    its traceback, in at most 8 KiB
     minikafka-postponed    the attempt in which the task has raised `Postpone`
     minikafka-deliveries   the deliveries that the job had used when a worker gave it back
+    minikafka-suspected    when it was first given back as a suspect, in seconds since 1970
     minikafka-unknown      how often workers have lacked its task since its last call
 
 A dead letter that is resent starts again, so these headers do not count for it.
@@ -19,6 +20,7 @@ ERROR_HEADER: Final = "minikafka-error"
 TRACEBACK_HEADER: Final = "minikafka-traceback"
 POSTPONED_HEADER: Final = "minikafka-postponed"
 DELIVERIES_HEADER: Final = "minikafka-deliveries"
+SUSPECTED_HEADER: Final = "minikafka-suspected"
 UNKNOWN_HEADER: Final = "minikafka-unknown"
 RESENT_HEADER: Final = "dead-letter.resent"
 MAX_ERROR_BYTES: Final = 1024
@@ -32,6 +34,11 @@ def attempt_of(record: ConsumerRecord) -> int:
 def earlier_deliveries_of(record: ConsumerRecord) -> int:
     """Return the deliveries that a job had used when a worker gave it back as this record."""
     return _count_in(record, DELIVERIES_HEADER) if record.headers else 0
+
+
+def suspected_since_s(record: ConsumerRecord) -> int:
+    """Return when a job was first given back as a suspect, in seconds since 1970; 0 if never."""
+    return _count_in(record, SUSPECTED_HEADER, digits=11)
 
 
 def unknown_count_of(record: ConsumerRecord) -> int:
@@ -73,7 +80,8 @@ def postponed_headers(attempt: int) -> dict[str, bytes | None]:
     }
 
 
-def _count_in(record: ConsumerRecord, header: str) -> int:
+def _count_in(record: ConsumerRecord, header: str, digits: int = 9) -> int:
     headers = dict(record.headers)
     text = headers.get(header) or b""
-    return int(text) if text.isdigit() and len(text) < 10 and RESENT_HEADER not in headers else 0
+    is_valid = text.isdigit() and len(text) <= digits and RESENT_HEADER not in headers
+    return int(text) if is_valid else 0

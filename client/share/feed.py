@@ -100,6 +100,12 @@ class ShareFeed(Feed):
         topics = () if is_retiring else tuple(self.consumer.subscription())
         driver.perform(driver.member.subscribe(topics, network.now_ms()))
 
+    @property
+    def is_fetching(self) -> bool:
+        """Whether `take_fetched` could return records."""
+        network, _, fetcher, _ = self._require_running()
+        return bool(fetcher.buffer) or fetcher.fetching_until_ms() > network.now_ms()
+
     async def wait_for_fetch(self) -> None:
         """Wait until the fetch in flight ends, if there is one, or the cluster changes."""
         if (running := self._running()) is not None:

@@ -14,6 +14,7 @@ retries           the retry policy, and retries that wait in memory
 delayed_retries   the limits of those that wait in the cluster (see tasks/worker)
 forwarder         moves the delayed jobs that are due to their topics
 channel           reads and writes the instructions of a queue's operators
+moves             keeps a moved job from starting before the forwarder has committed
 service           the defaults of a worker that runs as a service
 progress          how far a group of either kind has come
 deleting          deletes finished records, and no others at the same offsets

@@ -10,7 +10,7 @@ loop makes all decisions, in `dispatch` and `_finished`.
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence, Set
 from dataclasses import dataclass
 from functools import partial
 from random import Random
@@ -38,6 +38,7 @@ from .handler import (
     decision_of,
     outputs_of,
 )
+from .moves import Moves
 from .pauses import Backoff, Pauses
 from .queue import W, Work, WorkQueue
 from .real_time import monotonic_s
@@ -143,6 +144,9 @@ class Dispatcher(Generic[W]):
         self.waits = Waits()
         self.news: Signal
         """Fires with `on_ended`."""
+        self.moves = Moves()
+        self.is_held = False
+        """Whether no handler may start, because another job needs the process for itself."""
         self.is_stopping = False
         self.idle = asyncio.Event()
         """Set between two runs."""
@@ -231,6 +235,11 @@ class Dispatcher(Generic[W]):
         is_real = self._settings.clock is REAL_CLOCK
         return is_real and self._until is None and not self.pauses.is_paused
 
+    @property
+    def running(self) -> Set[W]:
+        """The records that occupy a slot."""
+        return self._queue.running
+
     def check(self, now_s: float) -> None:
         """Do what is due although no handler has ended."""
         self._warn_about_overdue(now_s)
@@ -243,7 +252,7 @@ class Dispatcher(Generic[W]):
     def dispatch(self) -> None:
         """Start the handlers of all records that may start now."""
         self.count_in_flight()
-        if self.is_stopping or self.idle.is_set() or self.runner is None:
+        if self.is_stopping or self.is_held or self.idle.is_set() or self.runner is None:
             return
         if self.channel is not None and not self.channel.is_current:
             return

@@ -25,7 +25,7 @@ import logging
 from collections import deque
 from collections.abc import AsyncGenerator, Collection, Coroutine
 from random import Random
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from ...protocol.errors import ErrorCode, KafkaError, UnknownTopicOrPartition
 from ...protocol.topic_partition import TopicPartition
@@ -45,11 +45,11 @@ from ..network.requests import EARLIEST, list_offsets
 from ..options.config import parse_servers
 from ..producer import CompressionName
 from ..record import ConsumerRecord, OffsetAndMetadata
-from .channel import Channel
 from .clock import REAL_CLOCK, Clock, time_s
 from .deleting import SeenTopic, see_topic
+from .dispatcher import Dispatcher
 from .quiet import QUIET_TURN_MS, Quiet
-from .supervisor import SideTask, Supervisor
+from .supervisor import SideTask
 
 log = logging.getLogger("minikafka.client.delay.forwarder")
 
@@ -98,14 +98,13 @@ class Moved(NamedTuple):
 class Forwarders:
     """Runs a forwarder for each topic of a consumer that has a delay topic."""
 
-    def __init__(
-        self, feed: Feed, clock: Clock, supervisor: Supervisor, channel: Channel | None = None
-    ) -> None:
-        """Nothing runs before `poll`. Only the worker of a queue has a `channel`."""
-        self._channel = channel
+    def __init__(self, feed: Feed, clock: Clock, dispatcher: Dispatcher[Any]) -> None:
+        """Nothing runs before `poll`."""
+        self._dispatcher = dispatcher
+        self._channel = dispatcher.channel
         self._feed = feed
         self._clock = clock
-        self._supervisor = supervisor
+        self._supervisor = dispatcher.supervisor
         self._watcher: asyncio.Task[None] | None = None
         self._running: dict[str, tuple[Forwarder, asyncio.Task[bool]]] = {}
         self._moved: dict[str, set[Moved]] = {}
@@ -171,9 +170,7 @@ class Forwarders:
             error_code = found[name].error_code if name in found else None
             if error_code == int(ErrorCode.NONE):
                 moved = self._moved.setdefault(topic, set())
-                forwarder = Forwarder(
-                    topic, feed, self._clock, self._supervisor, moved, self._channel
-                )
+                forwarder = Forwarder(topic, feed, self._clock, self._dispatcher, moved)
                 run = self._supervisor.run(_moving(topic), forwarder.run())
                 self._running[topic] = forwarder, asyncio.create_task(run)
             elif error_code == int(ErrorCode.TOPIC_AUTHORIZATION_FAILED):
@@ -188,19 +185,14 @@ class Forwarder(RebalanceListener):
     """Moves the jobs in those steps of one delay topic that the group assigns to it."""
 
     def __init__(
-        self,
-        topic: str,
-        feed: Feed,
-        clock: Clock,
-        supervisor: Supervisor,
-        moved: set[Moved],
-        channel: Channel | None = None,
+        self, topic: str, feed: Feed, clock: Clock, dispatcher: Dispatcher[Any], moved: set[Moved]
     ) -> None:
         """`topic` is that of the jobs, and `feed` the worker's. A forwarder runs only once."""
         self._topic = topic
         self._name = delay_steps.delay_topic_of(topic)
         self._clock = clock
-        self._supervisor = supervisor
+        self._supervisor = dispatcher.supervisor
+        self._moves = dispatcher.moves
         self._remembered = moved
         self._consumer = Consumer(
             bootstrap_servers=feed.known_servers(),
@@ -216,7 +208,7 @@ class Forwarder(RebalanceListener):
         )
         self._feed = self._consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._copier = Copier(self._new_producer)
-        self._channel = channel
+        self._channel = channel = dispatcher.channel
         if channel is not None:
             channel.wake_forwarder = self._feed.interrupt
         self._held: dict[TopicPartition, deque[ConsumerRecord]] = {}
@@ -287,14 +279,15 @@ class Forwarder(RebalanceListener):
             await self._read()
             if 0 in self._waits_ms() and not await self._check_topic(network):
                 return
-            if leaving := self._take_leaving():
-                await self._move(network, leaving)
-            if self._ends().items() - self._moved.items():
-                if not await self._check_topic(network):
-                    return
-                news = dict(self._ends().items() - self._moved.items())
-                self._moved |= news
-                await self._commit(news)
+            with self._moves.moving(leaving := self._take_leaving()):
+                if leaving:
+                    await self._move(network, leaving)
+                if self._ends().items() - self._moved.items():
+                    if not await self._check_topic(network):
+                        return
+                    news = dict(self._ends().items() - self._moved.items())
+                    self._moved |= news
+                    await self._commit(news)
 
     async def _read(self) -> None:
         """Read the steps that hold no records; wait until a held record can leave, at most."""

@@ -23,11 +23,13 @@ from ...client.queues.attempts import (
     DELIVERIES_HEADER,
     ERROR_HEADER,
     RESENT_HEADER,
+    SUSPECTED_HEADER,
     TRACEBACK_HEADER,
     UNKNOWN_HEADER,
     attempt_of,
     postponed_headers,
     retry_headers,
+    suspected_since_s,
     unknown_count_of,
 )
 from ...client.record import ConsumerRecord
@@ -44,6 +46,8 @@ from ...client.work.supervisor import SideTask
 from ...protocol.errors import KafkaError
 
 MAX_DELAY_S: Final = MAX_DELAY_DAYS * 24 * 3600
+SUSPECT_DELAY_S: Final = 0.25
+"""The delay of a suspect's copy, which may return to the same worker many times."""
 UNKNOWN: Final = Limits(max_attempts=30, retry_backoff_s=0.5, retry_backoff_max_s=7200.0)
 """The tries to find a worker that has a job's task; they last about a day."""
 
@@ -92,9 +96,13 @@ class DelayedRetries:
         """Write the same attempt for a later time; return False if that has failed."""
         return await self._copy(work, delay_s, postponed_headers(work.failures + 1))
 
-    async def give_back(self, work: Work, delay_s: float) -> bool:
+    async def give_back(self, work: Work, *, is_suspect: bool) -> bool:
         """Write the same attempt again, for any worker; return False if that has failed."""
-        return await self._copy(work, delay_s, _unused(work))
+        if not is_suspect:
+            return await self._copy(work, 0, _unused(work))
+        now_s = time_s(self._clock)
+        since = {SUSPECTED_HEADER: b"%d" % min(suspected_since_s(work.record) or now_s, now_s)}
+        return await self._copy(work, SUSPECT_DELAY_S, _unused(work) | since)
 
     async def close(self) -> None:
         """Close the producer at once."""
@@ -107,7 +115,7 @@ class DelayedRetries:
         return await self._supervisor.run(task, self._write(record, min(delay_s, MAX_DELAY_S), new))
 
     async def _write(self, record: ConsumerRecord, delay_s: float, new: _Changes) -> None:
-        old = {*new, DELIVERIES_HEADER, RESENT_HEADER}
+        old = {*new, DELIVERIES_HEADER, SUSPECTED_HEADER, RESENT_HEADER}
         if not unknown_count_of(record):  # A resent letter has a count that no longer holds.
             old.add(UNKNOWN_HEADER)
         headers = [each for each in record.headers if each[0] not in old]

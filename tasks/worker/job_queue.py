@@ -8,18 +8,25 @@ to be long, those behind them must not wait beside an idle worker:
     in its first delivery                      by a release, which uses that delivery
     in a later one                             as a copy, which uses none but loses its place
 
-A job that kills its worker costs all jobs in that worker a delivery. So in the second half of its
-deliveries, a job is a suspect, and runs only when its worker holds no other. The worker keeps one
-suspect, gives back all other jobs that have not started, and waits for the running ones. It keeps
-no suspect beside a job that may be the killer, or that would leave the other slots idle for long.
+A job that kills its worker costs all jobs in that process a delivery. So in the second half of its
+deliveries, a job is a suspect, and runs alone (see gate). Its worker waits for the running jobs,
+unless one of them may be the killer, or would leave the other slots idle for long. Then it gives
+the suspect back. That has an end:
+
+    PATIENCE_S after it was first given back   the worker waits for any running jobs
+    after it has waited for DRAIN_S            the suspect starts beside those that still run
+
+The last call of a suspect never runs beside another job, and never waits for a possible killer.
 
 If a copy cannot be written, the job stays, and the rules of `ShareQueue` apply to it.
 """
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Iterable
+from itertools import chain
 from typing import Final
 
+from ...client.work.queue import Work
 from ...client.work.shares.queue import ShareQueue, ShareWork
 
 AHEAD_S: Final = 0.05
@@ -29,7 +36,9 @@ MAX_REPEATED: Final = 500
 """Beyond one for each slot, a crash repeats at most so many finished jobs."""
 HOLD_S: Final = 0.25
 LONG_S: Final = 5.0
-"""No suspect waits for a job that has run for longer."""
+"""No suspect waits for a job that has run for longer, until PATIENCE_S is over."""
+PATIENCE_S: Final = 15.0
+DRAIN_S: Final = 60.0
 
 
 class JobQueue(ShareQueue):
@@ -41,6 +50,8 @@ class JobQueue(ShareQueue):
         self._recent: deque[tuple[float, int]] = deque(maxlen=MAX_AHEAD)
         """The start and the size in bytes of the last jobs that their first delivery finished."""
         self._awaiting_receipt: set[ShareWork] = set()
+        self.is_drain_over = False
+        """Whether a suspect may start beside the running jobs."""
         self._kept: set[ShareWork] = set()
         """The jobs whose copies could not be written."""
 
@@ -77,23 +88,46 @@ class JobQueue(ShareQueue):
         self._note_recent(work)
         self.leave_slot(work)
 
-    def take_surplus(self, now_s: float, *, is_active: bool) -> list[ShareWork]:
-        """Return the jobs to give back; each then counts as running, but has no slot.
+    def next_suspect(self) -> ShareWork | None:
+        """Return the suspect that runs, or else the first one that waits."""
+        return next((e for e in chain(self.running, self._ready) if e in self._suspects), None)
 
-        A worker that stops or pauses is not active: it keeps no suspect either.
-        """
-        waiting = [work for work in self._ready if not work.began_s and work not in self._kept]
-        if not self._suspects:
-            surplus = [work for work in waiting if work.admitted_s <= now_s - HOLD_S]
-        elif is_active and all(_is_worth_waiting_for(work, now_s) for work in self.running):
-            chosen = next((work for work in self._ready if work in self._suspects), None)
-            surplus = [work for work in waiting if work is not chosen]
-        else:
-            surplus = waiting
-        for work in surplus:
+    def may_wait(
+        self, suspect: ShareWork, suspected_s: float, running: Collection[Work], now_s: float
+    ) -> bool:
+        """Return whether to keep a suspect that was first given back `suspected_s` ago."""
+        if suspect in self._kept:
+            return True
+        are_new = all(each.deliveries == 1 for each in running if isinstance(each, ShareWork))
+        if suspected_s >= PATIENCE_S:
+            return are_new or not self._is_last_call(suspect)
+        return are_new and all(now_s - (each.began_s or now_s) < LONG_S for each in running)
+
+    def has_waited_enough(self, suspect: ShareWork, now_s: float) -> bool:
+        """Return whether a suspect may start beside the jobs that still run."""
+        return now_s - suspect.admitted_s >= DRAIN_S and not self._is_last_call(suspect)
+
+    def take_surplus(self, now_s: float) -> list[ShareWork]:
+        """Return the suspects, and the jobs that have waited too long, to give them back."""
+        return self._take_out(
+            work
+            for work in self._ready
+            if not work.began_s and (work.admitted_s <= now_s - HOLD_S or work in self._suspects)
+        )
+
+    def take_waiting(self, but: ShareWork | None = None) -> list[ShareWork]:
+        """Return all jobs that wait for a call, also after a `Pause`, to give them back."""
+        waiting = chain(self._ready, (work for _, _, work in self._backing_off))
+        return self._take_out(work for work in waiting if work is not but)
+
+    def _take_out(self, works: Iterable[ShareWork]) -> list[ShareWork]:
+        """Let these jobs count as running, without a slot."""
+        if taken := [work for work in works if work not in self._kept]:
+            self._unqueue(set(taken))
+            self.in_flight += len(taken)
+        for work in taken:
             work.is_running = True
-            self._ready.remove(work)
-        return surplus
+        return taken
 
     def try_to_release(self, work: ShareWork) -> bool:
         """Remove a surplus job that can afford to lose this delivery; return False for others."""
@@ -121,6 +155,13 @@ class JobQueue(ShareQueue):
     def _note_recent(self, work: ShareWork) -> None:
         if work.deliveries == 1:
             self._recent.append((work.began_s, len(work.delivery.value or b"")))
+
+    def _is_last_call(self, work: ShareWork) -> bool:
+        return work.deliveries + 1 >= self.last_delivery
+
+    def _may_start_suspect(self) -> bool:
+        tolerated = len(self.running - self._suspects) if self.is_drain_over else 0
+        return self.unsettled_count <= tolerated
 
     def _forget(self, work: ShareWork) -> None:
         self._kept.discard(work)

@@ -9,26 +9,27 @@ It differs from that of a plain `Worker` in three ways:
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from functools import partial
 from typing import Final, cast
 
-from ...client.queues.attempts import earlier_deliveries_of
+from ...client.queues.attempts import earlier_deliveries_of, suspected_since_s
 from ...client.record import ShareRecord
 from ...client.share.acquired import UnreadableRecord
 from ...client.share_consumer import ShareConsumer
+from ...client.work.clock import time_s
 from ...client.work.dispatcher import WorkSettings, log
+from ...client.work.queue import Work
 from ...client.work.real_time import monotonic_s
 from ...client.work.shares.queue import ShareWork
 from ...client.work.shares.source import ShareSource
 from .delayed_retries import DelayedRetries
+from .gate import Gate
 from .job_queue import HOLD_S, MAX_AHEAD, MAX_AHEAD_BYTES, JobQueue
 
 SHORT_S: Final = 0.005
 """A job that has taken longer is accepted at once."""
 ACCEPT_EVERY_S: Final = 0.02
-SUSPECT_DELAY_S: Final = 0.25
-"""The delay of a suspect's copy, which may return to the same worker many times."""
 
 
 class JobSource(ShareSource):
@@ -46,7 +47,9 @@ class JobSource(ShareSource):
         """`prepare_queue` sets up topic and group again, if the cluster may have lost them."""
         super().__init__(consumer, settings, retries)
         self.feed.read_everywhere(MAX_AHEAD_BYTES)
-        self._jobs = cast(JobQueue, self._queue)
+        self.jobs = cast(JobQueue, self._queue)
+        self.gate = Gate()
+        """Its worker replaces this with the gate of the process, when it starts."""
         self._retries = retries
         self._prepare_queue = prepare_queue
         self._short: list[ShareWork] = []
@@ -59,13 +62,40 @@ class JobSource(ShareSource):
         self._accept_short()
         await super().end_run()
 
+    @property
+    def is_settled(self) -> bool:
+        """Whether no job runs, or is on its way to or from the cluster."""
+        is_fetching = not self.dispatcher.idle.is_set() and self.feed.is_fetching
+        return not (is_fetching or self._has_unadmitted or self.jobs.unsettled_count)
+
+    def suspect_to_keep(self, running: Collection[Work]) -> ShareWork | None:
+        """Return the suspect that runs, or that waits for these jobs."""
+        suspect = self.jobs.next_suspect()
+        if suspect is None or suspect.is_running:
+            return suspect
+        if self.dispatcher.is_stopping or self.dispatcher.pauses.is_requested:
+            return None
+        since_s = suspected_since_s(suspect.delivery)
+        suspected_s = time_s(self._settings.clock) - since_s if since_s else 0
+        return suspect if self.jobs.may_wait(suspect, suspected_s, running, monotonic_s()) else None
+
+    def give_back(self) -> None:
+        """Give back the jobs that cannot start soon."""
+        if self.gate.suspect is None:
+            self._give_back(self.jobs.take_surplus(monotonic_s()))
+        else:
+            self.feed.interrupt()
+            self._give_back(self.jobs.take_waiting(but=self.gate.suspect))
+
     async def _prepare_again(self) -> None:
         await self._prepare_queue()
         await super()._prepare_again()
 
     def _wanted(self) -> int:
+        if self.gate.suspect is not None:
+            return 0
         if not self.dispatcher.pauses.is_paused:
-            return self._jobs.wanted_with_ahead(monotonic_s())
+            return self.jobs.wanted_with_ahead(monotonic_s())
         # A job for a later probe would only be given back.
         soon_s = monotonic_s() + self._settings.clock.ahead_s + HOLD_S
         return super()._wanted() if self.dispatcher.pauses.first_try_at_s <= soon_s else 0
@@ -83,30 +113,33 @@ class JobSource(ShareSource):
         return True
 
     def _new_work(self, record: ShareRecord) -> ShareWork:
-        return ShareWork(record, monotonic_s(), earlier_deliveries_of(record))
+        work = ShareWork(record, monotonic_s(), earlier_deliveries_of(record))
+        if record.delivery_count > 1 and work.deliveries > 2:  # The first may have been released.
+            self.gate.expect_suspects()
+        return work
 
     def _dispatch(self) -> None:
-        if self._jobs.has_suspects:
-            self._give_back()
+        if self.gate.is_watching or self.jobs.has_suspects:
+            self.gate.update()
         super()._dispatch()
 
     def _keep_locks(self, last_s: float) -> None:
         super()._keep_locks(last_s)
-        self._give_back()
+        self.give_back()
 
     def _release_waiting(self) -> bool:
-        self._give_back()
+        self.dispatcher.empty_runner()
+        self._give_back(self.jobs.take_waiting())
         return super()._release_waiting()
 
-    def _give_back(self) -> None:
-        dispatcher, jobs = self.dispatcher, self._jobs
-        is_active = not (dispatcher.is_stopping or dispatcher.pauses.is_requested)
-        for work in jobs.take_surplus(monotonic_s(), is_active=is_active):
+    def _give_back(self, works: list[ShareWork]) -> None:
+        dispatcher, jobs = self.dispatcher, self.jobs
+        for work in works:
             if not dispatcher.pauses.is_requested and jobs.try_to_release(work):
                 self._consumer.acknowledge(work.delivery, "release")
                 continue
-            delay_s = SUSPECT_DELAY_S if work.deliveries >= jobs.first_suspect_delivery else 0
-            writing = self._retries.give_back(work, delay_s)
+            is_suspect = work.deliveries >= jobs.first_suspect_delivery
+            writing = self._retries.give_back(work, is_suspect=is_suspect)
             dispatcher.finish_after(work, writing, partial(jobs.keep, work))
         dispatcher.count_in_flight()
 

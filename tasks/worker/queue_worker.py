@@ -35,6 +35,7 @@ from ..outbox import sweeper
 from ..queue import Queue
 from .channel_watch import ChannelWatch
 from .delayed_retries import DelayedRetries
+from .gate import current_gate
 from .hook_sender import HookSender
 from .job_source import JobSource
 from .receipt_writer import ReceiptWriter
@@ -164,6 +165,9 @@ class QueueWorker(Worker):
             return JobSource(consumer, settings, retries, lambda: self.upkeep.prepare())
         return PartitionSource(consumer, settings, retries)
 
+    def _needs_ready_runner(self) -> bool:
+        return True
+
     async def _start(self) -> None:
         if self._deleting is not None:
             return
@@ -178,6 +182,7 @@ class QueueWorker(Worker):
             needs_scheduler = self._sends_ticks and await self._has_ever_had_schedules()
             self._application.push_async_callback(self._watch.end)
             await self._watch.begin()
+            self._join_gate()
             await super()._start()
         except BaseException:
             await self._endings.aclose()
@@ -227,6 +232,13 @@ class QueueWorker(Worker):
             await stack.enter_async_context(sweeper.sweeping(self.queue.relay))
         if self.queue.outbox_service is not None:
             await stack.enter_async_context(self.queue.outbox_service.running(self.queue.name))
+
+    def _join_gate(self) -> None:
+        gate, source = current_gate(), self._source
+        if member := source if isinstance(source, JobSource) else None:
+            member.gate = gate
+        gate.add(self._dispatcher, member)
+        self._application.callback(gate.remove, self._dispatcher)
 
     async def _close_application(self) -> None:
         deadline_s = asyncio.get_running_loop().time() + CLOSE_APPLICATION_S

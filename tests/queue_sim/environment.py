@@ -6,6 +6,7 @@ simulation replaces their sources in this process while it runs.
 
 import gc
 import random
+from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from inspect import unwrap
@@ -15,15 +16,18 @@ from minikafka.client.consumer import Consumer
 from minikafka.client.producer import Producer
 from minikafka.client.work.queue import Work
 from minikafka.client.work.real_time import monotonic_s
+from minikafka.tasks.worker.gate import Gate
 
 from ..sim.loop import SimulatedLoop
 from ..sim.machine import EPOCH_MS
+from ..sim.process import PROCESS
 
 
 @contextmanager
 def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
     """Within a `with` block, clocks follow `loop`, and all that is random follows `seed`."""
     source, set_seed = random.Random(f"environment {seed}"), random.Random.seed
+    gates = defaultdict(Gate)
 
     def wall_clock() -> float:
         return EPOCH_MS / 1000 + loop.now_s
@@ -38,6 +42,8 @@ def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
             for client in (Producer, Consumer)
         ),
         patch("minikafka.tasks.job._ids_of", lambda process_id: source),
+        # All simulated processes have the same event loop.
+        patch("minikafka.tasks.worker.queue_worker.current_gate", lambda: gates[PROCESS.get()]),
         patch("os.urandom", source.randbytes),
         patch("random._urandom", source.randbytes),
         patch.object(random.Random, "seed", seeded),

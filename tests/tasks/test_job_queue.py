@@ -4,7 +4,14 @@ import pytest
 
 from minikafka.client.record import ShareRecord
 from minikafka.client.work.shares.queue import ShareWork
-from minikafka.tasks.worker.job_queue import HOLD_S, MAX_AHEAD, MAX_REPEATED, JobQueue
+from minikafka.tasks.worker.job_queue import (
+    DRAIN_S,
+    HOLD_S,
+    MAX_AHEAD,
+    MAX_REPEATED,
+    PATIENCE_S,
+    JobQueue,
+)
 
 NOW_S = 100.0
 
@@ -54,14 +61,14 @@ def test_a_crash_repeats_a_limited_number_of_jobs(queue):
 def test_only_a_first_delivery_is_released(queue):
     queue.admit(jobs := [job(0), job(1), job(2), job(3, deliveries=2)])
     assert [queue.take(), queue.take()] == jobs[:2]
-    assert queue.take_surplus(NOW_S, is_active=True) == []
-    assert queue.take_surplus(NOW_S + HOLD_S, is_active=True) == jobs[2:]
+    assert queue.take_surplus(NOW_S) == []
+    assert queue.take_surplus(NOW_S + HOLD_S) == jobs[2:]
     assert list(map(queue.try_to_release, jobs[2:])) == [True, False]
 
 
 def test_a_suspect_starts_when_the_worker_holds_no_other_job(queue):
     queue.admit(jobs := [job(0, deliveries=7), job(1, deliveries=7), job(2, deliveries=2)])
-    assert queue.take_surplus(NOW_S, is_active=True) == jobs[1:]
+    assert queue.take_waiting(but=queue.next_suspect()) == jobs[1:]
     for copied in jobs[1:]:
         queue.done(copied)
         assert queue.take() is None
@@ -69,26 +76,35 @@ def test_a_suspect_starts_when_the_worker_holds_no_other_job(queue):
     assert (queue.take(), queue.wanted_with_ahead(NOW_S)) == (jobs[0], 0)
 
 
-@pytest.mark.parametrize(("deliveries", "is_kept"), [(1, True), (2, False)])
-def test_a_suspect_does_not_wait_beside_a_job_that_may_be_the_killer(queue, deliveries, is_kept):
-    queue.admit([job(0, deliveries)])
-    queue.take()
-    queue.admit([suspect := job(1, deliveries=9)])
-    assert queue.take_surplus(NOW_S, is_active=True) == ([] if is_kept else [suspect])
+@pytest.mark.parametrize(
+    ("deliveries", "suspected_s", "of_running", "running_s", "is_kept"),
+    [
+        (6, 0, 1, 1, True),
+        (6, 0, 2, 1, False),
+        (6, 0, 1, 60, False),
+        (8, PATIENCE_S, 2, 60, True),
+        (9, PATIENCE_S, 1, 60, True),
+        (9, PATIENCE_S, 2, 1, False),
+    ],
+)
+def test_a_suspect_avoids_long_jobs_and_possible_killers_for_a_while(
+    queue, deliveries, suspected_s, of_running, running_s, is_kept
+):
+    running = job(0, of_running)
+    running.began_s = NOW_S - running_s
+    assert queue.may_wait(job(1, deliveries), suspected_s, [running], NOW_S) is is_kept
 
 
 def test_a_job_whose_copy_has_failed_stays_and_runs(queue):
     queue.admit([suspect := job(0, deliveries=9)])
-    assert queue.take_surplus(NOW_S, is_active=False) == [suspect]
+    assert queue.take_surplus(NOW_S) == [suspect]
     queue.keep(suspect)
     queue.survived(suspect)
-    assert queue.take_surplus(NOW_S + 1, is_active=False) == []
+    assert queue.take_surplus(NOW_S + 1) == []
     assert (queue.take(), queue.has_suspects) == (suspect, True)
 
 
-def test_a_suspect_does_not_keep_slots_idle_beside_a_long_job(queue):
-    queue.admit([job(0)])
-    queue.take().began_s = NOW_S
-    queue.admit([suspect := job(1, deliveries=9)])
-    assert queue.take_surplus(NOW_S + 1, is_active=True) == []
-    assert queue.take_surplus(NOW_S + 60, is_active=True) == [suspect]
+def test_only_the_last_call_of_a_suspect_waits_for_the_running_jobs_without_limit(queue):
+    assert not queue.has_waited_enough(job(0, deliveries=8), NOW_S + DRAIN_S - 1)
+    assert queue.has_waited_enough(job(0, deliveries=8), NOW_S + DRAIN_S)
+    assert not queue.has_waited_enough(job(0, deliveries=9), NOW_S + DRAIN_S)

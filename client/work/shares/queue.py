@@ -129,11 +129,16 @@ class ShareQueue(WorkQueue[ShareWork]):
 
     def take(self) -> ShareWork | None:
         """Return the next record to process; beside suspects, only if a crash can harm no other."""
-        if self._suspects:
-            waiting = len(self._ready) + len(self._backing_off) + len(self._aside)
-            if self._unconfirmed or self.in_flight > waiting:
-                return None
-        return super().take()
+        return None if self._suspects and not self._may_start_suspect() else super().take()
+
+    @property
+    def unsettled_count(self) -> int:
+        """The records that run, or whose copy, dead letter or acceptance is under way."""
+        waiting = len(self._ready) + len(self._backing_off) + len(self._aside)
+        return self.in_flight - waiting + self._unconfirmed
+
+    def _may_start_suspect(self) -> bool:
+        return not self.unsettled_count
 
     def survived(self, work: ShareWork) -> None:
         """Note that a call or a dead letter has ended, and the worker still lives."""

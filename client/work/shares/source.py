@@ -89,6 +89,7 @@ class ShareSource:
         self._window = DEFAULT_WINDOW
         self._is_retiring = False
         self._linger_until_ms = 0
+        self._has_unadmitted = False
         self._has_confirmations = False
         self.feed.hand_over()
 
@@ -126,11 +127,21 @@ class ShareSource:
                 self._end_quiet()
             else:
                 self._quiet.note(monotonic_s(), is_busy=False)
-            self._admit(chain(*(await self._consumer.getmany(self._turn_ms, wanted)).values()))
+            await self._fetch(wanted)
         else:
             self._admit(await self.feed.take_fetched())
             if not self._wanted() and not self.dispatcher.is_stopping:
                 await self._wait_for_news()
+
+    async def _fetch(self, count: int) -> None:
+        records = [*chain(*(await self._consumer.getmany(self._turn_ms, count)).values())]
+        self._has_unadmitted = True
+        try:
+            if self.dispatcher.moves.open:
+                await self.dispatcher.moves.wait_for(records)
+        finally:
+            self._has_unadmitted = False
+            self._admit(records)
 
     async def end_run(self) -> None:
         """Release the waiting records, wait for the others, and then for the confirmations."""
