@@ -53,6 +53,12 @@ def is_retry(record: ConsumerRecord) -> bool:
     return has_failed or unknown_count_of(record) > 0
 
 
+def is_repeat(record: ConsumerRecord) -> bool:
+    """Return whether a record is that of a retried or postponed job, and not of a suspect."""
+    is_postponed = _count_in(record, POSTPONED_HEADER) > 0
+    return (is_postponed or is_retry(record)) and not suspected_since_s(record)
+
+
 def failure_of(record: ConsumerRecord) -> tuple[str, str]:
     """Return the last error of a job and its traceback; each is empty if none is stored."""
     headers = dict(record.headers) if attempt_of(record) > 1 or is_retry(record) else {}

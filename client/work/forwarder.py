@@ -381,6 +381,8 @@ class Forwarder(RebalanceListener):
             now_ms = self._now_ms()
             if self._channel is not None and self._channel.instructions.makes_due(record):
                 job = job._replace(due_ms=now_ms)
+            if job.due_ms <= now_ms and self._moves.route is not None:
+                job = await self._moves.route(record, job, now_ms)
             longest = delay_steps.longest_next_step(record, now_ms)
             moved = delay_steps.next_record(job, now_ms, longest)
             if moved.topic == self._topic and job.partition >= count:

@@ -4,6 +4,7 @@ queue_worker     QueueWorker, which puts the parts together
 job_source       fetches jobs from all partitions, and takes short ones ahead
 job_queue        how many jobs it takes ahead, and which it gives back
 gate             lets a job that may kill its worker run alone in the process
+windows          keeps retries from filling the window behind a long job
 delayed_retries  retries that wait in the cluster, as delayed jobs
 channel_watch    follows the pauses, cancellations and retries of operators
 compaction       deletes those that no longer apply

@@ -44,6 +44,7 @@ from ...client.work.retries import Tries
 from ...client.work.shares.queue import ShareWork
 from ...client.work.supervisor import SideTask
 from ...protocol.errors import KafkaError
+from .windows import WAIT_S, Windows
 
 MAX_DELAY_S: Final = MAX_DELAY_DAYS * 24 * 3600
 SUSPECT_DELAY_S: Final = 0.25
@@ -64,6 +65,8 @@ class DelayedRetries:
         self, read_job: Callable[[Work], Limits], feed: Feed, settings: WorkSettings
     ) -> None:
         """`read_job` sets `Work.job`, and returns the limits of that job."""
+        self.windows: Windows | None = None
+        """Only a share group has any."""
         self._read_job = read_job
         self._random = settings.random
         self._feed = feed
@@ -90,26 +93,35 @@ class DelayedRetries:
         new = retry_headers(work.failures + 2, *report_of(error))
         if isinstance(decision_of(error), NotCalled):
             new |= _unused(work) | {UNKNOWN_HEADER: b"%d" % (unknown_count_of(work.record) + 1)}
-        return self._copy(work, delay_s, new)
+        return self._repeat(work, delay_s, new)
 
     async def postpone(self, work: Work, delay_s: float) -> bool:
         """Write the same attempt for a later time; return False if that has failed."""
-        return await self._copy(work, delay_s, postponed_headers(work.failures + 1))
+        return await self._repeat(work, delay_s, postponed_headers(work.failures + 1))
 
     async def give_back(self, work: Work, *, is_suspect: bool) -> bool:
         """Write the same attempt again, for any worker; return False if that has failed."""
         if not is_suspect:
-            return await self._copy(work, 0, _unused(work))
+            return await self._copy(work.as_fetched(), 0, _unused(work))
         now_s = time_s(self._clock)
         since = {SUSPECTED_HEADER: b"%d" % min(suspected_since_s(work.record) or now_s, now_s)}
-        return await self._copy(work, SUSPECT_DELAY_S, _unused(work) | since)
+        return await self._copy(work.as_fetched(), SUSPECT_DELAY_S, _unused(work) | since)
 
     async def close(self) -> None:
         """Close the producer at once."""
         await self._copier.close()
 
-    async def _copy(self, work: Work, delay_s: float, new: _Changes) -> bool:
+    async def _repeat(self, work: Work, delay_s: float, new: _Changes) -> bool:
         record = work.as_fetched()
+        if not delay_s and self.windows is not None:  # Otherwise a forwarder asks, when it is due.
+            partition = await self.windows.partition_for(record.partition)
+            if partition is None:
+                delay_s = WAIT_S
+            else:
+                record = record._replace(partition=partition)
+        return await self._copy(record, delay_s, new)
+
+    async def _copy(self, record: ConsumerRecord, delay_s: float, new: _Changes) -> bool:
         topic = record.topic
         task = SideTask(f"write retries to {topic!r}", f"--producer --delayed --topic {topic}")
         return await self._supervisor.run(task, self._write(record, min(delay_s, MAX_DELAY_S), new))

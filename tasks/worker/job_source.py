@@ -9,7 +9,7 @@ It differs from that of a plain `Worker` in three ways:
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from typing import Final, cast
 
@@ -26,6 +26,8 @@ from ...client.work.shares.source import ShareSource
 from .delayed_retries import DelayedRetries
 from .gate import Gate
 from .job_queue import HOLD_S, MAX_AHEAD, MAX_AHEAD_BYTES, JobQueue
+from .upkeep import Upkeep
+from .windows import Windows
 
 SHORT_S: Final = 0.005
 """A job that has taken longer is accepted at once."""
@@ -42,16 +44,18 @@ class JobSource(ShareSource):
         consumer: ShareConsumer,
         settings: WorkSettings,
         retries: DelayedRetries,
-        prepare_queue: Callable[[], Awaitable[None]],
+        upkeep: Upkeep,
     ) -> None:
-        """`prepare_queue` sets up topic and group again, if the cluster may have lost them."""
+        """Take over a consumer that is not started."""
         super().__init__(consumer, settings, retries)
         self.feed.read_everywhere(MAX_AHEAD_BYTES)
         self.jobs = cast(JobQueue, self._queue)
         self.gate = Gate()
         """Its worker replaces this with the gate of the process, when it starts."""
         self._retries = retries
-        self._prepare_queue = prepare_queue
+        self._upkeep = upkeep
+        self._windows = retries.windows = Windows(partial(upkeep.progress, True))
+        self.dispatcher.moves.route = self._windows.route
         self._short: list[ShareWork] = []
         """The finished jobs whose acceptance waits for `_accept_timer`."""
         self._accept_timer: asyncio.TimerHandle | None = None
@@ -87,8 +91,12 @@ class JobSource(ShareSource):
             self.feed.interrupt()
             self._give_back(self.jobs.take_waiting(but=self.gate.suspect))
 
+    async def _prepare(self) -> None:
+        await super()._prepare()
+        self._windows.size = self._window
+
     async def _prepare_again(self) -> None:
-        await self._prepare_queue()
+        await self._upkeep.prepare()
         await super()._prepare_again()
 
     def _wanted(self) -> int:

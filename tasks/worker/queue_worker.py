@@ -117,6 +117,8 @@ class QueueWorker(Worker):
                 [names.topic], options, group_protocol, stop_timeout_s, session_timeout_s
             )
         )
+        self.queue = queue
+        self.upkeep: Upkeep
         super().__init__(
             consumer,
             handler,
@@ -129,8 +131,6 @@ class QueueWorker(Worker):
             order_by_key=False,
             isolation_level="read_committed",
         )
-        self.queue = queue
-        self.upkeep = Upkeep(queue, self._dispatcher.supervisor)
         self._watch = ChannelWatch(queue, self._channel, self._dispatcher, client_id)
         self._application = contextlib.AsyncExitStack()
         self._endings = contextlib.AsyncExitStack()
@@ -160,9 +160,10 @@ class QueueWorker(Worker):
     def _new_source(self, consumer: Consumer | ShareConsumer, settings: WorkSettings) -> Source:
         settings = replace(settings, deletes_finished=True, channel=self._channel)
         feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
+        self.upkeep = Upkeep(self.queue, settings.supervisor)
         retries = DelayedRetries(self._read_job, feed, settings)
         if isinstance(consumer, ShareConsumer):
-            return JobSource(consumer, settings, retries, lambda: self.upkeep.prepare())
+            return JobSource(consumer, settings, retries, self.upkeep)
         return PartitionSource(consumer, settings, retries)
 
     def _needs_ready_runner(self) -> bool:

@@ -1,0 +1,87 @@
+"""Keeps retried and postponed jobs from filling the window behind a long job.
+
+A partition delivers only a window of offsets from its oldest unfinished job on, and each copy of a
+job takes a new offset. So a few jobs that come again and again could stop a partition for as long
+as its oldest job runs. The second half of a window is therefore left to new jobs:
+
+    a partition is crowded    if its oldest job stays, and half a window behind it is finished
+    a copy that is due        goes to a partition that is not crowded, if possible to its own
+    if all are crowded        it waits in the delay topic, for WAIT_S at a time
+
+A copy may also line up behind a window that is full already, where it takes no other job's place.
+A worker asks for the group's progress only when it has such a copy.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Final
+
+from ...client.delay.steps import DelayedRecord
+from ...client.queues.attempts import is_repeat
+from ...client.record import ConsumerRecord
+from ...client.work.progress import Progress
+from ...client.work.real_time import monotonic_s
+from ...client.work.shares.group import DEFAULT_WINDOW
+from ...protocol.errors import KafkaError
+from ...protocol.topic_partition import TopicPartition
+
+FRESH_S: Final = 0.25
+TIMEOUT_S: Final = 1.0
+"""Short, because a leader that is down must not hold up the retries of other partitions."""
+WAIT_S: Final = 4
+
+ByPartition = Mapping[TopicPartition, Progress]
+
+
+def partitions_with_room(before: ByPartition, now: ByPartition, window: int) -> list[int]:
+    """Return the partitions that may get copies, from two looks at the group's progress."""
+    free = [
+        name.partition
+        for name, each in now.items()
+        if each.finished_count < window // 2 or before.get(name, each).start != each.start
+    ]
+    return free or [name.partition for name, each in now.items() if each.end - each.start >= window]
+
+
+class Windows:
+    """What one worker knows about the windows of its queue."""
+
+    def __init__(self, fetch_progress: Callable[[], Awaitable[ByPartition]]) -> None:
+        """Nothing is fetched before the first copy."""
+        self.size = DEFAULT_WINDOW
+        self._fetch_progress = fetch_progress
+        self._progress: ByPartition = {}
+        self._with_room: list[int] | None = None
+        """None if the progress is unknown."""
+        self._fresh_until_s = 0.0
+        self._looking: asyncio.Event | None = None
+
+    async def partition_for(self, own: int) -> int | None:
+        """Return the partition for a copy that is due; None if it has to wait."""
+        if self._looking is not None:
+            await self._looking.wait()
+        elif monotonic_s() >= self._fresh_until_s:
+            await self._look()
+        if self._with_room is None or own in self._with_room:
+            return own
+        return self._with_room[own % len(self._with_room)] if self._with_room else None
+
+    async def route(self, record: ConsumerRecord, due: DelayedRecord, now_ms: int) -> DelayedRecord:
+        """For a forwarder: give the job in a record another partition or time, if it needs one."""
+        partition = await self.partition_for(due.partition) if is_repeat(record) else due.partition
+        if partition is None:
+            return due._replace(due_ms=now_ms + WAIT_S * 1000)
+        return due._replace(partition=partition)
+
+    async def _look(self) -> None:
+        looking = self._looking = asyncio.Event()
+        try:
+            async with asyncio.timeout(TIMEOUT_S):
+                before, self._progress = self._progress, await self._fetch_progress()
+            self._with_room = partitions_with_room(before, self._progress, self.size)
+            self._fresh_until_s = monotonic_s() + FRESH_S
+        except (KafkaError, TimeoutError):  # The consumer reports outages.
+            self._with_room, self._fresh_until_s = None, monotonic_s() + WAIT_S
+        finally:
+            self._looking = None
+            looking.set()
