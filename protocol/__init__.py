@@ -10,6 +10,7 @@ acls                  access control lists, and filters for them
 consumer_protocol     subscriptions and assignments of consumer groups
 assignors             divide the partitions of a group between its members
 prompt_members        members whose session ends soon after their connection does
+claims                how workers get their locks back from a new leader
 offset_reset          the duration in the reset strategy by_duration
 topic_names           which names a topic may have
 topic_partition       the name of a partition

@@ -46,6 +46,11 @@ class ShareFetch(ShareRequest):
         self._partitions: dict[SharePartitionKey, ShareFetchResponsePartition] = {}
         self._shares: dict[SharePartitionKey, SharePartition] = {}
         """The share partitions that the fetch has tried, and waits for."""
+        self._claims = {
+            self._key(each.topic_id, each.partition_index): sorted(set(each.offsets))
+            for each in request.claims
+        }
+        """If there are any, the fetch acquires no other records."""
         has_room = request.max_records > 0 and request.max_bytes > 0
         self._may_acquire = has_room and request.share_session_epoch != CLOSE_EPOCH
         self._is_due = request.max_wait_ms <= 0
@@ -122,7 +127,10 @@ class ShareFetch(ShareRequest):
             if isinstance(share, ErrorCode):
                 self._refuse(key, share)
                 continue
-            has_records = share.offer(1) is not None
+            if self._claims:
+                has_records = bool(share.claimable(self._claims.get(key, ())))
+            else:
+                has_records = share.offer(1) is not None
             may_be_deposed = has_records and not share.partition.is_alone
             is_confirmed = share.is_confirmed(self._ticket if may_be_deposed else added_ticket)
             share.waiting[self._try] = not is_confirmed
@@ -165,7 +173,8 @@ class ShareFetch(ShareRequest):
     def _take(self, ready: list[SharePartition], wanted: Wanted) -> None:
         for share in ready:
             try:
-                delivery = share.acquire(wanted)
+                claimed = self._claims.get(share.key)
+                delivery = share.claim(wanted, claimed) if claimed else share.acquire(wanted)
             except (CorruptLog, StorageError) as error:
                 self._refuse(share.key, self._client.unreadable(share, error))
                 continue

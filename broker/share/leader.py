@@ -42,6 +42,7 @@ class ShareLeader:
             Persister(parts),
             DeadLetters(parts, live),
             ShareEvents(parts.group_loop.time, self.sessions),
+            {},
             self.take_ticket,
             self._start,
             self._close_if_unused,
@@ -105,9 +106,13 @@ class ShareLeader:
         if not group:
             del self._groups[share.key.group_id]
         if share.window is None and share.counters == ShareCounters():  # It may have no state.
-            self.counters.pop(share.key, None)
+            self._forget(share.key)
         elif len(self.counters) > MAX_COUNTERS:
-            del self.counters[next(iter(self.counters))]
+            self._forget(next(iter(self.counters)))
+
+    def _forget(self, key: SharePartitionKey) -> None:
+        self.counters.pop(key, None)
+        self._host.reservations.pop(key, None)
 
     def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Run the work of a share partition, at most until `clear`."""
@@ -122,6 +127,7 @@ class ShareLeader:
         for share in self:
             share.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self.counters.clear()
+        self._host.reservations.clear()
         for task in self._tasks:
             task.cancel()
         if self._tasks:

@@ -20,9 +20,10 @@ creates another one from the stored state.
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine, Hashable
+from collections.abc import Callable, Coroutine, Hashable, Sequence
 from typing import Any, NamedTuple
 
+from ...protocol.claims import QUEUE_PREFIX, RESERVED_MS
 from ...protocol.control import ShareWindow, WindowRun
 from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.primitives import NO_EPOCH
@@ -86,6 +87,14 @@ class Delivery(NamedTuple):
     is_throttled: bool
 
 
+class Reservation(NamedTuple):
+    """Until `until_ms`, only claims get the records below `end_offset` (`protocol/claims.py`)."""
+
+    leader_epoch: int
+    end_offset: int
+    until_ms: int
+
+
 class Host(NamedTuple):
     """What all share partitions of a node use; `leader.py` provides it."""
 
@@ -93,6 +102,8 @@ class Host(NamedTuple):
     persister: Persister
     dead_letters: DeadLetters
     events: ShareEvents
+    reservations: dict[SharePartitionKey, Reservation]
+    """They outlast a share partition that is closed because its group has no session."""
     take_ticket: Callable[[], int]
     start: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
     on_task_end: Callable[["SharePartition"], None]
@@ -198,6 +209,27 @@ class SharePartition:
                     return Delivery(found.records, acquired, offer.is_throttled)
         self._wake_soon()
         return None
+
+    def claimable(self, offsets: Sequence[int]) -> list[int]:
+        """Return those of the sorted offsets that `claim` would lock."""
+        window = self._current_window()
+        return [] if window is None else window.claimable(offsets, self._readable_offset())
+
+    def claim(self, wanted: Wanted, offsets: Sequence[int]) -> Delivery | None:
+        """Do the same as `acquire`, for those of the sorted offsets that fit into a response."""
+        offsets, window = self.claimable(offsets)[: wanted.max_records], self.window
+        if window is None or not offsets:
+            return None
+        found = self._find(Offer(offsets[0], offsets[-1] + 1, False), wanted)
+        window.skip(found.gaps)
+        self._store_soon()
+        read = [offset for offset in offsets if offset < found.end_offset]
+        if found.records is None or not (
+            acquired := window.acquire_each(wanted.member_id, read, self._now_ms())
+        ):
+            return None
+        self._expire_by(acquired[0].status.deadline_ms)
+        return Delivery(found.records, acquired, False)
 
     def _find(self, offer: Offer, wanted: Wanted) -> reading.Found:
         partition, end_offset = self.partition, self._readable_offset()
@@ -356,6 +388,8 @@ class SharePartition:
             self._host.on_task_end(self)
 
     def _fail(self, error: ErrorCode) -> None:
+        if self.error is None and self.window is not None and self.window.count(ACQUIRED):
+            self._host.reservations.pop(self.key, None)  # These locks are lost too.
         self.close(error)
         unconfirmed, self._unconfirmed = self._unconfirmed, []
         for _, done in unconfirmed:
@@ -412,12 +446,29 @@ class SharePartition:
         if is_new and (error := await self._write(window)):
             return error
         self.window = window
+        if self.key.group_id.startswith(QUEUE_PREFIX):
+            self._reserve(window, 0 if is_new else RESERVED_MS)
         events, group_id = self._host.events, self.key.group_id
         if is_new:
             events.started(group_id, partition, start_offset, self._config.share_auto_offset_reset)
         else:
             events.loaded(group_id, partition, start_offset, self._leader_epoch)
         return ErrorCode.NONE
+
+    def _reserve(self, window: Window, duration_ms: int) -> None:
+        """Keep the present records for the members that may have had them, once in an epoch."""
+        now_ms, found = self._now_ms(), self._host.reservations.get(self.key)
+        if found is None or found.leader_epoch != self._leader_epoch:
+            end_offset = self.partition.log.log_end_offset
+            found = Reservation(self._leader_epoch, end_offset, now_ms + duration_ms)
+            self._host.reservations[self.key] = found
+        if found.until_ms > now_ms and found.end_offset > window.start_offset:
+            window.reserved_offset = found.end_offset
+            self._parts.group_loop.call_at(found.until_ms / 1000, self._end_reservation, window)
+
+    def _end_reservation(self, window: Window) -> None:
+        window.reserved_offset = 0
+        self._wake_soon()
 
     async def _find_first_offset(self) -> int | None:
         """Apply `share.auto.offset.reset`; None if the leader changes during the search."""

@@ -20,7 +20,7 @@ confirms it. Acquisitions are not stored: after a restart, such a record is avai
 the delivery count that it had before.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum
@@ -134,6 +134,8 @@ class Window:
         self.counters = counters
         self.runs: list[Run] = []
         """All offsets from the start offset to the end offset, in their order."""
+        self.reserved_offset = 0
+        """Only a claim gets the records below this offset; see `protocol/claims.py`."""
         self._deleted_offset = 0
         """The log has no records below this offset."""
         self._stored = set(stored)
@@ -156,7 +158,7 @@ class Window:
         A full window offers no new records, but still those that have come back.
         """
         first_offset, end_offset, left = None, 0, max_records
-        for run in self._available(readable_offset):
+        for run in self._available(self.reserved_offset, readable_offset):
             size = min(len(run), left, readable_offset - run.first_offset)
             throttled_size = self._throttled(size, run.status.delivery_count)
             if throttled_size and first_offset is None:
@@ -170,13 +172,27 @@ class Window:
                 break
         return None if first_offset is None else Offer(first_offset, end_offset, False)
 
-    def _available(self, readable_offset: int) -> Iterator[Run]:
+    def claimable(self, offsets: Sequence[int], readable_offset: int) -> list[int]:
+        """Return those of the sorted offsets that are available, even if they are reserved."""
+        found: list[int] = []
+        for run in self._available(0, readable_offset):
+            end = bisect_left(offsets, min(run.end_offset, readable_offset))
+            found += offsets[bisect_left(offsets, run.first_offset) : end]
+        return found
+
+    def _available(self, floor: int, readable_offset: int) -> Iterator[Run]:
+        if floor >= readable_offset:
+            return
         for run in self.runs:
-            if run.status.state is AVAILABLE and run.first_offset < readable_offset:
-                yield run
+            if (
+                run.status.state is AVAILABLE
+                and run.first_offset < readable_offset
+                and run.end_offset > floor
+            ):
+                yield Run(max(run.first_offset, floor), run.end_offset, run.status)
         end_offset = min(readable_offset, self.start_offset + self.limits.max_record_locks)
-        if self.end_offset < end_offset:
-            yield Run(self.end_offset, end_offset, Status(AVAILABLE))
+        if (first_offset := max(self.end_offset, floor)) < end_offset:
+            yield Run(first_offset, end_offset, Status(AVAILABLE))
 
     def _throttled(self, size: int, delivery_count: int) -> int:
         """Return how many of `size` records may be delivered together; 0 if there is no limit.
@@ -191,9 +207,17 @@ class Window:
 
     def acquire(self, member_id: str, first_offset: int, end_offset: int, now_ms: int) -> list[Run]:
         """Lock the available records between two offsets for a member, and return them."""
+        return self._lock(member_id, self._cut_out(first_offset, end_offset), now_ms)
+
+    def acquire_each(self, member_id: str, offsets: Iterable[int], now_ms: int) -> list[Run]:
+        """Do the same for single offsets, which are sorted."""
+        runs = [run for offset in offsets for run in self._cut_out(offset, offset + 1)]
+        return self._lock(member_id, runs, now_ms)
+
+    def _lock(self, member_id: str, runs: list[Run], now_ms: int) -> list[Run]:
         deadline_ms = now_ms + self.limits.lock_duration_ms
         acquired: list[Run] = []
-        for run in self._cut_out(first_offset, end_offset):
+        for run in runs:
             if run.status.state is AVAILABLE:
                 count = run.status.delivery_count + 1
                 run.status = Status(ACQUIRED, count, member_id, deadline_ms)

@@ -4,10 +4,11 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
+from ...protocol.claims import QUEUE_PREFIX
 from ...protocol.dead_letters import TOPIC_PREFIX
 from ..delay import steps
 
-TASK_PREFIX: Final = "minikafka-queue."
+TASK_PREFIX: Final = QUEUE_PREFIX
 SCHEDULE_SUFFIX: Final = ".schedules"
 RECEIPT_SUFFIX: Final = ".done"
 HOOK_SUFFIX: Final = ".hooks"

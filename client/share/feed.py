@@ -94,6 +94,10 @@ class ShareFeed(Feed):
         """The consumer's connections; raises ClientNotRunning."""
         return self._require_running().network
 
+    def claim(self, record: ShareRecord) -> None:
+        """After `read_everywhere`: try to get the lock of this record back, as a new delivery."""
+        self._require_running().fetcher.claim(record)
+
     def retire(self, is_retiring: bool) -> None:
         """Let the group assign this member's partitions to others, or end that; locks stay."""
         network, driver, _, _ = self._require_running()
@@ -115,6 +119,8 @@ class ShareFeed(Feed):
     async def take_fetched(self) -> list[ShareRecord]:
         """Return all records that are fetched or under way, for a worker that pauses or stops."""
         network, _, fetcher, _ = self._require_running()
+        if self.may_fetch():
+            fetcher.send_claims()
         while (until_ms := fetcher.fetching_until_ms()) > network.now_ms():
             await fetcher.updated.wait(until_ms)
         return self.from_buffer(fetcher, len(fetcher.buffer))

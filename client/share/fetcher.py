@@ -12,7 +12,8 @@ SHARE_SESSION_NOT_FOUND or INVALID_SHARE_SESSION_EPOCH, the connection is closed
 releases the session's records at once, and the next fetch opens a new session.
 
 The worker of a queue also fetches the partitions of other members. Brokers allow that, but KIP-932
-does not promise it. So after a refusal, the fetcher keeps to its assignment for FALLBACK_MS.
+does not promise it. So after a refusal, the fetcher keeps to its assignment for FALLBACK_MS. Such a
+worker also claims the records that it has failed to renew or to accept (see `claims`).
 """
 
 import asyncio
@@ -24,9 +25,10 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final
 
-from ...protocol.api.share_acknowledge import RENEW, ShareAcknowledgeResponse
-from ...protocol.api.share_fetch import ShareFetchResponse
+from ...protocol.api.share_acknowledge import ACCEPT, RENEW, ShareAcknowledgeResponse
+from ...protocol.api.share_fetch import ShareFetchRequestClaim, ShareFetchResponse
 from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.primitives import ZERO_UUID
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import UnsupportedByCluster, named
@@ -37,6 +39,7 @@ from ..network.reactions import SHARE_FETCH, Reaction
 from ..network.retry_log import LOG_EVERY_MS
 from ..record import ShareRecord
 from .acquired import acquired_of
+from .claims import CLAIM_EVERY_MS, Claims
 from .pace import Pace
 from .session import ByPartition, OnResult, SharePartition, ShareSession
 
@@ -46,6 +49,7 @@ PATIENCE_MS: Final = 1000
 """If a response is this late, its broker may be frozen: the other leaders get their turn."""
 FALLBACK_MS: Final = 10_000
 _FIRST_VERSION_WITH_RENEWAL: Final = 2
+_CLAIMED: Final = (ACCEPT, RENEW)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +65,7 @@ class FetcherSettings:
     is_raw: bool = False
     """For a Worker: whether records stay bytes, and unreadable ones are not released."""
     reads_everywhere: bool = False
-    """Whether to fetch all partitions of the assigned topics."""
+    """Whether to fetch all partitions of the assigned topics, and to claim lost locks."""
     max_decoded_bytes: float = math.inf
     """When a response decompresses to more than this, its other first deliveries are released."""
 
@@ -75,6 +79,8 @@ class _Leader:
     session: ShareSession
     has_unassigned: bool = False
     """Whether the last fetch was also for partitions that the group has not assigned."""
+    claimed: Collection[SharePartition] = ()
+    """The partitions with claims in the last fetch."""
     overdue_ms: int | None = None
     """When the response to the fetch in flight is late; None without such a fetch."""
     acknowledging: set["asyncio.Future[Any]"] = field(default_factory=set["asyncio.Future[Any]"])
@@ -104,6 +110,7 @@ class ShareFetcher:
         self._leaders: dict[int, _Leader] = {}
         self._paused_until_ms: dict[SharePartition | int, int] = {}
         """The end of the pause after an error, by partition or node id."""
+        self._claims = Claims()
         self._is_send_due = False
         self._quiet_until_ms = 0
         self._assigned_only_until_ms = 0
@@ -115,6 +122,9 @@ class ShareFetcher:
         Returns until when to wait for the response; 0 if nothing was sent.
         """
         now_ms = self._network.now_ms()
+        if self._claims.offsets:
+            self.send_claims()
+            deadline_ms = min(deadline_ms, now_ms + CLAIM_EVERY_MS)
         if self.fetching_until_ms() > now_ms:
             return 0
         by_leader = self._by_leader(self._readable(assigned, now_ms), now_ms)
@@ -126,8 +136,37 @@ class ShareFetcher:
         wait_ms = self.pace.wait_ms(len(by_leader), is_holding=leader.session.holds_any(now_ms))
         until_ms = min([deadline_ms, *self._paused_until_ms.values()])
         wait_ms = max(min(wait_ms, until_ms - now_ms), 0)
+        partitions, leader.claimed = by_leader[leader.node_id], ()
+        leader.has_unassigned = settings.reads_everywhere and any(
+            each[1:] not in assigned for each in partitions
+        )
+        return self._send_fetch(leader, partitions, count, wait_ms)
+
+    def claim(self, record: ShareRecord) -> None:
+        """For the worker of a queue: try to get the lock of this record back."""
+        if self._settings.reads_everywhere:
+            self._claims.add(SharePartition(record.topic_id, *record[:2]), record.offset)
+
+    def send_claims(self) -> None:
+        """Send the claims that are due to the leaders that are ready for them."""
+        claims, id_of = self._claims, self._network.metadata.topic_id
+        if not claims.offsets:
+            return
+        claims.drop([e for e in claims.offsets if id_of(e.topic) not in (e.topic_id, ZERO_UUID)])
+        now_ms = self._network.now_ms()
+        due = [TopicPartition(each.topic, each.partition) for each in claims.due(now_ms)]
+        for node_id, names in self._by_leader(due, now_ms).items():
+            if names <= claims.offsets.keys() and self._is_ready(node_id):
+                leader = self._leaders[node_id]
+                leader.claimed, leader.has_unassigned = sorted(names), True
+                self._send_fetch(leader, names, sum(len(claims.offsets[e]) for e in names), 0)
+
+    def _send_fetch(
+        self, leader: _Leader, partitions: set[SharePartition], count: int, wait_ms: int
+    ) -> int:
+        settings, now_ms = self._settings, self._network.now_ms()
         request = leader.session.fetch(
-            by_leader[leader.node_id],
+            partitions,
             max_wait_ms=wait_ms,
             min_bytes=settings.fetch_min_bytes,
             max_bytes=max(1, settings.fetch_max_bytes),  # With 0, a broker acquires nothing.
@@ -135,9 +174,15 @@ class ShareFetcher:
             batch_size=count,
             share_acquire_mode=settings.acquire_mode,
         )
-        leader.has_unassigned = settings.reads_everywhere and any(
-            each[1:] not in assigned for each in leader.session.partitions
-        )
+        if leader.claimed:
+            request.claims = [
+                ShareFetchRequestClaim(
+                    topic_id=each.topic_id,
+                    partition_index=each.partition,
+                    offsets=sorted(self._claims.offsets[each]),
+                )
+                for each in leader.claimed
+            ]
         leader.overdue_ms = now_ms + wait_ms + PATIENCE_MS
         answer = self._submit(leader, request, ShareFetchResponse)
         answer.add_done_callback(partial(self._fetched, leader, now_ms + wait_ms))
@@ -155,6 +200,8 @@ class ShareFetcher:
         """Send an acknowledgement soon; `on_result` gets its error, or None if it is confirmed."""
         leader = self._leader_of(record)
         if leader is None:
+            if kind in _CLAIMED:
+                self.claim(record)
             error = KafkaError.of(
                 ErrorCode.INVALID_RECORD_STATE,
                 f"this member no longer holds offset {record.offset}: it was acknowledged before, "
@@ -276,9 +323,11 @@ class ShareFetcher:
         expires_ms = min(latest_ms, now_ms) + response.acquisition_lock_timeout_ms
         settings, count = self._settings, 0
         room_bytes = settings.max_decoded_bytes
+        answered = {name: list[int]() for name in leader.claimed}
         for name, result in leader.session.results(response):
             if result.error_code:
                 self._refused(leader, name, self._error_in(leader, name, result, response))
+                answered.pop(name, None)
                 continue
             acquired = acquired_of(
                 name.topic,
@@ -294,12 +343,17 @@ class ShareFetcher:
             self.buffer += acquired.records
             self.errors += acquired.errors
             count += len(acquired.records)
+            if name in answered:
+                answered[name] = [record.offset for record in acquired.records]
+        for name, offsets in answered.items():
+            self._claims.answered(name, offsets, now_ms)
         self.pace.fetched(count, now_ms)
         self._send_soon()
 
     def _refused(self, leader: _Leader, where: SharePartition | int, error: KafkaError) -> None:
         """Handle an error of a fetch. If the assignment is not its cause, it comes again."""
         if leader.has_unassigned and not SHARE_FETCH[error.code].asks_again:
+            self._claims.drop(leader.claimed)
             self._assigned_only_until_ms = self._network.now_ms() + FALLBACK_MS
             self._network.retry_log.note("ShareFetch", "the partitions of other members", error)
         else:
@@ -376,6 +430,10 @@ class ShareFetcher:
             error = errors[name] if name in errors else KafkaError("the response has no result")
             if error is None and renewed_ms is not None:
                 leader.session.renewed(name, each.ranges, renewed_ms + (self.lock_timeout_ms or 0))
+            if error is not None and self._settings.reads_everywhere:
+                for offset, (_, kind) in each.ranges.items():
+                    if kind in _CLAIMED:
+                        self._claims.add(name, offset)
             self._finish(TopicPartition(name.topic, name.partition), each.on_result, error)
         self._send_acknowledgements(leader)
 

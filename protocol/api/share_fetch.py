@@ -5,6 +5,8 @@ opens it, each request adds 1, and -1 closes it. Kafka 4.1 removed version 0.
 
     v1  share groups (KIP-932)
     v2  `share_acquire_mode` (KIP-1206); renewal of locks (KIP-1222)
+
+The tagged field `claims` is minikafka's own; see `protocol/claims.py`.
 """
 
 from ..codec import array, field, message, struct
@@ -53,6 +55,15 @@ class ShareFetchRequestForgottenTopic:
     partitions: list[int] = field(array(INT32))
 
 
+@struct
+class ShareFetchRequestClaim:
+    """The only offsets to acquire in a partition of the session."""
+
+    topic_id: bytes = field(UUID)
+    partition_index: int = field(INT32)
+    offsets: list[int] = field(array(INT64))
+
+
 @message(key=78, versions="1-2", flexible="0+")
 class ShareFetchRequest:
     """Acknowledge records, then wait for records of the session's partitions."""
@@ -70,6 +81,9 @@ class ShareFetchRequest:
     topics: list[ShareFetchRequestTopic] = field(array(ShareFetchRequestTopic))
     forgotten_topics_data: list[ShareFetchRequestForgottenTopic] = field(
         array(ShareFetchRequestForgottenTopic), default=ZERO
+    )
+    claims: list[ShareFetchRequestClaim] = field(
+        array(ShareFetchRequestClaim), "2+", tag=16_000, default=ZERO, ignorable=True
     )
 
 

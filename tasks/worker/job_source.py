@@ -32,6 +32,8 @@ from .windows import Windows
 SHORT_S: Final = 0.005
 """A job that has taken longer is accepted at once."""
 ACCEPT_EVERY_S: Final = 0.02
+CHECK_LOCKS_S: Final = 1.0
+"""If a leader moves while its broker runs, only a renewal shows in time that a lock is lost."""
 
 
 class JobSource(ShareSource):
@@ -134,6 +136,13 @@ class JobSource(ShareSource):
     def _keep_locks(self, last_s: float) -> None:
         super()._keep_locks(last_s)
         self.give_back()
+
+    def _renew_after_s(self, lock_s: float) -> float:
+        usual_s, is_alone = (
+            super()._renew_after_s(lock_s),
+            len(self.feed.network.metadata.brokers) < 2,
+        )
+        return usual_s if is_alone else min(usual_s, CHECK_LOCKS_S)
 
     def _release_waiting(self) -> bool:
         self.dispatcher.empty_runner()

@@ -51,7 +51,7 @@ KINDS["response"] = (response_class, load_response_schema)
 NEWER_THAN_KIO = {(18, 5), (28, 6), (42, 3)}
 """API key and version of messages that Kafka 4.4 added."""
 OWN_TAG = 16_000
-"""That of the topic id in DeleteRecords, which Kafka does not have."""
+"""That of the topic id in DeleteRecords and the claims in ShareFetch, which Kafka does not have."""
 
 
 @dataclasses.dataclass(frozen=True)

@@ -8,7 +8,8 @@ The worker writes dead letters itself (dead_letters/writing). It releases record
 stops, and none that is spent (shares/queue). So the broker's limit of deliveries is reached only if
 the worker dies while it writes such a dead letter; for this case, see shares/group.
 
-If a lock is lost, as after a new leader, the record comes again, perhaps to another worker.
+If a lock is lost, as after a new leader, the record comes again, perhaps to another worker. Only
+the worker of a queue can claim it (see protocol/claims).
 
 A cluster that comes back empty, or from a backup, may lack the configs of the group, and would then
 skip records. So whenever that is possible (see share/feed), the worker sets them before it fetches.
@@ -156,6 +157,7 @@ class ShareSource:
                         self._is_retiring = True  # No other member may have some partitions.
                         self.feed.retire(True)
                     await self._wait_for_news()
+                    self._admit(await self.feed.take_fetched())  # Those that it has claimed.
         finally:  # also if `run` is cancelled while it waits
             if left := len(self._queue.locked):
                 text = "records that may be handled again: %d did not finish in %s s (%s)"
@@ -281,11 +283,17 @@ class ShareSource:
             text = "records that may be handled again: %d have lost their locks (one is %s)"
             log.warning(text, len(lost), lost[0])
             queue.lose(lost)
-        due_s = now_s - lock_s * RENEW_AFTER
-        for work in queue.locked:
-            if work.locked_s <= due_s:
+            for work in lost:
+                if work.is_running:
+                    self.feed.claim(work.delivery)
+        oldest_s = min((work.locked_s for work in queue.locked), default=now_s)
+        if queue.locked and oldest_s <= now_s - self._renew_after_s(lock_s):
+            for work in queue.locked:  # All at once, because they share a request.
                 work.locked_s = now_s
                 consumer.acknowledge(work.delivery, "renew")
+
+    def _renew_after_s(self, lock_s: float) -> float:
+        return lock_s * RENEW_AFTER
 
     async def _watch_backlog(self, coordinator: Coordinator) -> None:
         while True:
