@@ -28,7 +28,7 @@ def missing_endings(stage: Stage) -> Iterator[str]:
     """Yield the hooks and receipts that the queue still owes."""
     with_receipt = {job for job, _ in _receipts(stage)}
     for job in stage.jobs:
-        if job.may_be_deleted or not job.is_acknowledged:
+        if job.may_be_deleted or job.is_neighbour or not job.is_acknowledged:
             continue
         if stage.setup.has_hook and job.is_dead_letter and not job.hook_successes:
             yield f"unhooked: {job} is a dead letter, and its hook has not run"

@@ -44,6 +44,7 @@ def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
         patch("minikafka.tasks.job._ids_of", lambda process_id: source),
         # All simulated processes have the same event loop.
         patch("minikafka.tasks.worker.queue_worker.current_gate", lambda: gates[PROCESS.get()]),
+        patch("minikafka.tasks.lifespan._open", {}),  # Killed workers leave theirs open.
         patch("os.urandom", source.randbytes),
         patch("random._urandom", source.randbytes),
         patch.object(random.Random, "seed", seeded),

@@ -30,6 +30,7 @@ class Kind(Enum):
     GOOD = "returns"
     FLAKY = "fails in all attempts but the last"
     TICK = "returns; the workers send it"
+    POSTPONED = "raises Postpone while another job has its lock"
     BROKEN = "fails with a very long backoff, until the application is fixed"
     HOPELESS = "fails in all attempts"
     REJECTED = "raises Reject"
@@ -50,6 +51,10 @@ class JobHistory:
     delay_s: float
     created_s: float
     job_id: str = ""
+    is_neighbour: bool = False
+    """Whether it is in the second queue of the workers, which has only killers."""
+    is_new_task: bool = False
+    """Whether old workers lack its task."""
     is_acknowledged: bool = False
     is_cancelled: bool = False
     may_be_deleted: bool = False
@@ -100,7 +105,9 @@ class JobHistory:
     @property
     def uses_delay_topic(self) -> bool:
         """Whether the job is delayed, or may have been retried or given back with a delay."""
-        is_retried = self.kind in RETRIED and bool(self.starts_s)
+        is_retried = self.is_new_task or (
+            self.kind in (*RETRIED, Kind.POSTPONED, Kind.KILLER) and bool(self.starts_s)
+        )
         return self.delay_s > 0 or is_retried or self.is_suspect or self.hook_calls > 0
 
     @property

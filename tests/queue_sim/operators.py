@@ -61,7 +61,8 @@ class Operator:
         """Report the jobs that have started against an instruction."""
         for ban in self._bans:
             for job in ban.jobs:
-                if late := [each for each in job.starts_s if ban.from_s < each < ban.until_s]:
+                late = [each for each in job.starts_s if ban.from_s < each < ban.until_s]
+                if late and not job.is_neighbour:
                     self._stage.violation(f"{ban.kind}: {job} started at {late[0]:.1f} s")
 
     async def _ban(self, ban: _Ban, instruction: bytes) -> None:

@@ -3,16 +3,27 @@
 import asyncio
 import math
 from collections.abc import Callable
+from contextlib import nullcontext
 from datetime import timedelta
 from functools import partial
 
 from minikafka.client.errors import KafkaError
-from minikafka.client.work.runners import Tasks
+from minikafka.client.work.handler import HandlerDied
+from minikafka.client.work.runners import Processes, Tasks
 from minikafka.protocol.api import ApiKey
-from minikafka.tasks import Queue, QueueWorker, Reject, Retry, current_attempt, current_job
+from minikafka.tasks import (
+    Postpone,
+    Queue,
+    QueueWorker,
+    Reject,
+    Retry,
+    current_attempt,
+    current_job,
+)
 from minikafka.tasks.sending import Sender
 
 from ..sim.transport import Transport
+from .calls import check_start
 from .endings import hook
 from .history import (
     AFTER_THE_RUN_S,
@@ -22,7 +33,7 @@ from .history import (
     JobHistory,
     Kind,
 )
-from .stage import QUEUE, Stage, log
+from .stage import NEIGHBOUR, QUEUE, Stage, log
 
 ENQUEUE_TIMEOUT_S = 5.0
 
@@ -45,6 +56,10 @@ class Program:
             keep_done=timedelta(days=1) if stage.setup.keeps_done else None,
             bootstrap_servers=stage.bootstrap,
         )
+        self.neighbour = Queue(
+            NEIGHBOUR, partitions=1, max_attempts=1, bootstrap_servers=stage.bootstrap
+        )
+        self.running: list[JobHistory] = []
         self.on_request: Callable[[ApiKey], object] = lambda api: None
         """Called for each request that the program sends."""
         self.loses_writes = False
@@ -74,9 +89,12 @@ class Program:
 class SenderProgram(Program):
     """An application that enqueues jobs."""
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Stage, *, is_neighbour: bool = False) -> None:
         super().__init__(stage, "sender")
+        if is_neighbour:
+            self.queue = self.neighbour
         self._task = self.queue.task(name="work")(lambda number: None)
+        self._new_task = self.queue.task(name="new")(lambda number: None)
         self._sender = Sender(
             self.queue.cluster, self.queue.topic, ENQUEUE_TIMEOUT_S, is_share=self.queue.share
         )
@@ -87,7 +105,9 @@ class SenderProgram(Program):
 
     async def _send(self, jobs: tuple[JobHistory, ...]) -> None:
         calls = [
-            self._task.using(run_after=timedelta(seconds=each.delay_s) or None).job(each.number)
+            (self._new_task if each.is_new_task else self._task)
+            .using(run_after=timedelta(seconds=each.delay_s) or None)
+            .job(each.number)
             for each in jobs
         ]
         for job, call in zip(jobs, calls, strict=True):
@@ -110,19 +130,28 @@ class SenderProgram(Program):
 class WorkerProgram(Program):
     """A worker, which starts at once."""
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Stage, *, is_old: bool = False, cannot_start: bool = False) -> None:
         super().__init__(stage, "worker")
+        self.can_call, self._cannot_start = False, cannot_start
+        self.queue.lifespan = self.neighbour.lifespan = self._lifespan
+        self.neighbour.task(name="work")(self._work)
+        if not is_old:
+            self.queue.task(name="new")(self._work)
         task = self.queue.task(name="work")(self._work)
         if stage.setup.has_hook:
-            task.on_dead(partial(hook, stage))
+            for each in self.queue.tasks.values():
+                each.on_dead(partial(hook, stage))
         if stage.setup.has_schedule:
             task.schedule(every=timedelta(seconds=TICK_EVERY_S))
-        self.running: list[JobHistory] = []
         self.is_stopping = False
         self.has_vanished = False
         self.started_s = math.inf
         self.killed_s = -math.inf
-        self._worker = QueueWorker(self.queue, concurrency=Tasks(stage.setup.slots))
+        slots = (Processes if stage.setup.has_children else Tasks)(stage.setup.slots)
+        self._worker = QueueWorker(self.queue, concurrency=slots)
+        self._workers = [self._worker]
+        if stage.setup.has_neighbour:
+            self._workers.append(QueueWorker(self.neighbour, concurrency=slots))
         self.process.create_task(self._live())
 
     @property
@@ -135,7 +164,8 @@ class WorkerProgram(Program):
         """Stop the worker, as SIGTERM does."""
         log.info("%s stops", self)
         self.is_stopping = True
-        self.process.call(self._worker.stop)
+        for worker in self._workers:
+            self.process.call(worker.stop)
 
     def kill(self, *, is_power_loss: bool = False) -> None:
         if self.process.is_dead:
@@ -147,17 +177,26 @@ class WorkerProgram(Program):
             job.due_s = self.killed_s
         self.running = []
 
+    def _lifespan(self) -> nullcontext[None]:
+        if self._cannot_start:
+            raise ConnectionError("the database is down")
+        self.can_call = True
+        return nullcontext()
+
     async def _live(self) -> None:
         stage, began_s = self.stage, self.stage.loop.now_s
         try:
-            async with self._worker:
-                log.info("has started")
-                self.started_s = stage.loop.now_s
-                await self._worker.run()
+            for worker in self._workers:
+                await worker.start()
+            log.info("has started")
+            self.started_s = stage.loop.now_s
+            await asyncio.gather(*(each.run() for each in self._workers))
+            for worker in self._workers:
+                await worker.close()
         except Exception as error:  # noqa: BLE001 - any error ends the process
             log.exception("has failed")
             may_fail = self.started_s == math.inf and stage.calm_from_s > began_s
-            if not (may_fail and isinstance(error, KafkaError)):
+            if not (self._cannot_start or (may_fail and isinstance(error, KafkaError))):
                 stage.violation(f"exited: {self} with {error!r}")
         super().kill()
 
@@ -168,17 +207,22 @@ class WorkerProgram(Program):
             self.stage.loop,
         )
         log.info("%s starts attempt %d", job, attempt)
+        check_start(self.stage, job, attempt)
         job.starts_s.append(loop.now_s)
         job.due_s = None
         self.running.append(job)
         if job.duration_s:
             await asyncio.sleep(job.duration_s)
-        if job.kind is Kind.KILLER:
+        if job.kind is Kind.KILLER and not self.stage.setup.has_children:
             self.kill()
             await loop.create_future()
         self.running.remove(job)
         if job.holder == self.host:
             job.holder = None
+        if job.kind is Kind.KILLER:
+            raise HandlerDied("the handler's process has exited")
+        if job.kind is Kind.POSTPONED and loop.now_s < self.stage.lock_until_s:
+            raise Postpone(after_s=self.stage.postpone_s)
         if job.kind is Kind.REJECTED:
             raise Reject("this job is invalid")
         if job.kind is Kind.BROKEN and not self.stage.is_fixed:

@@ -13,7 +13,16 @@ from typing import TypeVar
 from minikafka.client.errors import KafkaError
 from minikafka.client.queue_admin.admin import QueueAdmin
 
-from .faults import CLUSTER_FAULTS, WORKER_FAULTS, delete_topic, empty_cluster, lose_writes, stop
+from .episodes import deploy_new_task, fail_to_start, narrow_window, restart_brokers, wait_for_lock
+from .faults import (
+    CLUSTER_FAULTS,
+    WORKER_FAULTS,
+    delete_topic,
+    empty_cluster,
+    lose_writes,
+    stop,
+    stop_broker,
+)
 from .history import AFTER_THE_RUN_S, RETRIED, JobHistory, Kind
 from .operators import Operator
 from .programs import SenderProgram, WorkerProgram
@@ -42,6 +51,8 @@ def draw_setup(seed: int) -> Setup:
         has_schedule=random.random() < 0.5,
         has_hook=random.random() < 0.6,
         keeps_done=random.random() < 0.5,
+        has_neighbour=random.random() < 0.3,
+        has_children=random.random() < 0.25,
     )
 
 
@@ -62,6 +73,15 @@ class _Story:
         self._delays_s = [0] * 10 + self._some((0.3, 2, 7, AFTER_THE_RUN_S), 0.5)
         # In a consumer group, such a job blocks its partition for good.
         self._killer_count = random.choice((0, 0, 0, 1, 2)) if world.setup.share else 0
+        self._episodes = self._some((deploy_new_task, fail_to_start), 0.25)
+        if world.setup.share and not self._cluster_faults:
+            self._episodes += self._some((restart_brokers, wait_for_lock), 0.4)
+            if random.random() < 0.5:  # Some promises hold only if nothing else crashes.
+                self._worker_faults = self._some([stop], 0.5)
+        world.has_accidents = (
+            bool({*self._worker_faults, *self._cluster_faults} - {stop, stop_broker})
+            or not world.setup.share
+        )
         self._senders = [SenderProgram(world), SenderProgram(world)]
         self._operator = Operator(world)
         self._made_due: list[JobHistory] = []
@@ -69,6 +89,8 @@ class _Story:
 
     async def run(self) -> None:
         world = self._world
+        if wait_for_lock in self._episodes:
+            await narrow_window(world, 300)
         background = [asyncio.create_task(self._keep_worker()) for _ in range(self._worker_count)]
         if world.setup.share:
             background.append(asyncio.create_task(WaitCheck(world).run()))
@@ -82,12 +104,14 @@ class _Story:
                 self._repeat(*each)
                 for each in self._some([(self._cancel, 1), (self._pause, 5)], 0.5)
             ),
+            *map(self._play, self._episodes),
             expect_ticks(world, self._end_s if world.setup.has_schedule else 0),
             *(self._send_killer() for _ in range(self._killer_count)),
         )
         # Whatever has happened, each sender's next jobs have to run.
         await asyncio.gather(*(each.send(world.job(), self._job()) for each in self._senders))
         await world.finish_jobs()
+        await world.outlast_killers()
         await world.until(self._have_retries_left, lambda: "a retry still waits for its old time")
         if {delete_topic, empty_cluster}.isdisjoint(self._cluster_faults):
             self._operator.check()  # Those two faults delete the instructions.
@@ -105,6 +129,11 @@ class _Story:
             await asyncio.sleep(pause_s)
             await step()
 
+    async def _play(self, episode: Callable[[QueueWorld], Awaitable[None]]) -> None:
+        await asyncio.sleep(self._random.uniform(0, LOAD_S / 4))
+        self._note(episode, "the queue")
+        await episode(self._world)
+
     async def _keep_worker(self) -> None:
         """Start a worker again whenever it has ended, as a service manager does."""
         while True:
@@ -121,7 +150,7 @@ class _Story:
         """Send a few jobs, at times amid so many quick ones that workers prefetch."""
         random = self._random
         jobs = [self._job() for _ in range(random.choice((1, 1, 1, 4)))]
-        if random.random() < 0.08:
+        if random.random() < 0.08 and not self._world.has_narrow_window:
             jobs += [self._world.job() for _ in range(40)]
             random.shuffle(jobs)
         random.choice(self._senders).send(*jobs)
@@ -129,8 +158,16 @@ class _Story:
     async def _send_killer(self) -> None:
         random, world = self._random, self._world
         await asyncio.sleep(random.uniform(0, LOAD_S / 2))
-        jobs = [world.job(Kind.KILLER, random.choice((0, 0.1))), self._job(), self._job()]
-        jobs += [world.job() for _ in range(random.choice((2, 30)))]
+        times_s = random.choice((0, 0.1)), random.choice((0, 0.3))
+        killer = world.job(Kind.KILLER, *times_s, is_neighbour=world.setup.has_neighbour)
+        jobs = [world.job(duration_s=1), self._job()]
+        jobs += [
+            world.job() for _ in range(random.choice((2, 2 if world.has_narrow_window else 30)))
+        ]
+        if killer.is_neighbour:
+            SenderProgram(world, is_neighbour=True).send(killer)
+        else:
+            jobs.append(killer)
         random.shuffle(jobs)
         random.choice(self._senders).send(*jobs)
 

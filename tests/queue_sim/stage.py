@@ -21,6 +21,7 @@ from .history import AFTER_THE_RUN_S, JobHistory, Kind
 log = logging.getLogger("minikafka.simulation")
 
 QUEUE = "mail"
+NEIGHBOUR = "images"
 LOCK_S = 9
 """Shorter than the default, so that long jobs need renewals in a short run."""
 RECOVERY_S = LOCK_S + 3.0
@@ -44,6 +45,8 @@ class Setup:
     has_schedule: bool = False
     has_hook: bool = False
     keeps_done: bool = False
+    has_neighbour: bool = False
+    has_children: bool = False
     checks_topic_ids: bool = False
     """By default, the brokers ignore the topic id in DeleteRecords, as Apache Kafka does."""
     patience_s: float = 70.0
@@ -62,12 +65,18 @@ class Stage(SimulatedCluster):
         super().__init__(Random(f"loop {setup.seed}"))
         self.setup = setup
         self.names = Queue(QUEUE).names
+        self.neighbour_names = Queue(NEIGHBOUR).names
         self.jobs: list[JobHistory] = []
         self.programs: dict[str, Any] = {}
         """Each `Program` that has ever run, by its host."""
         self.violations: list[str] = []
         self.faults = Counter[str]()
         self.may_repeat = False
+        self.has_accidents = True
+        """False in a story whose only faults are planned stops, and killers."""
+        self.has_narrow_window = False
+        self.lock_until_s, self.postpone_s = 0.0, 0.25
+        """Until when jobs of the kind POSTPONED postpone themselves, and for how long each time."""
         self.is_fixed = False
         """Whether jobs of the kind BROKEN succeed."""
         self._ticks: dict[int, JobHistory] = {}
@@ -96,9 +105,11 @@ class Stage(SimulatedCluster):
         log.error("VIOLATION %s", text)
         self.violations.append(f"{text}, at {self.loop.now_s:.1f} s")
 
-    def job(self, kind: Kind = Kind.GOOD, duration_s: float = 0, delay_s: float = 0) -> JobHistory:
+    def job(
+        self, kind: Kind = Kind.GOOD, duration_s: float = 0, delay_s: float = 0, **fields: bool
+    ) -> JobHistory:
         """Return a new job for a sender."""
-        job = JobHistory(len(self.jobs), kind, duration_s, delay_s, self.loop.now_s)
+        job = JobHistory(len(self.jobs), kind, duration_s, delay_s, self.loop.now_s, **fields)
         job.sleeps = delay_s == AFTER_THE_RUN_S
         self.jobs.append(job)
         return job

@@ -9,6 +9,7 @@ What the other workers do is no excuse, except for the jobs that they hold:
     is silent, with open connections    wait for a timeout
 
 A job that is close to its limit of deliveries runs alone, so its worker does not count as idle.
+A job may wait longer after an old worker has had it, and so may a retry for room in a window.
 """
 
 import asyncio
@@ -72,6 +73,8 @@ class WaitCheck:
             self._holds_until_s[worker.host] = max(self._holds_until_s.get(worker.host, 0), until_s)
 
     def _is_excused(self, job: JobHistory, now_s: float) -> bool:
+        if job.is_new_task or job.is_neighbour or (self._world.has_narrow_window and job.starts_s):
+            return True
         holds = self._holds_until_s
         until_s = (
             max(holds.values(), default=0) if job.uses_delay_topic else holds.get(job.holder, 0)

@@ -26,6 +26,7 @@ from minikafka.tasks import Job
 from minikafka.tasks.worker import upkeep
 
 from ..sim.transport import Transport
+from .children import simulated_children
 from .endings import missing_endings, wrong_endings
 from .environment import simulated_environment
 from .history import Kind
@@ -58,8 +59,22 @@ class QueueWorld(Stage):
 
     def note_dead_letters(self) -> None:
         """Add the dead letters that are stored to the history."""
-        for job in self.stored(self.names.dead_letter_topic):
-            job.is_dead_letter = True
+        for names in self.names, self.neighbour_names:
+            for job in self.stored(names.dead_letter_topic):
+                job.is_dead_letter = True
+
+    async def outlast_killers(self) -> None:
+        """Keep a worker running until no killer is stored: a letter does not rule out a repeat."""
+        topics = [t for e in (self.names, self.neighbour_names) for t in (e.topic, e.delay_topic)]
+
+        def are_gone() -> bool:
+            if not self.workers:
+                WorkerProgram(self)
+            return all(job.kind is not Kind.KILLER for job in chain(*map(self.stored, topics)))
+
+        end_s = self.loop.now_s + 10
+        while self.loop.now_s < end_s and not are_gone():
+            await asyncio.sleep(0.5)
 
     async def finish_jobs(self) -> None:
         """Keep a worker running until no job is owed, or until none has started for a long time."""
@@ -92,6 +107,8 @@ class QueueWorld(Stage):
         return [*chain(*found, missing_endings(self), wrong_endings(self)), *self.violations]
 
     def _note_delivery(self, host: str, delivery: Any) -> None:
+        if host in self.programs and not self.programs[host].can_call:
+            self.violation(f"unready: {self.programs[host]} gets jobs outside of its lifespan")
         batches = iterate_batches(delivery.records.read())
         records = {e.offset: e for batch in batches for e in iterate(batch) if is_envelope(e.value)}
         for run in delivery.acquired:
@@ -127,6 +144,7 @@ class QueueWorld(Stage):
 
         topic_ids = delete_records._topic_ids if self.setup.checks_topic_ids else lambda _: {}
         with (
+            simulated_children(),
             patch.object(delete_records, "_topic_ids", topic_ids),
             patch.object(Transport, "write", observed_write),
             patch.object(Work, "__init__", observed_admit),

@@ -180,6 +180,8 @@ class Calls:
         if self.error is not None:
             raise self.error
 
+    start_error = None
+
     def abandon(self) -> None: ...
 
     def close(self) -> None:

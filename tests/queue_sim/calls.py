@@ -1,0 +1,36 @@
+"""The promises about the calls of a job, with the word of each violation.
+
+1. A job uses an attempt (charged), or becomes a dead letter (innocent), only through its own calls.
+2. A worker gets jobs only when it can call them (unready).
+3. A job kills a bounded number of workers (deadly), and a suspect runs in a bounded time (starved).
+4. Jobs that come again and again hold up no other (waits, see `waits`).
+5. Planned restarts and stops start no running job a second time (twice).
+"""
+
+from minikafka.tasks.worker.job_queue import DRAIN_S, PATIENCE_S
+
+from .history import JobHistory, Kind
+from .stage import Stage
+
+MAX_KILLS = 9
+MAX_RECORDS = 4
+"""Another crash can repeat the record of a killer, between a copy and the end of its source."""
+SUSPECT_WAIT_S = PATIENCE_S + DRAIN_S + 10
+
+
+def check_start(stage: Stage, job: JobHistory, attempt: int) -> None:
+    """Check a call before it is added to the history."""
+    if attempt > len(job.starts_s) + 1:
+        stage.violation(f"charged: {job} is in attempt {attempt} after {len(job.starts_s)} calls")
+    killer_count = sum(each.kind is Kind.KILLER for each in stage.jobs)
+    records = MAX_RECORDS if stage.has_accidents or stage.calm_from_s or killer_count > 1 else 1
+    if job.kind is Kind.KILLER and len(job.starts_s) >= records * MAX_KILLS:
+        stage.violation(f"deadly: {job} has killed {len(job.starts_s)} workers, and starts again")
+        job.kind = Kind.REJECTED  # Otherwise the run may never end.
+    if job.is_suspect and job.due_s is not None:
+        waited_s = stage.loop.now_s - max(job.due_s, stage.calm_from_s)
+        if waited_s > SUSPECT_WAIT_S:
+            stage.violation(f"starved: {job} has waited for {waited_s:.0f} s")
+    is_running = any(job in each.running for each in stage.programs.values())
+    if is_running and not (stage.has_accidents or killer_count):
+        stage.violation(f"twice: {job} starts while it runs, and nothing has crashed")
