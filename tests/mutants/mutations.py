@@ -57,6 +57,7 @@ SIMULATED_GROUPS = (
     "tests/sim/test_scenarios.py"
     "::test_the_new_groups_keep_their_invariants_while_a_node_loses_its_power"
 )
+CALLS = "tests/queue_sim/test_calls.py"
 STORE_FIRST = "tests/queue_sim/test_store_first.py"
 OPERATORS = "tests/queue_sim/test_operators.py"
 FAILED_JOB = f"{STORE_FIRST}::test_a_failed_job_is_finished_only_when_its_copy_is_stored"
@@ -1426,6 +1427,55 @@ MUTATIONS = (
         " if each in self.initialized]",
         "]",
         "tests/broker/group/share/test_group.py",
+    ),
+    _mutation(
+        "calls: an old worker uses an attempt",
+        "tasks/worker/delayed_retries.py",
+        "if isinstance(decision_of(error), NotCalled):",
+        "if False:",
+        f"{CALLS}::test_an_old_worker_uses_no_attempt[True]",
+    ),
+    _mutation(
+        "calls: each queue of a process has its own gate",
+        "tasks/worker/queue_worker.py",
+        "= current_gate(),",
+        "= type(current_gate())(),",
+        f"{CALLS}::test_a_killer_buries_no_job_of_another_queue[0.2-1]",
+    ),
+    _mutation(
+        "calls: a worker fetches before its children are ready",
+        "client/worker.py",
+        "await runner.wait_until_ready()",
+        "pass",
+        f"{CALLS}::test_a_worker_whose_children_fail_gets_no_job",
+    ),
+    _mutation(
+        "calls: a delayed job starts before its move is committed",
+        "client/work/shares/source.py",
+        "await self.dispatcher.moves.wait_for(records)",
+        "pass",
+        f"{CALLS}::test_a_delayed_killer_has_no_more_calls_than_another",
+    ),
+    _mutation(
+        "calls: a suspect is given back for ever",
+        "tasks/worker/job_queue.py",
+        "if suspected_s >= PATIENCE_S:",
+        "if False:",
+        f"{CALLS}::test_a_suspect_runs_although_long_jobs_keep_coming[2]",
+    ),
+    _mutation(
+        "calls: postponed jobs fill the window",
+        "client/work/forwarder.py",
+        "job = await self._moves.route(record, job, now_ms)",
+        "pass",
+        f"{CALLS}::test_postponed_jobs_leave_room_in_the_window[1-0.25]",
+    ),
+    _mutation(
+        "calls: a new leader reserves no job for its worker",
+        "broker/share/partition.py",
+        "window.reserved_offset = found.end_offset",
+        "pass",
+        f"{CALLS}::test_a_restart_of_the_brokers_repeats_no_job[1-False]",
     ),
     _mutation(
         "store first: enqueue returns before its job is stored",

@@ -34,9 +34,12 @@ def work(name: str) -> None:
         raise LookupError(name)
 
 
+if VERSION == "old" or sys.argv[1] == "send":  # New workers pass these jobs on.
+    removed = queue.task(name="removed")(work.func)
+
 if __name__ == "__main__":
     if sys.argv[1] == "work":
         QueueWorker(queue).run_forever()
     later = work.using(run_after=timedelta(seconds=2))
     for each in sys.argv[2:]:
-        (later if each.startswith("delayed") else work).enqueue(each)
+        {"delayed": later, "removed": removed}.get(each.partition("-")[0], work).enqueue(each)

@@ -16,7 +16,7 @@ from ..waiting import DEADLINE_S, block_until
 from .test_upgrade import LATEST, WITHOUT_REPAIR, unpack
 
 PROGRAM = (sys.executable, Path(__file__).with_name("queue_program.py"))
-KINDS = ("quick",) * 30 + ("delayed", "rejected", "old", "new") + ("slow",) * 4
+KINDS = ("quick",) * 30 + ("delayed", "rejected", "removed", "old", "new") + ("slow",) * 4
 SHORT_SESSIONS = [
     f"-cgroup.share.{bound}{name}"
     for bound in ("", "min.")
@@ -99,6 +99,7 @@ def test_an_upgrade_and_its_rollback_lose_no_job(release, share, broker_version,
             both.wait_for("quick", "slow", "delayed", version)
             done = both.attempts("done", version)
             assert max(done[name] for name in both.attempts("failed", last)) > 1
+        both.wait_for("removed")
         leaving.terminate()
         assert leaving.wait(DEADLINE_S) == 0
         stack.enter_context(both.worker("new"))

@@ -12,7 +12,7 @@ import pytest
 
 from minikafka.client.queues import attempts
 from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics
-from minikafka.tasks import Pause, Postpone, QueueWorker, Retry, current_attempt
+from minikafka.tasks import Job, Pause, Postpone, QueueWorker, Retry, current_attempt
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.service import metrics
 from minikafka.tasks.worker.delayed_retries import DelayedRetries
@@ -111,3 +111,17 @@ async def test_the_metrics_name_the_task_and_the_type_of_its_error(queue):
         await worker.run(until=lambda now: now.failed)
     page = b"".join((await metrics.page({"g": worker}, {}, "/metrics"))[1])
     assert b'task_failures_total{attempt="5+",error="OSError",group="g",task="fail"} 2' in page
+
+
+def test_a_job_of_an_unknown_task_shows_its_error_and_keeps_its_first_attempt(
+    queue, queues, shared_broker
+):
+    queue.enqueue_many([Job.create("added")])
+    assert queues.run(queue) == (0, 1, 0)
+    [copy] = shared_broker.records(queue.names.delay_topic)
+    assert attempts.is_retry(copy)
+    assert "UnknownTask" in attempts.failure_of(copy)[0]
+    seen = []
+    queue.task(name="added")(lambda: seen.append(current_attempt()))
+    shared_broker.clock.advance(seconds=1)
+    assert (queues.run(queue), seen) == ((1, 0, 0), [1])

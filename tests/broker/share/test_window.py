@@ -101,3 +101,16 @@ def test_a_window(scene: Scene) -> None:
     player = Player()
     commands = [line for line in scene.text.splitlines() if not line.startswith(" ")]
     scene.check("\n".join(text for line in commands for text in player.play(line)))
+
+
+def test_only_a_claim_gets_reserved_records_and_only_available_ones_in_the_window():
+    window = Window(10, (), Limits(100, 5, 100), ShareCounters())
+    window.reserved_offset = 20
+    assert (window.offer(5, 20), window.offer(5, 1000)) == (None, (20, 25, False))
+    window.acquire("other", 20, 25, 0)
+    claimed = window.claimable([-1, 9, 11, 12, 17, 22, 110, 2**62], 1000)
+    assert [span(run) for run in window.acquire_each("holder", claimed, 0)] == ["11-12", "17-17"]
+    assert window.claimable([11, 13, 15], 15) == [13]
+    assert window.offer(1, 1000).first_offset == 25
+    window.reserved_offset = 0
+    assert window.offer(1, 1000).first_offset == 10

@@ -252,6 +252,15 @@ async def test_a_record_without_a_thread_is_reported(monkeypatch):
     await runner.close()
 
 
+async def test_a_runner_is_not_ready_if_a_child_has_not_started():
+    calls = Calls()
+    calls.start_error = CannotStartHandler()
+    runner = ThreadRunner(calls.make, 2, 2, calls.take_back)
+    with pytest.raises(CannotStartHandler):
+        await runner.wait_until_ready()
+    await runner.close()
+
+
 async def test_close_does_not_wait_for_a_handler_that_hangs():
     calls = Calls()
     runner = ThreadRunner(calls.make, 2, 2, calls.take_back)
