@@ -228,3 +228,16 @@ async def test_a_share_worker_counts_the_jobs_that_expire_while_it_runs(topic, m
         go.set()
         await until(lambda: worker.statistics.done == 2)
     assert (calls, worker.statistics.expired) == ([NEW[0], NEW[4]], 3)
+
+
+async def test_a_share_worker_does_not_count_its_finished_jobs_as_expired(topic, monkeypatch):
+    reports = asyncio.Queue()
+    monkeypatch.setattr(backlog, "CHECK_EVERY_S", 0)
+    monkeypatch.setattr(backlog, "fetch_progress", lambda *_: reports.get())
+    await topic.create(OLD)
+    reports.put_nowait({topic.first: backlog.ShareOffsets(0, 0, 3)})
+    async with working(Worker(topic.consumer("share"), lambda record: None)) as worker:
+        await until(lambda: worker.statistics.done == 3)
+        reports.put_nowait({topic.first: backlog.ShareOffsets(4, 4, 4)})
+        await until(lambda: worker.statistics.expired)
+    assert worker.statistics.expired == 1

@@ -155,3 +155,27 @@ def test_an_outbox_needs_an_engine_that_the_relay_can_reach(engine):
 def test_only_private_memory_is_refused(name, is_private):
     with pytest.raises(ValueError, match="memory") if is_private else nullcontext():
         sqlite.prepare(mock.Mock(url=sa.make_url(f"sqlite:///{name}")))
+
+
+def test_of_two_engines_for_its_database_an_outbox_takes_only_its_own(engine):
+    outbox, tables = Outbox(engine, sa.MetaData()), [sa.table("a"), sa.table("b")]
+    others = [sa.create_engine(engine.url) for _ in tables]
+    binds = dict(zip(tables, others, strict=True))
+    with pytest.raises(ValueError, match="binds"):
+        outbox._sessions._bind_of(Session(binds=binds))
+    assert outbox._sessions._bind_of(Session(binds=binds | {tables[0]: engine})) is engine
+
+
+@pytest.mark.parametrize(
+    ("url", "is_same"),
+    [
+        ("postgresql+asyncpg://other@127.0.0.1:1/shop", True),
+        ("postgresql+psycopg:///shop?host=127.0.0.1&port=1", True),
+        ("postgresql+psycopg://127.0.0.2:1/shop", False),
+        ("postgresql+psycopg://127.0.0.1:2/shop", False),
+    ],
+)
+def test_a_database_is_known_by_its_address_without_a_connection(url, is_same):
+    own = sa.create_engine("postgresql+psycopg://127.0.0.1:1/shop")
+    place_of = Outbox(own, sa.MetaData())._sessions._place_of
+    assert (place_of(sa.create_engine(url)) == place_of(own)) is is_same

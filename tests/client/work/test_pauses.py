@@ -4,7 +4,7 @@ from itertools import count
 
 from minikafka import ConsumerRecord, TopicPartition
 from minikafka.client.work.partitions.ledger import WorkLedger
-from minikafka.client.work.pauses import Backoff, Pauses
+from minikafka.client.work.pauses import PROBE_S, Backoff, Pauses
 from minikafka.client.work.queue import Work
 
 
@@ -79,3 +79,15 @@ def test_a_record_that_waits_alone_does_not_hide_a_later_outage():
     story.admit(b"down")
     story.run(3)
     assert story.pauses.is_paused
+
+
+def test_only_a_running_probe_puts_off_the_next_one():
+    story = Story()
+    story.admit(b"a")
+    assert [story.pauses.begin_outage(100) for _ in range(2)] == [1, None]
+    probe = story.pauses.take_probe(101)
+    assert story.pauses.first_try_at_s == 101 + PROBE_S
+    story.ledger.postpone(probe)
+    assert story.pauses.first_try_at_s == 101
+    assert story.pauses.take_probe(101) is probe
+    assert story.pauses.call_failed(probe, 101) == 2

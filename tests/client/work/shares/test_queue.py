@@ -101,3 +101,13 @@ def test_a_finished_record_that_comes_again_is_accepted_without_a_call():
     assert queue.admit(again) == []
     assert accepted == [again[0], again[2]]
     assert list(iter(queue.take, None)) == [again[1]]
+
+
+def test_a_late_end_of_a_call_does_not_forget_the_last_delivery_of_its_record():
+    queue, accepted = new_queue(2)
+    queue.admit([delivered(0)])
+    running = queue.take()
+    [spent] = queue.admit([delivered(0, 5)])
+    queue.done(running)
+    [again] = queue.admit([delivered(0, 5)])
+    assert (accepted, queue.owns(spent), queue.owns(again)) == ([], False, True)
