@@ -17,7 +17,7 @@ def variables_for(client_config: Mapping[str, str]) -> Generator[None]:
     with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".properties") as file:
         file.writelines(f"{name}={value}\n" for name, value in client_config.items())
         file.flush()
-        inner = dict.fromkeys(ADDRESS_VARIABLES, client_config["bootstrap.servers"])
+        inner: dict[str, str] = dict.fromkeys(ADDRESS_VARIABLES, client_config["bootstrap.servers"])
         if os.environ.get(VARIABLE) or "security.protocol" in client_config:
             inner[VARIABLE] = file.name
         outer = {name: os.environ[name] for name in inner if name in os.environ}

@@ -73,7 +73,8 @@ def drop_outer_frames(error: BaseException) -> None:
     first = error.__traceback__
     while first is not None and is_machinery(first.tb_frame):
         first = first.tb_next
-    BaseException.with_traceback(error, first or error.__traceback__)
+    if first is not None or isinstance(error, HandlerFailed):  # That has the frames in a note.
+        BaseException.with_traceback(error, first)
 
 
 def drop_frames(error: BaseException) -> None:

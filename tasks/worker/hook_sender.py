@@ -59,7 +59,7 @@ class HookSender:
         self._log_topic = SideTopic(names.hook_topic, [names.topic], 1, compacted, LOG_TUNING)
         self._log = TopicPartition(names.hook_topic, 0)
         self._known: Checkpoint | None = None
-        """The last checkpoint that this worker has seen, once it has declared its hooks."""
+        """The hooks that this worker has declared, and how far it has looked."""
         role = f"--worker --queue {queue.name}"
         self._sending = SideTask(f"send and mark the hooks of queue {queue.name!r}", role)
         self._watching = SideTask(f"watch the dead letters of queue {queue.name!r} for hooks", role)
@@ -104,6 +104,7 @@ class HookSender:
             return
         present = await self._present()
         await self._catch_up(stored or present, present)
+        self._known = present
 
     async def _keep_looking(self) -> None:
         while True:
@@ -118,7 +119,10 @@ class HookSender:
             present = await self._present()
             await asyncio.sleep(MARK_WITHIN_S)
             last = await self._stored() or self._known._replace(first_mark=0)
-            await self._catch_up(last._replace(hooks=last.hooks | self._hooks), present)
+            owed = last._replace(hooks=last.hooks | self._hooks)
+            # The stored hooks stay: a newer worker may have removed one that this worker still has.
+            await self._catch_up(owed, present._replace(hooks=last.hooks))
+            self._known = present
 
     async def _catch_up(self, last: Checkpoint, present: Checkpoint) -> None:
         """Send what is missing between two checkpoints, and store the second one."""
@@ -127,7 +131,6 @@ class HookSender:
                 marks = await self._marks(reader, last.first_mark)
                 await self._send_missing(reader, new, last.hooks, marks)
         await self._writer.write(self._log_topic, present.encoded(), CHECKPOINT_KEY)
-        self._known = present
 
     async def _send_missing(
         self, reader: Reader, new: dict[int, range], hooks: Container[str], marks: set[bytes]

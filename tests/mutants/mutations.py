@@ -1742,6 +1742,13 @@ MUTATIONS = (
         f"{ENDINGS}::test_a_hook_runs_although_its_worker_dies_right_after_the_letter",
     ),
     _mutation(
+        "hooks: a hook that fails is not retried",
+        "tasks/queue.py",
+        "_replace(max_attempts=attempts)",
+        "_replace(max_attempts=1)",
+        "tests/tasks/test_hooks.py::test_a_failing_hook_is_retried_and_calls_no_hook",
+    ),
+    _mutation(
         "hooks: a worker that catches up ignores the marks",
         "tasks/worker/hook_sender.py",
         "await self._marks(reader, last.first_mark)",

@@ -2,6 +2,8 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from functools import partial
 from random import Random
 
 import pytest
@@ -10,14 +12,17 @@ from minikafka.protocol.api import ApiKey
 from minikafka.tasks.worker import receipt_writer
 from minikafka.tasks.worker.hook_sender import LOOK_EVERY_S, MARK_WITHIN_S
 
+from .endings import hook
 from .faults import delete, lose_writes
 from .history import Kind
 from .programs import SenderProgram, WorkerProgram
 from .stage import Setup
-from .test_store_first import both_groups, warm_worker
+from .test_store_first import warm_worker
 from .world import QueueWorld
 
 ROUND_S = LOOK_EVERY_S + MARK_WITHIN_S + 1
+
+both_groups = pytest.mark.parametrize("share", [True, pytest.param(False, marks=pytest.mark.long)])
 
 
 def play(story: Callable[[QueueWorld], Awaitable[None]], share: bool = True) -> None:
@@ -80,6 +85,27 @@ def test_workers_that_catch_up_repeat_no_hook():
         WorkerProgram(world), WorkerProgram(world)
         await SenderProgram(world).send(*(world.job(Kind.REJECTED) for _ in range(6)))
         await asyncio.sleep(ROUND_S)
+
+    play(story)
+
+
+@pytest.mark.long
+def test_a_hook_stays_removed_although_an_old_worker_runs_for_a_while():
+    async def story(world: QueueWorld) -> None:
+        old = await warm_worker(world)
+        await SenderProgram(world).send(world.job(Kind.REJECTED))
+        await world.finish_jobs()
+        world.setup = replace(world.setup, has_hook=False)
+        WorkerProgram(world)
+        await asyncio.sleep(ROUND_S)
+        old.kill()
+        await SenderProgram(world).send(job := world.job(Kind.REJECTED))
+        await world.finish_jobs()
+        for worker in world.workers:
+            worker.kill()
+        WorkerProgram(world).queue.tasks["work"].on_dead(partial(hook, world))
+        await asyncio.sleep(ROUND_S)
+        assert not job.hook_calls
 
     play(story)
 

@@ -31,7 +31,7 @@ def confirm(order: int) -> None:
         raise Retry(0 if order == 18 else 3600)
 
 
-@pytest.mark.parametrize("share", [True, False])
+@pytest.mark.parametrize("share", [True, pytest.param(False, marks=pytest.mark.long)])
 async def test_a_search_tells_how_each_job_has_ended(name, queues, share):
     queue = Queue(name, share=share, keep_done=WEEK)
     task = queue.task(confirm)

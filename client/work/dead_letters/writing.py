@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Collection
 from typing import Final, cast
 
 from ....protocol.dead_letters import TOPIC_ENABLED
+from ....protocol.records import RecordHeader
 from ...administration.side_topics import SideTopic
 from ...copies import Copier, CopyProducer, ensure_for, is_refusal
 from ...feed import Feed
@@ -146,7 +147,7 @@ class LetterWriter:
 
 
 def _as_letter(form: ProducerRecord, place: RecordMetadata) -> DeadLetter:
-    headers = tuple(form.headers or ())
+    headers = cast("tuple[RecordHeader, ...]", form.headers)
     record = ConsumerRecord(*place[:4], 0, form.key, form.value, headers, 0)
     return cast(DeadLetter, parse_letter(record))
 
