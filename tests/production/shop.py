@@ -44,7 +44,7 @@ def send_jobs() -> None:
         order = uuid.uuid4().hex
         charge.enqueue(order)
         note("acknowledged", order)
-        time.sleep(0.05)
+        time.sleep(0.2)
 
 
 if "shop:orders" in sys.argv:

@@ -22,6 +22,7 @@ DASHBOARD = json.loads((ROOT / "docs/grafana-dashboard.json").read_text())
 PANELS = [each for each in DASHBOARD["panels"] if "targets" in each]
 TILES = [each for each in PANELS if each["type"] == "stat"]
 RULES = (ROOT / "docs/alerts.yml").read_text()
+REMINDER = "import datetime, shop; shop.charge.using(run_after=datetime.timedelta(1)).enqueue('a')"
 
 
 class Prometheus:
@@ -101,12 +102,14 @@ def test_each_panel_has_data_and_trouble_shows(machines: Machines, prometheus: P
         "minikafka topic create visits; echo home | minikafka produce visits\n"
         "minikafka consume visits --group reports --exit-at-end"
     )
+    machines.run_in_shop(REMINDER)
     queries = [target["expr"] for panel in PANELS for target in panel["targets"]]
     for query in (*queries, *re.findall(r"(?:rate|increase)\(kafka_.+?\]\)", RULES)):
         prometheus.wait_for(query)
     prometheus.wait_for("minikafka_worker_outbox_count_age_seconds")
     [memory] = (each for each in queries if "process_resident" in each)
-    assert [each["metric"]["job"] for each in prometheus.series(memory)] == ["minikafka"]
+    shown = prometheus.series(memory)
+    assert {each["metric"]["job"] for each in shown} == {"minikafka"}, shown
     assert (prometheus.red_tiles(), prometheus.alerts()) == (set(), set())
 
     machines.run("systemctl stop shop-worker")

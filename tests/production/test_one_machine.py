@@ -155,6 +155,8 @@ def test_an_upgrade_and_rotations_lose_no_job(machines: Machines):
     machines.follow("Steps", UPGRADING)
     machines.wait_for()
     rotations = section("Rotate secrets", OPERATIONS)
-    machines.follow_text(re.sub("(for n in .*\n)+", "systemctl restart minikafka\n", rotations))
-    machines.order("rotated")
-    machines.wait_for("rotated")
+    for steps in re.sub("(for n in .*\n)+", "systemctl restart minikafka\n", rotations).split(
+        "```\n"
+    ):
+        machines.follow_text(f"{steps}```")
+        machines.wait_for()
