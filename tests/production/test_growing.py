@@ -30,7 +30,7 @@ def set_up_one_node(machines: Machines, *, is_secure: bool) -> dict[str, str]:
     if not is_secure:
         machines.write(machines.first, f"/{file}", "bootstrap.servers=10.0.0.1:9092\n")
     machines.follow_text(steps("The node"), machines.roots)
-    for title in ("The first start", "The queue", "Prepare the machines"):
+    for title in ("The first start", "The queue", "The web application", "Prepare the machines"):
         machines.follow_text(steps(title))
     return machines.settings(file)
 
@@ -54,7 +54,7 @@ def test_a_grown_cluster_works_without_its_first_node(tmp_path, is_secure):
     def info() -> dict:
         return json.loads(machines.run("minikafka cluster-info --wait 60 -o json"))
 
-    join, replicate, add_voters = (text for _, _, text in BLOCK.findall(STEPS))
+    join, replicate, add_voters, tell_clients = (text for _, _, text in BLOCK.findall(STEPS))
     with new_machines(tmp_path, 3) as machines:
         config = set_up_one_node(machines, is_secure=is_secure)
         machines.run(f"minikafka topic create {PAYMENTS.topic}")
@@ -67,6 +67,8 @@ def test_a_grown_cluster_works_without_its_first_node(tmp_path, is_secure):
         assert ["add-voters" in each for each in info()["warnings"]] == [True]
         machines.run(add_voters)
         assert info()["warnings"] == []
+        machines.wait_for()
+        machines.run(tell_clients)
         machines.wait_for()
 
         machines.kill("minikafka")
