@@ -166,7 +166,3 @@ class JobQueue(ShareQueue):
     def _forget(self, work: ShareWork) -> None:
         self._kept.discard(work)
         super()._forget(work)
-
-
-def _is_worth_waiting_for(running: ShareWork, now_s: float) -> bool:
-    return running.deliveries == 1 and now_s - (running.began_s or now_s) < LONG_S

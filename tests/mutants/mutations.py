@@ -1756,6 +1756,13 @@ MUTATIONS = (
         f"{ENDINGS}::test_workers_that_catch_up_repeat_no_hook",
     ),
     _mutation(
+        "store first: a failed copy counts as stored",
+        "client/work/dispatcher.py",
+        "task.cancelled() or not task.result()",
+        "task.cancelled()",
+        "tests/tasks/test_working.py::test_a_retry_that_cannot_be_written_waits_in_memory",
+    ),
+    _mutation(
         "schedules: a worker that takes over does not read the last tick",
         "tasks/worker/scheduler.py",
         "stored = await self._read(barrier.offset)",

@@ -142,7 +142,10 @@ async def test_a_retry_that_cannot_be_written_waits_in_memory(queue: Queue, shar
     await flaky.aenqueue()
     async with QueueWorker(queue) as worker:
         with shared_broker.faults.error("CreateTopics", "TOPIC_AUTHORIZATION_FAILED"):
-            await worker.run(until=lambda statistics: statistics.done == 1)
+            await worker.run(
+                until=lambda statistics: statistics.retried and not statistics.in_flight
+            )
+    assert worker.statistics.done == 1
     assert (worker.statistics.retried, worker.statistics.side_failures) == (1, 1)
 
 
