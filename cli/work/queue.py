@@ -144,7 +144,8 @@ def show_(limit: int, output: str, bootstrap: Bootstrap, **which: Any) -> None:
 
     async def read(admin: QueueAdmin) -> QueueState:
         state = await _find(admin, now_ms, **which)
-        if state.waiting and state.oldest_jobs:  # Otherwise a leader or a permission is missing.
+        is_readable = state.oldest_jobs or state.oldest_age_ms is not None
+        if state.waiting and is_readable:  # Otherwise a leader or a permission is missing.
             with contextlib.suppress(KafkaError):  # The figures are of use without the list.
                 await admin.search(state, search)
         return state

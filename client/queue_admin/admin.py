@@ -38,7 +38,7 @@ from ..queues.names import RECEIPT_SUFFIX, SCHEDULE_SUFFIX, TASK_PREFIX, is_dela
 from ..queues.ticks import ScheduleState, parse_states
 from ..reading import Reader, Scan, ScanProgress, parts_from_end, read_last, read_range
 from ..record import OffsetAndMetadata
-from ..work.channel import Channel, send_instructions
+from ..work.channel import QueueChannel, send_instructions
 from ..work.dead_letters.resend_log import ResendLog
 from ..work.dead_letters.resending import LOG_SUFFIX
 from ..work.dead_letters.topic import DeadLetterTopic
@@ -148,7 +148,7 @@ class QueueAdmin(AdminClient):
         self._letters: dict[str, tuple[object, _Letters]] = {}
         """For each dead letter topic, what identifies its contents, and the letters."""
         self._schedules: dict[str, tuple[object, list[ScheduleState]]] = {}
-        self._channels: dict[str, Channel] = {}
+        self._channels: dict[str, QueueChannel] = {}
 
     async def list_queues(self, now_ms: int) -> list[QueueState]:
         """Return the task queues, and then the other groups, by name; raises KafkaError."""
@@ -228,7 +228,7 @@ class QueueAdmin(AdminClient):
         if not is_task_name(group_id):
             return Instructions()
         network = self._require_running()
-        channel = self._channels.pop(group_id, None) or Channel(group_id)  # Calls may overlap.
+        channel = self._channels.pop(group_id, None) or QueueChannel(group_id)  # Calls may overlap.
         reading = requests.retry(network, lambda _: channel.read(network), self._timeout_ms)
         if not await if_allowed(reading):
             return None

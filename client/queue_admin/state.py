@@ -139,7 +139,7 @@ class QueueState:
     schedules: tuple[ScheduleState, ...]
     members: tuple[GroupMember, ...]
     oldest_jobs: tuple[JobSummary, ...]
-    """The first unfinished job of each partition, oldest first."""
+    """The first unfinished job of each partition unless it is cancelled, oldest first."""
     delayed_jobs: tuple[JobSummary, ...]
     """The delayed jobs that were read, by due time."""
 
@@ -266,6 +266,7 @@ def state_of(
         job for part in in_steps for job in (*part.jobs, *part.later_retries) if job.is_retry
     ]
     since_ms = next((each.time_ms for each in oldest if each.time_ms >= 0), None)
+    oldest = tuple(job for job in oldest if job.job_id not in known.cancelled)
     return QueueState(
         name=queue_name(group.group_id),
         group_id=group.group_id,

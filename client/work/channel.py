@@ -52,7 +52,7 @@ class _Log(NamedTuple):
     start: int
 
 
-class Channel:
+class QueueChannel:
     """The instructions of one queue, as far as one client has read them."""
 
     def __init__(self, topic: str) -> None:

@@ -22,7 +22,7 @@ from ..network.network import Signal
 from ..producer import Producer
 from ..queues.receipts import Outcome
 from ..record import ProducerRecord
-from .channel import Channel
+from .channel import QueueChannel
 from .clock import REAL_CLOCK, Clock
 from .dead_letters.writing import LetterWriter
 from .failure_report import LoggedNote, describe, drop_frames, drop_outer_frames, report_of
@@ -88,7 +88,7 @@ class WorkSettings:
     supervisor: Supervisor
     deletes_finished: bool = False
     """Whether workers delete the finished records from their topic, as those of a queue do."""
-    channel: Channel | None = None
+    channel: QueueChannel | None = None
     """The instructions of a queue's operators."""
 
 

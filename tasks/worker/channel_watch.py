@@ -22,7 +22,7 @@ from ...client.administration.permissions import DENIED
 from ...client.delay.topic import add_partitions
 from ...client.queues import instructions
 from ...client.work import forwarder
-from ...client.work.channel import TIMEOUT_MS, Channel, send_instructions
+from ...client.work.channel import TIMEOUT_MS, QueueChannel, send_instructions
 from ...client.work.dispatcher import Dispatcher
 from ...client.work.pauses import Hold
 from ...client.work.real_time import monotonic_s
@@ -43,7 +43,7 @@ class ChannelWatch(AdminClient):
     """The connections and background tasks with which one worker uses its queue's channel."""
 
     def __init__(
-        self, queue: Queue, channel: Channel, dispatcher: Dispatcher[Any], worker_id: str
+        self, queue: Queue, channel: QueueChannel, dispatcher: Dispatcher[Any], worker_id: str
     ) -> None:
         """`worker_id` is the client id by which the group knows the worker."""
         super().__init__(**queue.cluster.options)
@@ -54,9 +54,9 @@ class ChannelWatch(AdminClient):
         self._compaction = Compaction(queue.names.topic, queue.cluster, Random())
         self._has_read = self._is_denied = self._is_paused = False
         self._expiry: asyncio.TimerHandle | None = None
-        self._following: asyncio.Task[None] | None = None
-        self._waiting: asyncio.Task[None] | None = None
-        self._writing: asyncio.Task[bool] | None = None
+        self._following: asyncio.Task[object] | None = None
+        self._waiting: asyncio.Task[object] | None = None
+        self._writing: asyncio.Task[object] | None = None
         role = f"--worker --queue {queue.name}"
         self._reads = SideTask(f"read the pauses and cancellations of queue {queue.name!r}", role)
         self._writes = SideTask(f"write to the channel of queue {queue.name!r}", role)

@@ -16,7 +16,7 @@ from ...client.network.network import Network
 from ...client.network.requests import EARLIEST, list_offsets
 from ...client.queues.envelope import id_in
 from ...client.reading import Reader, Scan
-from ...client.work.channel import TIMEOUT_MS, Channel, send_instructions
+from ...client.work.channel import TIMEOUT_MS, QueueChannel, send_instructions
 from ...client.work.deleting import see_topic
 from ...client.work.real_time import monotonic_s
 from ...protocol.topic_partition import TopicPartition
@@ -41,7 +41,7 @@ class Compaction:
         self._due_s: float | None = None
         self._last_run_s = -math.inf
 
-    def is_due(self, channel: Channel) -> bool:
+    def is_due(self, channel: QueueChannel) -> bool:
         """Return whether to call `run` now."""
         count, now_s = len(channel.offsets), monotonic_s()
         is_old = count > 0 and channel.oldest_ms < self._cluster.now_ms() - MAX_AGE_MS
@@ -54,7 +54,7 @@ class Compaction:
     async def run(self, network: Network) -> None:
         """Replace the records of the channel by those that still apply; raises KafkaError."""
         self._last_run_s = monotonic_s()
-        channel = Channel(self._topic)
+        channel = QueueChannel(self._topic)
         seen = await see_topic(network, channel.name.topic)
         await channel.read(network)
         known, places = channel.instructions, [TopicPartition(seen.name, n) for n in range(CHANNEL)]

@@ -12,7 +12,7 @@ from ...client.consumer import Consumer, GroupProtocol
 from ...client.queues.instructions import marked_client_id
 from ...client.share_consumer import ShareConsumer
 from ...client.work.calls import HandlerWithLifespan, LoadedByChild
-from ...client.work.channel import Channel
+from ...client.work.channel import QueueChannel
 from ...client.work.dead_letters.writing import LetterWriter
 from ...client.work.delayed_retries import Limits
 from ...client.work.dispatcher import Source, WorkSettings
@@ -99,7 +99,7 @@ class QueueWorker(Worker):
         if self._has_children and not isinstance(handler, LoadedByChild):
             handler = for_child(queue, handler)
         client_id = marked_client_id(default_client_id(), Random().getrandbits(32))
-        self._channel = Channel(names.topic)
+        self._channel = QueueChannel(names.topic)
         options: dict[str, Any] = cluster.options | {
             "client_id": client_id,
             "group_id": names.group,

@@ -43,7 +43,7 @@ class Operator:
         instruction = instructions.cancel(job.job_id, self._cluster.now_ms())
         await self._ban(_Ban("cancelled", [job]), instruction)
 
-    async def pause(self, length_s: float = math.inf) -> None:
+    async def pause_queue(self, length_s: float = math.inf) -> None:
         """Pause the queue, which is not paused."""
         stage, now_ms = self._stage, self._cluster.now_ms()
         until_ms = None if length_s == math.inf else now_ms + math.ceil(length_s * 1000) + 1

@@ -179,8 +179,10 @@ class _Story:
 
     async def _pause(self) -> None:
         length_s, ends_by_itself = self._random.choice((3, 6)), self._random.random() < 0.5
-        self._note(Operator.pause, "the queue")
-        pausing = self._operator.pause(length_s) if ends_by_itself else self._operator.pause()
+        self._note(Operator.pause_queue, "the queue")
+        pausing = (
+            self._operator.pause_queue(length_s) if ends_by_itself else self._operator.pause_queue()
+        )
         await asyncio.gather(pausing, asyncio.sleep(length_s))
         if not ends_by_itself:
             await self._operator.resume()

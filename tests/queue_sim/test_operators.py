@@ -36,7 +36,7 @@ def test_a_pause_survives_restarts_and_costs_no_delivery(share):
         await warm_worker(world)
         await sender.send(world.job(delay_s=0.3))
         await asyncio.sleep(6)  # The worker now waits in a long fetch, which gets the next jobs.
-        pausing = asyncio.create_task(operator.pause())
+        pausing = asyncio.create_task(operator.pause_queue())
         await asyncio.sleep(0.1)
         await sender.send(*(jobs := [world.job(delay_s=each) for each in (0, 0, 2)]))
         await pausing
@@ -56,7 +56,7 @@ def test_a_running_job_finishes_in_a_pause_which_ends_by_itself():
         operator, sender, worker = Operator(world), SenderProgram(world), WorkerProgram(world)
         await sender.send(running := world.job(duration_s=3))
         await world.until(lambda: worker.running)
-        await operator.pause(5)
+        await operator.pause_queue(5)
         await sender.send(waiting := world.job())
         await world.until(lambda: running.successes)
         assert not waiting.starts_s
@@ -105,7 +105,7 @@ def test_a_worker_forgets_the_pause_of_a_deleted_topic_and_obeys_the_next():
         operator, sender = Operator(world), SenderProgram(world)
         await warm_worker(world)
         for _ in range(2):
-            await operator.pause()
+            await operator.pause_queue()
             await sender.send(job := world.job())
             await asyncio.sleep(OBEY_S)
             assert not job.starts_s
@@ -125,7 +125,7 @@ def test_a_compaction_keeps_only_what_still_applies(monkeypatch):
         *stored, gone = world.job(), world.job(delay_s=AFTER_THE_RUN_S), world.job()
         gone.job_id = "gone"
         await SenderProgram(world).send(*stored)
-        await asyncio.gather(operator.pause(), *map(operator.cancel, (*stored, gone)))
+        await asyncio.gather(operator.pause_queue(), *map(operator.cancel, (*stored, gone)))
         requests, unlucky = set(), WorkerProgram(world)
         unlucky.loses_writes, unlucky.on_request = True, requests.add
         await world.until(lambda: ApiKey.PRODUCE in requests)

@@ -103,7 +103,8 @@ async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin
     await operating.pause(admin, state := await mail.state(), now_ms(), None)
     await Compaction(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
     await admin.purge(await admin.plan_purge(state, ["delayed"]))
-    assert (await mail.state()).is_paused
+    state = await mail.state()
+    assert (state.is_paused, state.oldest_jobs) == (True, ())
     assert await mail.jobs() == {"ann": "cancelled"}
 
 
