@@ -37,7 +37,7 @@ from ..queue import Queue
 from .hook_log import CHECKPOINT_KEY, Checkpoint, TopicEnds, mark_of, parse_checkpoint
 from .topic_writer import TopicWriter
 
-LOOK_EVERY_S: Final = 10.0
+LOOK_EVERY_S: Final = 20.0
 MARK_WITHIN_S: Final = 5.0
 """The time that the writer of a letter gets for its marks, before other workers step in."""
 TIMEOUT_MS: Final = 15_000
