@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from minikafka import TopicPartition
+from minikafka import NewTopic, TopicPartition
 from minikafka.client.delay.steps import CHANNEL
 from minikafka.client.network.requests import EARLIEST
 from minikafka.client.queues import instructions
@@ -15,6 +15,7 @@ from .faults import delete
 from .history import AFTER_THE_RUN_S, Kind
 from .operators import OBEY_S, Operator
 from .programs import SenderProgram, WorkerProgram
+from .stage import Setup
 from .test_store_first import both_groups, play, warm_worker
 from .world import QueueWorld
 
@@ -141,3 +142,25 @@ def test_a_compaction_keeps_only_what_still_applies(monkeypatch):
         operator.check()
 
     play(story)
+
+
+@pytest.mark.long
+def test_without_a_leader_of_the_channel_only_a_worker_that_has_read_it_goes_on():
+    async def story(world: QueueWorld) -> None:
+        async with world.admin() as admin:
+            await admin.create_topics([NewTopic(world.names.delay_topic, CHANNEL + 1, 1)])
+            worker = await warm_worker(world)
+            [topic] = await admin.describe_topics([world.names.delay_topic])
+        with world.disturbed():
+            await world.shut_down(world.machines[topic.partitions[CHANNEL].leader - 1])
+            await asyncio.sleep(OBEY_S)
+            await SenderProgram(world).send(first := world.job())
+            await world.until(lambda: first.successes)
+            worker.kill()
+            new = WorkerProgram(world)
+            await SenderProgram(world).send(second := world.job())
+            await asyncio.sleep(10)
+            assert (new.is_working, second.is_acknowledged, second.starts_s) == (True, True, [])
+            await world.heal()
+
+    assert QueueWorld(Setup(nodes=3)).play(story) == []

@@ -315,3 +315,7 @@ def test_the_roles_cover_pauses_and_cancellations_also_for_a_worker_without_alte
     assert minikafka("acl", "delete", "--user=app", "--operation=alter", "--all").status == 0
     asyncio.run(work())
     assert sent == [2]
+    deny = "--deny", "--operation=read", f"--topic={mail.names.delay_topic}"
+    assert minikafka("acl", "add", "--user=app", *deny).status == 0
+    mail.enqueue_many(map(task.job, range(3)))
+    asyncio.run(work())  # A worker that may not read the channel still works.
