@@ -14,8 +14,8 @@ from .world import QueueWorld
 async def deploy_new_task(world: QueueWorld) -> None:
     """Send the jobs of a new task while an old worker still runs."""
     old, sender = WorkerProgram(world, is_old=True), SenderProgram(world)
-    for kind in Kind.GOOD, Kind.FLAKY, Kind.GOOD, Kind.HOPELESS:
-        await asyncio.sleep(1)
+    for kind in (Kind.GOOD, Kind.FLAKY, Kind.GOOD) * 3:
+        await asyncio.sleep(0.3)
         sender.send(world.job(kind, is_new_task=True))
     await asyncio.sleep(1)
     old.stop()
@@ -33,7 +33,7 @@ async def fail_to_start(world: QueueWorld) -> None:
 
 async def restart_brokers(world: QueueWorld) -> None:
     """Restart one node after the other beside long jobs, and move the leaders back."""
-    sender, length_s = SenderProgram(world), 2 + 4 * world.setup.nodes
+    sender, length_s = SenderProgram(world), 3 + 4 * world.setup.nodes
     for duration_s in length_s, length_s, 0, length_s, 1:
         await sender.send(world.job(duration_s=duration_s))
         await asyncio.sleep(0.3)
@@ -41,7 +41,15 @@ async def restart_brokers(world: QueueWorld) -> None:
         for machine in world.machines:
             await world.shut_down(machine)
             await asyncio.sleep(1)
-            await world.heal()
+            # One worker comes back later than the others.
+            slow = [each for each in world.workers if each.running and each.is_working][:1]
+            for worker in slow:
+                worker.process.pause()
+            healing = asyncio.create_task(world.heal())
+            await asyncio.sleep(1.5)
+            for worker in slow:
+                worker.process.resume()
+            await healing
         async with world.admin() as admin:
             await admin.elect_leaders(ElectionType.PREFERRED)
 

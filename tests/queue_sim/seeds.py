@@ -2,13 +2,15 @@
 
 Each seed enables only some kinds of jobs and faults, because one kind can hide the effect of
 another (swarm testing). Faults of senders, of workers and of the cluster occur independently, so
-they also overlap.
+they also overlap. Some promises hold only if nothing else crashes, so every fifth seed has a theme
+in place of the faults of workers and cluster.
 """
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from random import Random
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from minikafka.client.errors import KafkaError
 from minikafka.client.queue_admin.admin import QueueAdmin
@@ -37,10 +39,36 @@ LOAD_S = 12.0
 """The simulated time in which jobs are sent and faults begin."""
 
 
+class Theme(NamedTuple):
+    """What a seed has for certain: fields of its setup, episodes, or a killer with one worker."""
+
+    setup: dict[str, object]
+    episodes: tuple[Callable[[QueueWorld], Awaitable[None]], ...] = ()
+    killer_times_s: tuple[float, float] | None = None
+    """Its duration and its delay."""
+
+
+THEMES = (
+    Theme({"has_children": True}, (deploy_new_task, fail_to_start)),
+    Theme({"slots": 4}, (restart_brokers,)),
+    Theme(
+        {"has_children": False, "has_neighbour": False, "nodes": 1, "jitter_s": 0},
+        killer_times_s=(0, 0.3),
+    ),
+    Theme({"has_children": False, "has_neighbour": True}, killer_times_s=(0.1, 0)),
+    Theme({"partitions": 1}, (wait_for_lock,)),
+)
+
+
+def theme_of(seed: int) -> Theme | None:
+    """Return the theme of a seed, if it has one."""
+    return None if seed % 5 else THEMES[(seed // 5 - 1) % len(THEMES)]
+
+
 def draw_setup(seed: int) -> Setup:
     """Return the cluster and the queue of a seed."""
     random = Random(f"setup {seed}")
-    return Setup(
+    setup = Setup(
         seed,
         nodes=random.choice((1, 1, 3)),
         share=random.random() < 0.8,
@@ -54,6 +82,7 @@ def draw_setup(seed: int) -> Setup:
         has_neighbour=random.random() < 0.3,
         has_children=random.random() < 0.25,
     )
+    return replace(setup, share=True, **theme.setup) if (theme := theme_of(seed)) else setup
 
 
 async def random_story(world: QueueWorld) -> None:
@@ -76,12 +105,15 @@ class _Story:
         self._episodes = self._some((deploy_new_task, fail_to_start), 0.25)
         if world.setup.share and not self._cluster_faults:
             self._episodes += self._some((restart_brokers, wait_for_lock), 0.4)
-            if random.random() < 0.5:  # Some promises hold only if nothing else crashes.
-                self._worker_faults = self._some([stop], 0.5)
-        world.has_accidents = (
-            bool({*self._worker_faults, *self._cluster_faults} - {stop, stop_broker})
-            or not world.setup.share
-        )
+        self._killer_times_s = None
+        if theme := theme_of(world.setup.seed):
+            self._worker_faults, self._cluster_faults = [], []
+            self._episodes, self._killer_times_s = theme.episodes, theme.killer_times_s
+            self._durations_s = [0, 0, 0.001, 0.05]  # Its own jobs need free slots.
+            self._killer_count = int(theme.killer_times_s is not None)
+            self._worker_count = 1 if self._killer_count else max(self._worker_count, 2)
+        accidents = {*self._worker_faults, *self._cluster_faults} - {stop, stop_broker}
+        world.has_accidents = bool(accidents) or not world.setup.share
         self._senders = [SenderProgram(world), SenderProgram(world)]
         self._operator = Operator(world)
         self._made_due: list[JobHistory] = []
@@ -102,7 +134,9 @@ class _Story:
             self._fix_application(),
             *(
                 self._repeat(*each)
-                for each in self._some([(self._cancel, 1), (self._pause, 5)], 0.5)
+                for each in self._some(
+                    [(self._cancel, 1), (self._pause, 5)], 0 if theme_of(world.setup.seed) else 0.5
+                )
             ),
             *map(self._play, self._episodes),
             expect_ticks(world, self._end_s if world.setup.has_schedule else 0),
@@ -158,7 +192,7 @@ class _Story:
     async def _send_killer(self) -> None:
         random, world = self._random, self._world
         await asyncio.sleep(random.uniform(0, LOAD_S / 2))
-        times_s = random.choice((0, 0.1)), random.choice((0, 0.3))
+        times_s = self._killer_times_s or (random.choice((0, 0.1)), random.choice((0, 0.3)))
         killer = world.job(Kind.KILLER, *times_s, is_neighbour=world.setup.has_neighbour)
         jobs = [world.job(duration_s=1), self._job()]
         jobs += [
