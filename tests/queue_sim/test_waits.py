@@ -26,3 +26,19 @@ def test_a_worker_that_dies_between_its_two_requests_to_join_holds_up_no_delayed
         assert job.starts_s[0] < dying.killed_s + AFTER_KILL_S
 
     assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_request_to_join_that_a_reboot_has_swallowed_holds_up_no_delayed_job():
+    async def story(world: QueueWorld) -> None:
+        await SenderProgram(world).send(world.job(delay_s=0.3))
+        await world.finish_jobs()
+        (silent := world.workers[0]).process.pause()
+        WorkerProgram(world)  # Its JoinGroup waits for the silent member.
+        await asyncio.sleep(1.5)
+        with world.disturbed():
+            world.machines[0].lose_power()
+            silent.kill()
+            await world.heal()
+        await SenderProgram(world).send(world.job(delay_s=0.3))
+
+    assert QueueWorld(Setup()).play(story) == []
