@@ -241,3 +241,15 @@ async def test_a_share_worker_does_not_count_its_finished_jobs_as_expired(topic,
         reports.put_nowait({topic.first: backlog.ShareOffsets(4, 4, 4)})
         await until(lambda: worker.statistics.expired)
     assert worker.statistics.expired == 1
+
+
+async def test_an_idle_share_worker_keeps_looking_for_expired_jobs(topic, monkeypatch):
+    monkeypatch.setattr("minikafka.client.work.quiet.QUIET_AFTER_S", 0)
+    monkeypatch.setattr("minikafka.client.work.shares.source.QUIET_TURN_MS", 10)
+    monkeypatch.setattr(backlog, "CHECK_EVERY_S", 0.01)
+    await topic.create([])
+    async with working(Worker(topic.consumer("share"), print)) as worker:
+        await until(lambda: worker._source._quiet.is_quiet)
+        skipped = {topic.first: backlog.ShareOffsets(0, 4, 4)}
+        monkeypatch.setattr(backlog, "fetch_progress", lambda *_: asyncio.sleep(0, skipped))
+        await until(lambda: worker.statistics.expired)

@@ -8,9 +8,12 @@ import pytest
 
 from minikafka import ErrorCode, KafkaError
 from minikafka.tasks.outbox import held_back, lease, relay, reports, sweeper
+from minikafka.tasks.outbox.database import Database
 from minikafka.tasks.outbox.event_relay import EventRelay
 from minikafka.tasks.outbox.held_back import KEY_BITS, RETRY_S, HeldBack, Lanes
 from minikafka.tasks.outbox.store import Entry
+
+from ..waiting import DEADLINE_S
 
 REFUSED, DOWN = KafkaError.of(ErrorCode.MESSAGE_TOO_LARGE), ConnectionError()
 
@@ -124,3 +127,20 @@ def test_a_relay_without_the_permission_leaves_the_events_to_another():
     with pytest.raises(KafkaError):
         own.sweep()
     assert (own._lease.release.call_count, own.report.call_count) == (2, 1)
+
+
+@pytest.mark.parametrize("may_send", [True, False])
+def test_a_relay_without_events_rests_and_keeps_its_lease_for_refused_ones(may_send):
+    own = EventRelay(mock.Mock(vendor="sqlite", backend=None), mock.Mock(), lambda: may_send)
+    own._lease, own._store = mock.Mock(), mock.Mock(first=lambda *_: [])
+    for lane in 1, 2:
+        assert own.sweep() is False
+        own._held_back.add(lane, False, 0)
+    assert own._lease.renew.call_count == may_send
+
+
+def test_the_error_of_a_lookup_reaches_the_caller_in_its_thread():
+    database = mock.Mock(_wait=lambda result: result.result(DEADLINE_S))
+    with pytest.raises(ZeroDivisionError):
+        Database.call_as_relay(database, lambda: 1 / 0)
+    database.close.assert_called_once()

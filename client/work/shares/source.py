@@ -287,7 +287,7 @@ class ShareSource:
                 if work.is_running:
                     self.feed.claim(work.delivery)
         oldest_s = min((work.locked_s for work in queue.locked), default=now_s)
-        if queue.locked and oldest_s <= now_s - self._renew_after_s(lock_s):
+        if oldest_s <= now_s - self._renew_after_s(lock_s):
             for work in queue.locked:  # All at once, because they share a request.
                 work.locked_s = now_s
                 consumer.acknowledge(work.delivery, "renew")

@@ -287,3 +287,21 @@ def test_attempts_and_warnings_become_rarer():
 
 async def test_reading_our_own_batches_passes_offsets_that_no_segment_has():
     assert [bytes(each) async for each, _ in log_of(FIVE).own_batches(3, 7)] == FIVE[3:]
+
+
+async def test_a_replica_that_falls_silent_leaves_the_copy_to_the_next():
+    async def ask(offset: int, max_bytes: int) -> Batches | None:
+        return await source(FIVE)(offset, max_bytes) if offset else None
+
+    own = [FIVE[0], bytes(len(FIVE[1])), *FIVE[2:]]
+    damaged = log_of(own, ask, source(FIVE), compacted_offset=3)
+    damaged.unloaded = None
+    assert await mend(damaged) is None
+
+
+async def test_a_fingerprint_does_not_ask_for_lost_batches_that_are_deleted():
+    damaged = log_of([FIVE[0], flipped(FIVE[1]), *FIVE[2:]], compacted_offset=5)
+    damaged.log.segments[0].fingerprint = 1
+    damaged.log.advance_start(2)
+    assert await mend(damaged) is None
+    assert stored(damaged)[0].endswith(b"".join(FIVE[2:]))

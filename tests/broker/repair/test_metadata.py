@@ -88,3 +88,12 @@ async def test_a_start_gives_up_only_if_all_voters_are_too_old_or_its_disk_has_f
     voter.state.before_truncation.side_effect = [StorageError("full"), StorageFailed("EIO")]
     with pytest.raises(StorageFailed):
         await voter.repair.repair_unloaded(voter.unloaded, is_end_saved=True)
+
+
+@pytest.mark.parametrize("fits_manifest", [True, False])
+async def test_the_epochs_before_a_hole_count_only_if_the_manifest_agrees(fits_manifest):
+    voter = voter_beside()
+    voter.state.saved_end, voter.epoch_at.return_value = 2, 1
+    voter.state.check.side_effect = None if fits_manifest else CorruptLog(PATH, 0, "a later epoch")
+    MetadataRepair._confirm_epochs(voter.repair, voter.unloaded)
+    assert [*map(voter.unloaded.epoch_at, (1, 2))] == ([1, -1] if fits_manifest else [3, 5])

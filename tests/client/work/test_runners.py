@@ -19,7 +19,7 @@ from minikafka import (
 )
 from minikafka.client.work.handler import CannotStartHandler, Handler, HandlerTimeout
 from minikafka.client.work.queue import Work
-from minikafka.client.work.runners import TURN_S, TaskRunner, ThreadRunner, slots_of
+from minikafka.client.work.runners import TURN_S, TaskRunner, ThreadRunner, make_runner, slots_of
 
 from ...waiting import DEADLINE_S, until
 
@@ -300,3 +300,17 @@ async def test_a_record_runs_although_the_idle_task_was_just_cancelled():
     runner.run(work())
     await until(lambda: errors == [None, None])
     await runner.close()
+
+
+async def test_a_pool_keeps_the_threads_that_it_has_needed_lately(monkeypatch):
+    monkeypatch.setattr("minikafka.client.work.runners.IDLE_S", 3600)
+    ends, counts = [], []
+    runner = make_runner(Pool(1, 5), lambda _: None, None, lambda *end: ends.append(end))
+    for _ in range(3):
+        runner.run(work())
+    await until(lambda: len(ends) == 3)
+    for _ in range(2):
+        runner._shrink()
+        counts.append(runner._wanted)
+    await runner.close()
+    assert counts == [3, 1]

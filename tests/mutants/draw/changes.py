@@ -11,6 +11,7 @@ Log lines, the texts of errors, signatures and the constants of a module stay as
 """
 
 import ast
+import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
@@ -28,6 +29,7 @@ OPERATORS = {
     ast.FloorDiv: ("//", "*"),
 }
 OPPOSITES = {"min": "max", "max": "min", "any": "all", "all": "any"}
+LOG_LINE = re.compile(r"\w*log\w*\.(debug|info|warning|error|exception|log)\(")
 LEFT_OUT = "is left out"
 
 
@@ -45,7 +47,7 @@ class Change(NamedTuple):
 
 def changes_in(node: ast.AST, is_in_function: bool = False) -> Iterator[Change]:
     """Yield all changes of a syntax tree, always in the same order."""
-    if isinstance(node, ast.Expr) and ast.unparse(node).startswith("log."):
+    if isinstance(node, ast.Expr) and LOG_LINE.match(ast.unparse(node)):
         return
     if is_in_function:
         yield from _of_statement(node)

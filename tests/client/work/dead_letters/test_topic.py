@@ -17,6 +17,7 @@ from minikafka import (
     DeadLetterTopic,
     ErrorCode,
     KafkaError,
+    KafkaTimeout,
     NewTopic,
     Producer,
     ProducerRecord,
@@ -474,3 +475,16 @@ async def test_a_run_asks_for_the_partitions_of_a_topic_once(shop, monkeypatch):
     monkeypatch.setattr(resending._Admin, "describe_topics", describe)
     assert await shop.letters.resend(dry_run=True) == (2, 0)
     assert asked.count(shop.topic) == 1
+
+
+async def test_a_run_that_is_too_late_writes_nothing_and_the_next_says_why_it_waits(
+    shop, monkeypatch, caplog
+):
+    shop.fail([b"a"])
+    with mock.patch.object(resending, "WRITE_S", 0), pytest.raises(KafkaTimeout):
+        await shop.letters.resend()
+    monkeypatch.setattr(resending, "CLAIM_S", 3600)
+    run = asyncio.create_task(shop.letters.resend())
+    await until(lambda: any(each.args == (3600,) for each in caplog.records))
+    monkeypatch.setattr(resending, "CLAIM_S", 0)
+    assert (await run, shop.values()) == ((1, 0), [b"a"])

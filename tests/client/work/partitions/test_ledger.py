@@ -544,3 +544,11 @@ def test_a_reset_to_the_same_offset_repeats_the_finished_records():
     ledger.done_late(work)
     ledger.open(P0, 0, None, ID)
     assert started_again(ledger) == [0, 1, 2, 3, 4]
+
+
+def test_a_waiting_record_that_a_new_leader_has_replaced_never_runs():
+    ledger = WorkLedger(5, 100)
+    for epoch, value in enumerate([b"lost", b"new"]):
+        read = ConsumerRecord("t", 0, 0, -1, 0, None, value, (), epoch)
+        ledger.admit(TopicPartition("t", 0), [read], 0)
+    assert [each.record.value for each in iter(ledger.take, None)] == [b"new"]

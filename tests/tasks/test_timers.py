@@ -1,0 +1,52 @@
+"""The waits and timers that keep a queue's worker prompt, although no job depends on them."""
+
+import asyncio
+from unittest import mock
+
+import pytest
+
+from minikafka.client.work import moves
+from minikafka.tasks import QueueWorker
+from minikafka.tasks.worker.channel_watch import ChannelWatch
+from minikafka.tasks.worker.job_source import CHECK_LOCKS_S
+
+
+async def test_a_delayed_job_starts_as_soon_as_its_move_is_committed(monkeypatch):
+    monkeypatch.setattr(moves, "COMMIT_S", 3600)
+    own, records = moves.Moves(), [mock.Mock(value=b"job")]
+    with own.moving(records):
+        waiting = asyncio.create_task(own.wait_for(records))
+        await own.wait_for([mock.Mock(value=b"other")])
+        await asyncio.sleep(0)
+        assert not waiting.done()
+    await waiting
+
+
+@pytest.mark.parametrize("brokers", [[1], [1, 2]], ids=len)
+def test_locks_are_checked_often_only_where_a_leader_can_move(queue, brokers):
+    source = QueueWorker(queue)._source
+    source.feed = mock.Mock(**{"network.metadata.brokers": brokers})
+    assert (source._renew_after_s(30) == CHECK_LOCKS_S) is (len(brokers) > 1)
+
+
+@pytest.mark.parametrize("suspect", [None, "of another queue"])
+def test_a_suspect_does_not_wait_for_the_fetch_of_an_idle_queue(queue, suspect):
+    source = QueueWorker(queue)._source
+    source.feed, source.gate.suspect = mock.Mock(), suspect
+    source.give_back()
+    assert source.feed.interrupt.called is bool(suspect)
+
+
+async def test_a_renewal_replaces_the_expiry_which_keeps_the_cause_of_a_pause(queue):
+    channel, dispatcher = (
+        mock.Mock(**{"instructions.pause.applies.return_value": True}),
+        mock.Mock(),
+    )
+    channel.name = "topic", 0
+    watch = ChannelWatch(queue, channel, dispatcher, "worker")
+    watch._renew()
+    first = watch._expiry
+    watch._renew()
+    assert first.cancelled()
+    watch._expire()
+    dispatcher.pauses.hold.assert_called_with("operator")
