@@ -112,9 +112,9 @@ class ShareFeed(Feed):
 
     async def wait_for_fetch(self) -> None:
         """Wait until the fetch in flight ends, if there is one, or the cluster changes."""
-        if (running := self._running()) is not None:
-            with suppress(ClientNotRunning):
-                await running.fetcher.updated.wait(running.fetcher.fetching_until_ms())
+        with suppress(ClientNotRunning):
+            fetcher = self._require_running().fetcher
+            await fetcher.updated.wait(fetcher.fetching_until_ms())
 
     async def take_fetched(self) -> list[ShareRecord]:
         """Return all records that are fetched or under way, for a worker that pauses or stops."""

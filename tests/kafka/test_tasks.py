@@ -1,7 +1,10 @@
 """The queues of `minikafka.tasks` on Apache Kafka."""
 
+import asyncio
+
 import pytest
 
+from minikafka import Tasks
 from minikafka.tasks import Queue, QueueWorker
 from minikafka.tasks.sending import close_senders
 
@@ -9,7 +12,7 @@ from ..tasks.conftest import name  # noqa: F401
 from ..tasks.test_delivery import (  # noqa: F401
     test_no_job_waits_for_a_busy_stopping_or_killed_worker,
 )
-from ..waiting import DEADLINE_S
+from ..waiting import DEADLINE_S, until
 
 
 @pytest.fixture
@@ -27,3 +30,19 @@ async def test_finished_jobs_are_deleted_although_the_start_offset_trails_them(s
         await worker.upkeep.delete_finished()
         progress = await worker.upkeep.progress(True)
     assert sum(each.first for each in progress.values()) == 20
+
+
+async def test_a_claim_is_an_ordinary_fetch_with_which_a_lone_worker_gets_its_job_back(servers):
+    queue = Queue("claimed", partitions=1, bootstrap_servers=servers, enqueue_timeout_s=DEADLINE_S)
+    may_end = asyncio.Event()
+    await queue.task(name="wait")(may_end.wait).aenqueue()
+    close_senders(queue.cluster)
+    async with QueueWorker(queue, concurrency=Tasks(1)) as worker:
+        running = asyncio.create_task(worker.run(until=lambda statistics: statistics.done))
+        await until(lambda: worker.statistics.in_flight)
+        [work] = worker._source.jobs.locked
+        for leader in worker._source.feed._require_running().fetcher._leaders.values():
+            leader.connection.abort("the test ends the session")
+        await until(lambda: work.deliveries == 2)
+        may_end.set()
+        await running
