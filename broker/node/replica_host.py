@@ -132,7 +132,11 @@ class ReplicaHost:
         ids = {topic_id for _, topic_id in topics.values() if topic_id is not None}
         ids -= self._image.topic_names.keys()
         deleted = await find_deleted_topics(ids) if ids else set[tuple[str, bytes]]()
-        removed = [name for name in names if topics[name] in deleted]
+        # With a wrong id in its directory, a partition in use would be lost. So the manifest must
+        # have that id too. Otherwise, the store decides when it loads the partition.
+        in_use, saved = set(names) - set(strays), self._store.checkpoints.find
+        doubted = {name for name in in_use if saved(name).topic_id != topics[name][1]}
+        removed = [name for name in names if topics[name] in deleted and name not in doubted]
         if removed:
             self._store.delete(removed)
             await self._store.forget(removed)

@@ -83,8 +83,11 @@ class Run:
 
     def _damage(self) -> None:
         victim, damage = self._victim, self._case.damage
-        self._file = file = find_file(self._case.file, files_of(victim))
-        before = files_of(victim)[file]
+        files = files_of(victim)
+        # The index of a short segment has no entry to damage.
+        usable = [each for each in files if files[each] or not each.endswith(".index")]
+        self._file = file = find_file(self._case.file, usable)
+        before = files[file]
         older = self._prepared.older_version(victim, file)
         damage_file(victim.disk, f"{DATA_DIR}/{file}", damage, older)
         assert damage == "unreadable" or files_of(victim).get(file) != before, "nothing is damaged"

@@ -8,6 +8,7 @@ import pytest
 from minikafka import NewTopic, Producer
 
 from ..parts import parts_of
+from .cluster import DATA_DIR
 from .three_nodes import ThreeNodes
 
 
@@ -78,6 +79,27 @@ def test_a_node_that_was_away_deletes_a_topic_whose_name_is_in_use_again():
         assert b"to be forgotten" not in b"".join(
             filter(None, nodes.machine(3).disk.tree().values())
         )
+
+    ThreeNodes().run(test)
+
+
+@pytest.mark.parametrize("has_manifest", [True, False])
+def test_the_id_of_a_deleted_topic_in_the_wrong_directory_deletes_nothing(has_manifest):
+    async def test(nodes: ThreeNodes) -> None:
+        path, machine = f"{DATA_DIR}/orders-0/partition.metadata", nodes.machine(3)
+        orders = NewTopic("orders", replica_assignments={0: [3]})
+        await nodes.admin.create_topics([orders])
+        await nodes.until(lambda: path in machine.disk.tree())
+        old_id = machine.disk.tree()[path]
+        await nodes.admin.delete_topics(["orders"])
+        await nodes.admin.create_topics([orders])
+        await nodes.producer.send_and_wait("orders", b"to be kept")
+        await nodes.stop(3)
+        machine.disk.overwrite(path, old_id)
+        if not has_manifest:
+            machine.disk.lose(f"{DATA_DIR}/checkpoint-manifest")
+        await nodes.start(3)
+        assert b"to be kept" in b"".join(filter(None, machine.disk.tree().values()))
 
     ThreeNodes().run(test)
 
