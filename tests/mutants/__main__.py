@@ -125,21 +125,19 @@ def main(words: list[str]) -> int:
     tried = [Mutation(CONTROL, "broker/node/node.py", (), tests), *wanted]
     if simulations:
         tried = [replace(one, tests=simulations) for one in tried]
-    started, found, is_control_sound = time.perf_counter(), 0, False
+    started, wrong = time.perf_counter(), list[Outcome]()
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for outcome in pool.map(run, tried):
             print(f"{outcome.verdict:8}  {outcome.seconds:5.0f} s  {outcome.mutation.name}")
-            if outcome.mutation.name == CONTROL:
-                is_good = is_control_sound = outcome.verdict == VERDICTS[PASSED]
-            else:
-                is_good = outcome.verdict == VERDICTS[FAILED]
-                found += is_good
-            if not is_good:
-                print(outcome.said)
+            if outcome.verdict != VERDICTS[PASSED if outcome.mutation.name == CONTROL else FAILED]:
+                wrong.append(outcome)
             sys.stdout.flush()
     seconds = time.perf_counter() - started
+    for outcome in wrong:
+        print(f"{outcome.said}\n{outcome.verdict}: {outcome.mutation.name}")
+    found = len(wanted) - sum(each.mutation.name != CONTROL for each in wrong)
     print(f"{found} of {len(wanted)} mutations found, {seconds:.0f} s")
-    return 0 if is_control_sound and found == len(wanted) else 1
+    return 1 if wrong else 0
 
 
 if __name__ == "__main__":

@@ -61,7 +61,8 @@ def check(
         after = image.tree()
         changed = [path for path, content in after.items() if before.get(path) != content]
         changed += set(before) - set(after)
-        changed = [path for path in changed if not _has_fewer_times(path, before, after)]
+        changed = [path for path in changed if not _has_other_times(path, before, after)]
+        _check_lookup(found.log, content, Random(0))
         # These may be incomplete, and a start adds what it has learned.
         changed = [path for path in changed if not path.endswith((".checksums", ".savepoints"))]
         if features.flush == "os":  # After a clean shutdown, the first start flushes nothing.
@@ -86,12 +87,15 @@ def check(
     _check_new_appends(found, SimulatedFiles(image, is_instant=True))
 
 
-def _has_fewer_times(path: str, before: dict, after: dict) -> bool:
-    """Whether a time index has lost only inner entries, which clean shutdowns had added."""
+def _has_other_times(path: str, before: dict, after: dict) -> bool:
+    """Whether a time index differs only in the inner entries that clean shutdowns add.
+
+    A scan of the log drops them, and a savepoint keeps them.
+    """
     if not path.endswith(".timeindex") or not (before.get(path) and after.get(path)):
         return False
     old, new = (list(TimeIndex(0, tree[path])) for tree in (before, after))
-    return set(new) < set(old) and new[-1] == old[-1]
+    return (set(new) < set(old) or set(old) < set(new)) and new[-1] == old[-1]
 
 
 def _start(image: SimulatedDisk, features: Features) -> Partition:

@@ -120,6 +120,10 @@ def test_log_recovery_may_drop_the_time_entry_of_a_clean_shutdown():
     replay(128791, 112, 5, "os")
 
 
+def test_a_savepoint_may_bring_back_the_time_entry_of_a_clean_shutdown():
+    replay(726069, 81, 1)
+
+
 def test_without_flushes_a_power_cut_takes_what_was_acknowledged():
     """This shows that the simulated disk loses data, and that the check detects it."""
     found = Sample(0, "os", is_strict=True).run().failures
