@@ -72,6 +72,17 @@ nav:
       - Tour of the code:
           - Architecture: architecture.md
           - From the small broker to the full one: small-to-full.md
+      - How it works:
+          - Contents: internals.md
+          - The protocol: protocol.md
+          - The log: log.md
+          - Replication: replication.md
+          - Consumer groups: groups.md
+          - Share groups: share-groups.md
+          - Transactions: transactions.md
+          - Controller: controller.md
+          - Control plane: control-plane.md
+          - How jobs reach workers: task-delivery.md
       - Glossary:
           - Terms: glossary.md
           - KIPs and papers: references.md
@@ -120,17 +131,6 @@ nav:
           - Compatibility: compatibility.md
           - Performance: performance.md
           - Changes: changes.md
-      - Internals:
-          - Contents: internals.md
-          - The protocol: protocol.md
-          - The log: log.md
-          - Replication: replication.md
-          - Consumer groups: groups.md
-          - Share groups: share-groups.md
-          - Transactions: transactions.md
-          - Controller: controller.md
-          - Control plane: control-plane.md
-          - How jobs reach workers: task-delivery.md
       - Contribute:
           - Contributing: contributing.md
           - How it is tested: testing.md
