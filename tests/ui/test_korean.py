@@ -2,13 +2,14 @@
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 PACKAGE = Path(__file__).parents[2]
 SENTENCES = PACKAGE / "ui" / "static" / "texts" / "ko.sentences.js"
 SENTENCE = re.compile(r'^  "(.+?)":', re.MULTILINE)
 PLACEHOLDER = re.compile(r"%[\d.]*[a-z]|\{\}")
+BETWEEN_PHRASES = re.compile(r"%[\d.]*[a-z]|\{\w*\}|: ")
 WORDS = re.compile(r"[a-z]{2}.* |.* [a-z]{2}")
 
 
@@ -18,11 +19,20 @@ def test_every_decision_has_a_korean_sentence():
         *texts_of("broker/controller/cluster_log.py"),
         *texts_of("broker/group/classic/group.py"),
         *texts_of("broker/share/events.py"),
-        *logged_decisions(),
     }
     parts = {part.strip(" ,;:") for text in decisions for part in PLACEHOLDER.split(text)}
     missing = [part for part in sorted(parts) if not any(part in each for each in known)]
     assert missing == [], f"add these texts to {SENTENCES.relative_to(PACKAGE)}"
+
+
+def test_the_phrases_of_a_log_line_are_translated_whole():
+    """A line that has lost some words is still a part of its old sentence, but does not match."""
+
+    def phrases(texts: Iterable[str]) -> set[str]:
+        return {part.strip() for text in texts for part in BETWEEN_PHRASES.split(text)}
+
+    missing = phrases(logged_decisions()) - phrases(SENTENCE.findall(SENTENCES.read_text()))
+    assert not missing, f"add these texts to {SENTENCES.relative_to(PACKAGE)}"
 
 
 def texts_of(file: str) -> Iterator[str]:

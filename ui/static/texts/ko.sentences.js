@@ -42,8 +42,7 @@ export default {
   "node {} has a new directory: the old one has no vote": "노드 {1}의 디렉터리가 바뀌었습니다. 이전 디렉터리에는 투표권이 없습니다",
   "all nodes support storage format {}: from now on, earlier releases refuse their data directories":
     "모든 노드가 저장 형식 {1}을/를 지원합니다. 이제 이전 버전은 이 데이터 디렉터리를 열지 않습니다",
-  "log recovery is checking the records of {}, at offset {}": "로그 복구: {1}의 레코드를 검사하는 중입니다(오프셋 {2})",
-  "log recovery is reading the producers of {}, at offset {}": "로그 복구: {1}의 프로듀서를 읽는 중입니다(오프셋 {2})",
+  "log recovery is reading {}, at offset {}": "로그 복구: {1}의 레코드를 읽는 중입니다(오프셋 {2})",
   "broker {} {text}": "브로커 {1}이/가 {2}",
   "broker {} registered at {}": "브로커 {1}이/가 {2} 주소로 등록되었습니다",
   "broker {} is unfenced: it can lead partitions": "브로커 {1}의 펜싱이 해제되었습니다. 이제 파티션의 리더가 될 수 있습니다",
