@@ -25,8 +25,7 @@ class QuorumRecovery:
     """The recovery from a directory; ForeignDirectory unless it is of one of several voters."""
 
     def __init__(self, stored: StoredMetadata) -> None:
-        self.survivor, self.voter_ids = stored.owner, stored.image.voter_ids
-        self._stored, self._image = stored, stored.image
+        self._stored, self._image, self._survivor = stored, stored.image, stored.owner
         self._check_voters()
         deque(stored.log.verify(), 0)  # The other voters will copy all of it.
 
@@ -35,7 +34,7 @@ class QuorumRecovery:
         return [
             f"{topic.name}-{each.index}"
             for topic, each in all_partitions(self._image)
-            if self.survivor.node_id not in each.replicas
+            if self._survivor.node_id not in each.replicas
         ]
 
     def lagging_partitions(self) -> list[str]:
@@ -43,23 +42,23 @@ class QuorumRecovery:
         return [
             f"{topic.name}-{each.index}"
             for topic, each in all_partitions(self._image)
-            if self.survivor.node_id in {*each.replicas} - {*each.isr, *each.elr}
+            if self._survivor.node_id in {*each.replicas} - {*each.isr, *each.elr}
         ]
 
     async def recover(self) -> None:
         """Make this directory the only one with a vote; durable on return."""
-        records = recover_quorum(self._image, self.survivor)
-        rank = sorted(self.voter_ids).index(self.survivor.node_id)
+        records = recover_quorum(self._image, self._survivor)
+        rank = sorted(self._image.voter_ids).index(self._survivor.node_id)
         epoch = (self._stored.epoch // EPOCHS_PER_RECOVERY + 2) * EPOCHS_PER_RECOVERY
         epoch += rank * EPOCHS_PER_VOTER
         for first in range(0, len(records), MAX_CHANGES_PER_BATCH):
             await self._stored.append(epoch, records[first : first + MAX_CHANGES_PER_BATCH])
 
     def _check_voters(self) -> None:
-        node_id = self.survivor.node_id
-        if not self.voter_ids:
+        node_id = self._survivor.node_id
+        if not self._image.voter_ids:
             raise ForeignDirectory("it has no metadata; use the directory of another voter")
-        if node_id not in self.voter_ids:
+        if node_id not in self._image.voter_ids:
             raise ForeignDirectory(f"node {node_id} is not a voter; use the directory of a voter")
-        if len(self.voter_ids) == 1:
+        if len(self._image.voter_ids) == 1:
             raise ForeignDirectory(f"node {node_id} is the only voter, and needs no recovery")

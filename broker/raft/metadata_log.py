@@ -172,11 +172,6 @@ class MetadataLog:
         return self._epochs[index - 1][1] if index else NO_EPOCH
 
     @property
-    def start_offset(self) -> int:
-        """Return the start of the log, which is always 0: no records are ever deleted."""
-        return self.log.log_start_offset
-
-    @property
     def end_offset(self) -> int:
         """Return the offset of the next record."""
         return self.log.log_end_offset

@@ -23,9 +23,7 @@ call is one step, which no other request can interrupt.
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from ...protocol.batch import (
-    BatchHeader,
-)
+from ...protocol.batch import BatchHeader
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import Marker
 from ...protocol.primitives import NO_EPOCH, ZERO_UUID

@@ -28,9 +28,7 @@ from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import NO_EPOCH
 from ..config.topic import TopicConfig
 from ..log import checkpoints, last_run
-from ..log.checkpoints import (
-    CorruptCheckpoint,
-)
+from ..log.checkpoints import CorruptCheckpoint
 from ..log.deletion import DELETED_ENDING, delete_logs, free_name, remove_in_background
 from ..log.files import (
     TEMPORARY_ENDING,
@@ -114,9 +112,9 @@ class PartitionStore:
         self._clock = clock
         self._flush: FlushMode = flush
         self.is_clean = is_clean
-        """Whether the logs on disk are complete, so that `open` need not recover them."""
+        """Whether the logs on disk are complete, so that `load` need not recover them."""
         self.is_foreign = is_foreign
-        """Whether another release may have run last, so that `open` rebuilds the derived files."""
+        """Whether another release may have run last, so that `load` rebuilds the derived files."""
         self.checkpoints = offset_checkpoints
         self.rebuilt_files = 0
         """How often a damaged file was rebuilt from the log, or ignored."""
@@ -134,7 +132,7 @@ class PartitionStore:
         """Create the directories of partitions that are new on this node; durable on return.
 
         An existing directory is set aside: it may be from a time before the partition moved away.
-        If it belongs to another topic, it stays, and `open` will refuse the partition. `open` also
+        If it belongs to another topic, it stays, and `load` will refuse the partition. `load` also
         creates directories, but blocks the event loop.
         """
         files = self._files
@@ -152,17 +150,15 @@ class PartitionStore:
             for file in written:
                 files.rename(file.path, file.path.removesuffix(TEMPORARY_ENDING))
         except StorageError:
-            for path in new:  # Otherwise `open` would assume that they are durable.
+            for path in new:  # Otherwise `load` would assume that they are durable.
                 files.remove_directory(path)
             raise
         await files.flush([*new, self._data_dir])
 
-    def open(
-        self, identity: PartitionIdentity, config: TopicConfig, *, is_replicated: bool = False
-    ) -> Partition:
+    def open(self, identity: PartitionIdentity, config: TopicConfig) -> Partition:
         """Run all steps of `load`."""
         on_step = partial(self.log_progress, identity.log_name)
-        return run_through(self.load(identity, config, is_replicated=is_replicated), on_step)
+        return run_through(self.load(identity, config), on_step)
 
     def load(
         self,
@@ -305,7 +301,7 @@ class PartitionStore:
     def open_unloaded(
         self, name: TopicPartition, config: TopicConfig, damage: CorruptLog, known_end: int | None
     ) -> "Stepwise[UnloadedLog]":
-        """Open the log of a replica for which `open` has raised `damage`, in order to repair it."""
+        """Open the log of a replica for which `load` has raised `damage`, in order to repair it."""
         from ..log.unloaded import UnloadedLog  # Imported on use, for a fast start.
 
         directory = self.directory(name)
@@ -634,7 +630,7 @@ class PartitionStore:
             path = f"{directory}/{checkpoints.LEADER_EPOCHS}"
             self._report(f"{path} does not match the log")
             self._files.unlink(path)
-        return (yield from self._take_epochs(directory, opened, saved, recovery_point))
+        return (yield from self._take_epochs(opened, saved, recovery_point))
 
     def _has_wrong_aborted(self, opened: Log, epochs: LeaderEpochs, confirmed: Confirmed) -> bool:
         """Return whether the transaction indexes that the log has loaded differ from the saved."""
@@ -651,11 +647,7 @@ class PartitionStore:
         log.warning("%s; the node repairs that", problem)
 
     def _take_epochs(
-        self,
-        directory: str,
-        opened: Log,
-        saved: list[tuple[int, int]] | None,
-        recovery_point: int,
+        self, opened: Log, saved: list[tuple[int, int]] | None, recovery_point: int
     ) -> Stepwise[LeaderEpochs]:
         """Return the saved epochs, completed by those of the log before them and after them.
 
@@ -672,7 +664,7 @@ class PartitionStore:
         epochs.truncate_to_start(start_offset)
         # Keep an epoch that starts at the end of the log: its leader has not written anything yet.
         end_offset = opened.log_end_offset + 1
-        self._cut_saved_epochs(directory, epochs, end_offset)
+        self._cut_saved_epochs(opened.directory, epochs, end_offset)
         epochs.truncate_to_end(end_offset)
         return epochs
 
