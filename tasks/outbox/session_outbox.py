@@ -23,9 +23,7 @@ class SessionOutbox(Protocol):
 
     service: "OutboxService[Any]"
 
-    def attach(
-        self, queue: str, senders: "Senders", destination: Destination | None = None
-    ) -> "Relay":
+    def attach(self, queue: str, senders: "Senders", destination: Destination) -> "Relay":
         """Accept the jobs of a queue, and return their relay."""
         ...
 
