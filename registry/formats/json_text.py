@@ -43,7 +43,7 @@ def check_depth(value: Any) -> None:
     """Raise ValueError if a value is nested more than MAX_DEPTH deep."""
     level: list[Any] = [value]
     for _ in range(MAX_DEPTH + 1):
-        if not (level := [child for each in level for child in children(each)]):
+        if not (level := [child for each in level for child in _children(each)]):
             return
     raise ValueError(f"its JSON is nested more than {MAX_DEPTH} deep")
 
@@ -68,7 +68,7 @@ def dump(value: Any, *, sort: bool = False) -> str:
             return _encode(value)
 
 
-def children(value: Any) -> list[Any]:
+def _children(value: Any) -> list[Any]:
     """Return the values in an object or an array; other values have none."""
     if isinstance(value, dict):
         return list(cast(dict[str, Any], value).values())
