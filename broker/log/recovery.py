@@ -231,7 +231,8 @@ def _load_aborted(
 
     Segments from `recovered_offset` on were recovered, so their transaction indexes do not count. A
     segment without the file has no aborted transactions, as in Kafka, unless its offset index is
-    missing too. The `savepoint` is in the first recovered segment.
+    missing too. The `savepoint` is in the first recovered segment, whose index is saved here if
+    the savepoint has all of it.
     """
     aborted, existing = AbortedTransactions(), set(names)
     aborted.has_files = any(name.endswith(".txnindex") for name in names)
@@ -376,7 +377,7 @@ def find_damage(
         leader_epoch, error = yield from segment.recover(leader_epoch, savepoint)
         savepoint = None
         if index > first and (damage := _damage_between(segments, index)) is not None:
-            return damage
+            return (yield from _find_moved_batch(segments, index - 1)) or damage
         if error is not None:
             return Damage(index, segment.next_offset, error)
         if segment is not segments[-1]:
@@ -393,6 +394,23 @@ def _damage_between(segments: list[Segment], index: int) -> Damage | None:
     reason = f"the segment ends at offset {end_offset}, but the next one begins at {offset}"
     error = CorruptLog(before.path("log"), before.size_bytes, reason)
     return Damage(index - 1, min(end_offset, offset), error)
+
+
+def _find_moved_batch(segments: list[Segment], index: int) -> Stepwise[Damage | None]:
+    """Return the damage if a segment's last batch follows a gap, and reaches into the next segment.
+
+    Then a bit has flipped in its base offset, even if the log may have gaps.
+    """
+    segment, expected = segments[index], segments[index].expected
+    if segment.next_offset <= segments[index + 1].base_offset:
+        return None
+    *_, (_, last) = segment.unverified_headers(segment.next_offset - 1)
+    allowed, expected.gaps = expected.gaps, expected.gaps.up_to(last.base_offset - 1)
+    try:
+        _, error = yield from segment.recover(None)
+    finally:
+        expected.gaps = allowed
+    return None if error is None else Damage(index, segment.next_offset, error)
 
 
 def _begins_after_gap(segment: Segment) -> bool:

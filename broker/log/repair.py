@@ -21,10 +21,10 @@ without these records:
 
 Nothing else is deleted.
 
-The first step removes the marker of a clean shutdown and the file `last-run`,
-so that the next start counts as one that may have lost records. It begins new leader epochs, from
-which consumers and followers learn that records they have read are gone. The last step lowers the
-checkpoints, so the broker still refuses the log after an interrupted repair.
+The first step removes the marker of a clean shutdown and the file `last-run`, so that the next
+start counts as one that may have lost records. It begins new leader epochs, from which consumers
+and followers learn that records they have read are gone. The last step lowers the checkpoints, so
+the broker still refuses the log after an interrupted repair.
 
 Not supported: the metadata log. A voter that forgets records must not vote again with the same
 directory id (see `raft/metadata_log`).

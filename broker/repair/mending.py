@@ -28,6 +28,7 @@ FIRST_PAUSE_S, MAX_PAUSE_S = 0.05, 2.0
 """The time between two attempts, which doubles."""
 FIRST_WARNING_S, WARNING_INTERVAL_S = 3.0, 60.0
 NO_SOURCE = "no other replica that answers has an intact copy"
+LOG_CHANGED = "the log has changed during the repair"
 
 logger = logging.getLogger("minikafka.repair")
 
@@ -44,7 +45,7 @@ async def mend(damaged: DamagedLog) -> str | None:
     try:
         await _mend(damaged)
     except LogChanged:
-        return "the log has changed during the repair"
+        return LOG_CHANGED
     except StorageFailed:
         raise
     except (StorageError, FileNotFoundError) as error:

@@ -42,7 +42,7 @@ from ..replica.store import PartitionStore
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
 from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start
-from .mending import FIRST_WARNING_S, Patience, mend, offset_to_cut
+from .mending import FIRST_WARNING_S, LOG_CHANGED, Patience, mend, offset_to_cut
 
 HAND_OVER_INTERVAL_S = 20.0
 """Keeps the leadership from circling fast among replicas that have the same hole."""
@@ -172,7 +172,7 @@ class ReplicaRepairs:
             partition.log.report(damage)
             return str(damage)
         if partition.is_removed or partition.log.suspects:
-            return "the log has changed during the repair"
+            return LOG_CHANGED
         self._replicas.faults.count_repair()
         partition.repaired()
         self._replicas.changed_role(partition)
@@ -198,7 +198,7 @@ class ReplicaRepairs:
             try:
                 copies = await damaged.finish(unloaded.prepare_cut(offset))
             except LogChanged:
-                return "the log has changed during the repair"
+                return LOG_CHANGED
             self._store.checkpoints.lower(name, end_offset := offset)
             message = "%s: the leader lacks the records from offset %d on; they are now in %s"
             log.warning(

@@ -220,8 +220,8 @@ def check_node_count(data_dir: Path, count: int) -> None:
         return  # `add-voters` has changed the number; the nodes check it.
     if existing and existing != (voter_count(count) or 1):
         raise click.UsageError(
-            f"{data_dir} has the data of a cluster with {counted(existing, 'voter')}, and the "
-            f"number of voters cannot change: use --nodes {existing}, or another --data-dir"
+            f"{data_dir} has the data of a cluster with {counted(existing, 'voter')}, and this "
+            f"command cannot change that: use --nodes {existing}, or another --data-dir"
         )
 
 
