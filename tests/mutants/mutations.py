@@ -1501,8 +1501,8 @@ MUTATIONS = (
     _mutation(
         "store first: a job is finished before its dead letter is stored",
         "client/work/dead_letters/writing.py",
-        "await self._copier.write(form)",
-        "await producer.send(*form)",
+        "place = await self._copier.write(form)",
+        "place, _ = (self._topic, 0, 0, 0), await producer.send(*form)",
         f"{FAILED_JOB}[letter-share]",
     ),
     _mutation(
