@@ -318,6 +318,21 @@ def test_the_compose_example_is_a_cluster(image: Path, tmp_path: Path) -> None:
                 assert [(each.host, each.port) for each in cluster.brokers] == expected
 
 
+@pytest.mark.long
+def test_the_manuals_compose_file_gives_each_network_its_address(image: Path, tmp_path: Path):
+    example = MANUAL.partition("```yaml\nservices:\n")[2].partition("```")[0]
+    reserved = ReservedPorts(2)
+    inner, outer = reserved.numbers
+    here = {"kafka:9092": f"127.0.0.1:{inner}", "localhost:29092": f"localhost:{outer}"}
+    here |= {"://:9092": f"://127.0.0.1:{inner}", "://:29092": f"://127.0.0.1:{outer}"}
+    variables = read_variables(replace_all(example, here))
+    with Container([image / "etc/kafka/docker/run"], tmp_path, variables) as container:
+        container.wait_for("Transitioning from RECOVERY to RUNNING")
+        for host, port in ("127.0.0.1", inner), ("localhost", outer):
+            with Cluster(bootstrap_servers=f"{host}:{port}") as cluster:
+                assert [(each.host, each.port) for each in cluster.brokers] == [(host, port)]
+
+
 def refreshed(cluster: Cluster) -> Cluster:
     """Return the cluster as the asked node knows it now; the others may have joined just before."""
     cluster.refresh()
