@@ -16,7 +16,7 @@ the suspect back. That has an end:
     PATIENCE_S after it was first given back   the worker waits for any running jobs
     after it has waited for DRAIN_S            the suspect starts beside those that still run
 
-The last call of a suspect never runs beside another job, and never waits for a possible killer.
+Only the last call of a suspect never waits for a possible killer, whose crash would bury it.
 
 If a copy cannot be written, the job stays, and the rules of `ShareQueue` apply to it.
 """
@@ -100,12 +100,13 @@ class JobQueue(ShareQueue):
             return True
         are_new = all(each.deliveries == 1 for each in running if isinstance(each, ShareWork))
         if suspected_s >= PATIENCE_S:
-            return are_new or not self._is_last_call(suspect)
+            is_last_call = suspect.deliveries + 1 >= self.last_delivery
+            return are_new or not is_last_call
         return are_new and all(now_s - (each.began_s or now_s) < LONG_S for each in running)
 
     def has_waited_enough(self, suspect: ShareWork, now_s: float) -> bool:
         """Return whether a suspect may start beside the jobs that still run."""
-        return now_s - suspect.admitted_s >= DRAIN_S and not self._is_last_call(suspect)
+        return now_s - suspect.admitted_s >= DRAIN_S
 
     def take_surplus(self, now_s: float) -> list[ShareWork]:
         """Return the suspects, and the jobs that have waited too long, to give them back."""
@@ -155,9 +156,6 @@ class JobQueue(ShareQueue):
     def _note_recent(self, work: ShareWork) -> None:
         if work.deliveries == 1:
             self._recent.append((work.began_s, len(work.delivery.value or b"")))
-
-    def _is_last_call(self, work: ShareWork) -> bool:
-        return work.deliveries + 1 >= self.last_delivery
 
     def _may_start_suspect(self) -> bool:
         tolerated = len(self.running - self._suspects) if self.is_drain_over else 0

@@ -138,10 +138,8 @@ class JobSource(ShareSource):
         self.give_back()
 
     def _renew_after_s(self, lock_s: float) -> float:
-        usual_s, is_alone = (
-            super()._renew_after_s(lock_s),
-            len(self.feed.network.metadata.brokers) < 2,
-        )
+        usual_s = super()._renew_after_s(lock_s)
+        is_alone = len(self.feed.network.metadata.brokers) < 2
         return usual_s if is_alone else min(usual_s, CHECK_LOCKS_S)
 
     def _release_waiting(self) -> bool:

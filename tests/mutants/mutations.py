@@ -1461,7 +1461,7 @@ MUTATIONS = (
         "tasks/worker/job_queue.py",
         "if suspected_s >= PATIENCE_S:",
         "if False:",
-        f"{CALLS}::test_a_suspect_runs_although_long_jobs_keep_coming[2]",
+        f"{CALLS}::test_a_suspect_runs_although_long_jobs_keep_coming[2-9]",
     ),
     _mutation(
         "calls: postponed jobs fill the window",

@@ -69,15 +69,18 @@ def test_a_delayed_killer_has_no_more_calls_than_another():
     play(story)
 
 
-@pytest.mark.parametrize("drain_s", [2, long(60)])
-def test_a_suspect_runs_although_long_jobs_keep_coming(monkeypatch, drain_s):
+@pytest.mark.parametrize(
+    ("drain_s", "delivery"),
+    [(2, 9), long(2, FIRST_SUSPECT_DELIVERY), long(60, FIRST_SUSPECT_DELIVERY)],
+)
+def test_a_suspect_runs_although_long_jobs_keep_coming(monkeypatch, drain_s, delivery):
     for name, value in {"LONG_S": 0.5, "PATIENCE_S": 2, "DRAIN_S": drain_s}.items():
         monkeypatch.setattr(job_queue, name, value)
 
     async def story(world: QueueWorld) -> None:
         sender, suspect = SenderProgram(world), world.job(duration_s=3)
         await sender.send(suspect)
-        for _ in range(FIRST_SUSPECT_DELIVERY - 2):
+        for _ in range(delivery - 2):
             (await new_holder(world, suspect)).kill()
         (last := await new_holder(world, suspect)).stop()
         await asyncio.sleep(0.5)

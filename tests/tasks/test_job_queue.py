@@ -104,7 +104,7 @@ def test_a_job_whose_copy_has_failed_stays_and_runs(queue):
     assert (queue.take(), queue.has_suspects) == (suspect, True)
 
 
-def test_only_the_last_call_of_a_suspect_waits_for_the_running_jobs_without_limit(queue):
+def test_no_suspect_holds_up_its_worker_for_as_long_as_another_job_runs(queue):
     assert not queue.has_waited_enough(job(0, deliveries=8), NOW_S + DRAIN_S - 1)
     assert queue.has_waited_enough(job(0, deliveries=8), NOW_S + DRAIN_S)
-    assert not queue.has_waited_enough(job(0, deliveries=9), NOW_S + DRAIN_S)
+    assert queue.has_waited_enough(job(0, deliveries=9), NOW_S + DRAIN_S)
