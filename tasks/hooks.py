@@ -58,10 +58,14 @@ def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
         dead = Job.parse(letter.value)
     except InvalidJob:
         return []
-    if MARK in dead.metadata and dead.task.endswith(hook_name("")):  # A hook has no hook.
+    if MARK not in dead.metadata or not dead.task.endswith(hook_name("")):
+        rest = changed(dead, args=[], kwargs={}, metadata={}).envelope.decode()
+        metadata = {**dead.metadata, MARK: {"error": letter.error, "job": rest}}
+        names = [hook_name(dead.task), hook_name(ANY_TASK)]
+    elif letter.error.startswith("UnknownTask:") and f"{dead.task!r:.200}" in letter.error:
+        names, metadata = [dead.task], dead.metadata  # A worker of 0.5.0 may give it up at once.
+    else:  # A hook has no hook.
         return []
-    rest = changed(dead, args=[], kwargs={}, metadata={}).envelope.decode()
-    metadata = {**dead.metadata, MARK: {"error": letter.error, "job": rest}}
     now = datetime.fromtimestamp(now_s(), UTC)
 
     def job_of(hook: str) -> Job:
@@ -71,7 +75,7 @@ def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
             dead, id=job_id, task=hook, metadata=metadata, enqueued_at=now, run_after=None
         )
 
-    return [job_of(name) for name in map(hook_name, (dead.task, ANY_TASK)) if name in hooks]
+    return [job_of(name) for name in names if name in hooks]
 
 
 def hook_arguments(job: Job) -> tuple[Job, str]:

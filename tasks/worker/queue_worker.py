@@ -176,8 +176,8 @@ class QueueWorker(Worker):
         try:
             await self.upkeep.start()
             await self.upkeep.prepare()
-            await self._open_endings()
             await self._open_application(self._application)
+            await self._open_endings()  # Only now, because a lifespan may import hooks.
             if self._sends_ticks:
                 self._application.enter_context(_refusing_schedules(self.queue))
             needs_scheduler = self._sends_ticks and await self._has_ever_had_schedules()

@@ -1,6 +1,7 @@
 """`on_dead`: each new dead letter calls its hooks, whoever has written it."""
 
 import asyncio
+import contextlib
 import threading
 from datetime import timedelta
 
@@ -9,9 +10,10 @@ import pytest
 from minikafka import ShareConsumer
 from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
+from minikafka.tasks.hooks import hook_jobs
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
-from minikafka.tasks.worker import hook_sender
-from minikafka.tasks.worker.hook_log import TopicEnds
+from minikafka.tasks.worker import delayed_retries, hook_sender
+from minikafka.tasks.worker.hook_log import TopicEnds, parse_checkpoint
 
 from ..waiting import DEADLINE_S
 
@@ -88,6 +90,36 @@ async def test_a_letter_of_the_broker_calls_the_hook_and_old_letters_do_not(
     [(args, thread)] = calls
     assert args == ["new"]
     assert thread != threading.get_ident(), "a plain hook must not block the event loop"
+
+
+async def test_a_hook_runs_although_an_old_worker_has_given_its_job_up(name, queues, monkeypatch):
+    monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
+    new, old, calls = Queue(name), Queue(name, max_attempts=1), []
+    new.on_dead(lambda job, error: calls.append((job.id, error)))
+    job = await old.task(end).aenqueue("reject")
+    await queues.arun(old)
+    await queues.arun(new)
+    [letter] = queues.dead_letters(old)
+    await new.aenqueue_many(hook_jobs(letter, new.hooks))
+    with monkeypatch.context() as like_0_5:
+        like_0_5.setattr(delayed_retries, "UNKNOWN", old.limits)
+        like_0_5.setattr(hook_sender.HookSender, "_declare", lambda _: asyncio.sleep(0))
+        assert await queues.arun(old) == (0, 0, 1)
+    assert [len(hook_jobs(each, new.hooks)) for each in queues.dead_letters(old)] == [1, 1]
+    async with asyncio.timeout(DEADLINE_S), QueueWorker(new) as worker:
+        await worker.run(until=lambda statistics: statistics.done)
+    assert calls == [(job.id, letter.error)]
+
+
+async def test_a_hook_that_the_lifespan_imports_applies_from_the_start(name, queues, shared_broker):
+    @contextlib.contextmanager
+    def lifespan():
+        queue.on_dead(print)
+        yield
+
+    async with QueueWorker(queue := Queue(name, lifespan=lifespan)):
+        [record] = shared_broker.records(queue.names.hook_topic)
+    assert parse_checkpoint(record.value).hooks == {"*.on_dead"}
 
 
 def test_a_new_topic_is_read_from_its_start():
