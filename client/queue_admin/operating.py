@@ -14,6 +14,8 @@ from .search import FoundJob, JobQuery, Search
 from .state import QueueState
 
 MAX_MATCHES: Final = 100
+MIN_DIGITS: Final = 6
+"""A shorter number may be meant as an argument, such as an order, and start another job's id."""
 _UNITS_S: Final = {"s": 1, "m": 60, "min": 60, "h": 3600, "d": 86_400}
 _AMOUNT: Final = r"([0-9]{1,9}(?:\.[0-9]+)?) ?(s|min|m|h|d) ?"
 
@@ -78,6 +80,11 @@ async def _find(admin: QueueAdmin, state: QueueState, id_start: str) -> FoundJob
         raise ValueError(
             f"{id_start!r} is the start of several ids, such as {ids[0]} and {ids[1]}: give more "
             "of the id"
+        )
+    if id_start.isdigit() and len(id_start) < MIN_DIGITS and id_start != jobs[0].job_id:
+        raise ValueError(
+            f"{id_start!r} may start a job's id only by chance: give at least {MIN_DIGITS} "
+            "characters of the id, which `minikafka queue jobs` shows"
         )
     return jobs[0]
 

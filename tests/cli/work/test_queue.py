@@ -123,10 +123,10 @@ def test_a_pause_shows_in_all_commands_until_it_is_resumed(on_broker, mail):
 
 
 def test_bad_input_changes_nothing_and_the_start_of_an_id_is_enough(on_broker, shared_broker, mail):
-    for job_id in (b"ab1f", b"ab2f"):
+    for job_id in (b"ab1f", b"ab2f", b"16ef"):
         shared_broker.produce(TASK_PREFIX + mail, envelope("welcome").replace(b"0" * 32, job_id))
     wrong = [("pause", "nothing"), ("resume", "audit"), ("retry", mail, "ab1")]
-    wrong += [("cancel", mail, each) for each in ("ab", "ab3", "")] + [("retry", mail, "")]
+    wrong += [("cancel", mail, each) for each in ("ab", "ab3", "16", "")] + [("retry", mail, "")]
     for arguments in wrong:
         status, out, err = on_broker("queue", *arguments)
         assert (status, out, len(err.splitlines())) == (1, "", 1), arguments
