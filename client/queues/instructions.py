@@ -6,7 +6,7 @@ Each instruction is a record in the queue's channel (see work/channel), with one
     {"kind": "cancel", "job_id": "9f3c", "seen_ms": 1798236000000}
     {"kind": "retry", "job_id": "9f3c", "ends": [0, 0, 0, 17, 0, ...]}
     retry-now 0 0 0 17 0 ...                                          the same for all retries
-    {"kind": "outage", "worker": "web-17-q3fa2c1", "reason": "Pause: no SMTP"}    from a worker
+    {"kind": "outage", "worker": "web-q3fa2c1-17", "reason": "Pause: no SMTP"}    from a worker
 
 Readers skip all other records. Workers of version 0.5.0 know only `retry-now`.
 
@@ -36,7 +36,7 @@ MAX_ID_CHARACTERS: Final = 1000
 MAX_REASON_CHARACTERS: Final = 200
 
 _RETRY_ALL: Final = re.compile(rb"retry-now( \d{1,19}){%d}" % STEP_COUNT)
-_WORKER_MARK: Final = re.compile(r"-q[0-9a-f]{6}$")
+_WORKER_MARK: Final = re.compile(r"-q[0-9a-f]{6}(?=-[0-9]+$)")
 
 
 class QueuePause(NamedTuple):
@@ -83,8 +83,17 @@ def outage(worker: str, reason: str) -> bytes:
 
 
 def marked_client_id(client_id: str, random_number: int) -> str:
-    """Return a unique client id, which tells commands that its worker follows instructions."""
-    return f"{client_id}-q{random_number % 16**6:06x}"
+    """Return a unique client id, which tells commands that its worker follows instructions.
+
+    Like `client_id`, it starts with the host and ends with the process id, which scripts rely on.
+    """
+    host, _, process_id = client_id.rpartition("-")
+    return f"{host}-q{random_number % 16**6:06x}-{process_id}"
+
+
+def unmarked(client_id: str) -> str:
+    """Return the name that a worker has in its log."""
+    return _WORKER_MARK.sub("", client_id)
 
 
 def follows_instructions(client_id: str) -> bool:

@@ -46,7 +46,7 @@ def test_no_job_waits_for_a_busy_stopping_or_killed_worker(servers, name, tmp_pa
         with AdminClient(bootstrap_servers=servers) as admin:
             [group] = admin.describe_groups([workers.queue.names.group]).values()
         # All this has happened within the session of the killed worker.
-        assert any(f"-{first.pid}" in each.client_id for each in group.members)
+        assert any(each.client_id.endswith(f"-{first.pid}") for each in group.members)
         workers.wait_for("delayed", 16)
 
 

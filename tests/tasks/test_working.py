@@ -1,6 +1,8 @@
 """Jobs on their way through a real broker, with both kinds of group."""
 
 import asyncio
+import os
+import platform
 import threading
 from datetime import timedelta
 from random import Random
@@ -274,3 +276,10 @@ async def test_a_long_job_holds_up_only_a_full_window(
         await until(lambda: count == 5000 or "share.partition.max.record.locks" in caplog.text)
         release.set()
         await running
+
+
+def test_a_dead_letter_names_its_worker_by_host_and_process(queue: Queue, queues: Queues):
+    queue.task(name="divide", max_attempts=1)(lambda: 1 / 0).enqueue()
+    queues.run(queue)
+    [letter] = queues.dead_letters(queue)
+    assert letter.worker == f"{platform.node()}-{os.getpid()}"

@@ -20,6 +20,7 @@ from ...administration.side_topics import SideTopic
 from ...copies import Copier, CopyProducer, ensure_for, is_refusal
 from ...feed import Feed
 from ...producer import CompressionName, Producer
+from ...queues.instructions import unmarked
 from ...record import ConsumerRecord, ProducerRecord, RecordMetadata
 from ...share.acquired import UnreadableRecord
 from ..failure_report import FailureReport
@@ -138,8 +139,9 @@ class LetterWriter:
 
     def _worker_name(self) -> str:
         """Return the consumer's client id if it has one of its own, or else host and process."""
-        name = self._feed.client_id()
-        return f"{platform.node()}-{os.getpid()}" if name in (None, DEFAULT_CLIENT_ID) else name
+        if (name := self._feed.client_id()) in (None, DEFAULT_CLIENT_ID):
+            return f"{platform.node()}-{os.getpid()}"
+        return unmarked(name)
 
     def _new_producer(self, codec: CompressionName) -> CopyProducer:
         servers, connector = self._feed.known_servers(), self._feed.consumer.connector
