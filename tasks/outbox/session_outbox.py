@@ -23,7 +23,9 @@ class SessionOutbox(Protocol):
 
     service: "OutboxService[Any]"
 
-    def attach(self, queue: str, senders: "Senders", destination: Destination) -> "Relay":
+    def attach(
+        self, queue: str, senders: "Senders", destination: Destination | None = None
+    ) -> "Relay":
         """Accept the jobs of a queue, and return their relay."""
         ...
 

@@ -73,9 +73,9 @@ class Outbox:
         self.service: OutboxService[Any] = OutboxService(self._database, self._cluster)
         event.listen(self._engine, "checkin", self._transaction_ended)
 
-    def attach(self, queue: str, senders: Senders, destination: Destination) -> Relay:
+    def attach(self, queue: str, senders: Senders, destination: Destination | None = None) -> Relay:
         """Accept the jobs of a queue, and return their relay; `Queue` calls this."""
-        if self._follows_queues:
+        if destination is not None and self._follows_queues:
             self._destinations[queue] = destination
         relay = Relay(queue, self._database, senders)
         self._couriers[queue] = Courier(relay)
