@@ -22,7 +22,7 @@ from ...client.queue_admin.state import JobSummary, QueueState, cut
 from ...client.queues.ticks import ScheduleState
 from ...client.reading import ScanProgress
 from ...hosting.printable import printable
-from ...protocol.errors import KafkaError
+from ...protocol.errors import GroupIdNotFound, KafkaError
 from .. import command
 from ..command import Bootstrap, Command
 from ..failure import Failure
@@ -391,7 +391,10 @@ def _ask(bootstrap: Bootstrap, request: Callable[[QueueAdmin], Awaitable[T]]) ->
             request_timeout_ms=command.REQUEST_TIMEOUT_MS,
         )
         async with await command.connect(admin):
-            return await request(admin)
+            try:
+                return await request(admin)
+            except GroupIdNotFound as error:
+                raise Failure(f"{error}; `minikafka queue list` shows the queues") from error
 
     try:
         return command.run(work())
@@ -506,7 +509,7 @@ def _search_notes(
 ) -> Iterator[str]:
     if not jobs:
         if has_receipts:
-            yield "found no job, also not among the finished ones that keep_done still keeps"
+            yield "found no job; it may have finished before keep_done was set, or too long ago"
         elif state.is_task_queue:
             yield "found no job; finished ones are found only with Queue(keep_done=...)"
         else:
