@@ -492,11 +492,23 @@ class Network:
     def _channel(self, node_id: int, lane: Lane = Lane.DEFAULT) -> "Channel":
         channel = self._channels.get((node_id, lane))
         if channel is None:
-            channel = Channel(
-                self.loop, self.settings, self._random, self._channel_changed, self._broker_is_late
+            is_default = lane is Lane.DEFAULT
+            changed = (
+                partial(self._default_changed, node_id) if is_default else self._channel_changed
             )
+            channel = Channel(self.loop, self.settings, self._random, changed, self._broker_is_late)
             self._channels[node_id, lane] = channel
         return channel
+
+    def _default_changed(self, node_id: int, has_failed: bool) -> None:
+        """Give up a join if its broker may have rebooted: it would wait silently for minutes."""
+        if has_failed and self.connection_error(node_id) is None:  # An open connection has broken.
+            for (each, lane), channel in list(self._channels.items()):
+                may_be_same = each == node_id or node_id < CONTROLLER  # a bootstrap server
+                joining = channel.connection if lane is Lane.JOINS and may_be_same else None
+                if joining is not None and joining.waiting_count:
+                    joining.abort("another connection to this broker has broken")
+        self._channel_changed(has_failed)
 
     def _channel_changed(self, has_failed: bool) -> None:
         """Notify waiting tasks; after a failure, refresh metadata, since leaders may have moved."""

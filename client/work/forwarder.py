@@ -222,7 +222,7 @@ class Forwarder(RebalanceListener):
         self._quiet = Quiet()
 
     async def run(self) -> None:
-        """Forward jobs until `stop`, or until a new forwarder is needed; raises KafkaError."""
+        """Forward jobs until `stop` is called or the delay topic is deleted; raises KafkaError."""
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(self._clock.keep_sessions(self._name))
             network = await stack.enter_async_context(_connect(self._feed))
@@ -428,11 +428,7 @@ class Forwarder(RebalanceListener):
 
     async def _keep_deleting(self, network: Network) -> None:
         """Delete apart from moving, because Kafka responds only when all replicas have done so."""
-        outage_count = network.outage_count
         while await self._delete_moved(network):
-            if network.outage_count != outage_count and not self._consumer.assignment():
-                return  # A JoinGroup that a reboot has swallowed would wait for minutes.
-            outage_count = network.outage_count
             check_s = network.loop.time() + QUIET_CHECK_S
             await asyncio.sleep(DELETE_EVERY_S)
             while self._quiet.is_quiet and network.loop.time() < check_s:

@@ -42,3 +42,19 @@ def test_a_request_to_join_that_a_reboot_has_swallowed_holds_up_no_delayed_job()
         await SenderProgram(world).send(world.job(delay_s=0.3))
 
     assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_request_to_join_that_a_reboot_has_swallowed_holds_up_no_consumer_group():
+    async def story(world: QueueWorld) -> None:
+        await SenderProgram(world).send(world.job())
+        await world.finish_jobs()
+        (silent := world.workers[0]).process.pause()
+        WorkerProgram(world)
+        await asyncio.sleep(1.5)
+        with world.disturbed():
+            world.machines[0].lose_power()
+            silent.kill()
+            await world.heal()
+        await SenderProgram(world).send(world.job())
+
+    assert QueueWorld(Setup(share=False)).play(story) == []
