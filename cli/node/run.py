@@ -15,6 +15,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
@@ -43,6 +44,7 @@ SIGNALS: Final = (
     signal.SIGUSR2,
 )
 KEYBOARD_SIGNALS: Final = (signal.SIGINT, signal.SIGQUIT)
+POLL_S: Final = 0.02
 SIGNAL_STATUS: Final = 128
 
 
@@ -225,7 +227,9 @@ class Child:
             raise CannotRun(f"cannot run {command[0]}: {error.strerror}") from error
         for number in self._early_signals:  # They arrived while `Popen` started the command.
             self._process.send_signal(number)
-        status = self._process.wait()
+        # A blocking wait would miss a signal that comes just before it, or goes to another thread.
+        while (status := self._process.poll()) is None:
+            time.sleep(POLL_S)
         return status if status >= 0 else SIGNAL_STATUS - status
 
     def _handle(self, number: int, frame: object) -> None:

@@ -280,7 +280,7 @@ def test_an_idle_sweeper_keeps_no_transaction_or_pooled_connection(database, que
 
 def test_django_runs_the_checks_of_the_backend():
     with configured(queues={"mail": {"max_atempts": 3}}):
-        assert "minikafka.E002" in [each.id for each in checks.run_checks()]
+        assert "minikafka.E002" in [each.id for each in checks.run_checks(databases=[])]
 
 
 def test_aenqueue_sends_a_job(queues, queue, here):

@@ -172,7 +172,12 @@ class ReaderBroker:
     def expect_no_exception(self) -> None:
         """Raise Missing if a thread other than that of a connection has died."""
         if "Exception in thread" in self._output:
-            time.sleep(0.1)  # The broker may still be writing the reason.
+            # The broker may still be writing the traceback, whose last line is not indented.
+            give_up_s = time.monotonic() + DEADLINE_S
+            while time.monotonic() < give_up_s:
+                time.sleep(0.1)
+                if re.search(r"\n  .*\n\S.*\n", self._output.rpartition("Exception in thread")[2]):
+                    break
             self.kill()
             raise Missing("A thread of the broker ends with an exception.", self.last_words())
 

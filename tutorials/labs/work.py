@@ -19,7 +19,7 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property, partial
-from typing import Final, Literal, TextIO
+from typing import Any, Final, Literal, TextIO
 
 from ...client.record import ConsumerRecord
 from ...client.work.runners import Concurrency, Inline, Pool, Processes
@@ -38,6 +38,8 @@ POOL_MAX: Final = 10
 
 _CONSOLE: Final = threading.Lock()
 """Held while the console shows a line."""
+
+_OPENING: Final = threading.Lock()
 
 
 class Handler:
@@ -99,11 +101,19 @@ class Handler:
 
     @cached_property
     def _null_device(self) -> TextIO:
-        return open(os.devnull, "w", buffering=1)
+        return self._open_once("_null_device", partial(open, os.devnull, "w", buffering=1))
 
     @cached_property
     def _journal_file(self) -> int:
-        return os.open(self._journal, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+        flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT
+        return self._open_once("_journal_file", partial(os.open, self._journal, flags))
+
+    def _open_once(self, name: str, open_file: Callable[[], Any]) -> Any:
+        """Since Python 3.12, several threads can be in a cached property at once."""
+        with _OPENING:
+            if name not in self.__dict__:
+                self.__dict__[name] = open_file()
+            return self.__dict__[name]
 
 
 def _wait(part: int, parts: int) -> None:

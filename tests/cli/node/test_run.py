@@ -81,10 +81,10 @@ def test_the_exit_status_is_that_of_the_command(minikafka: Command, program: str
 
 def test_signals_reach_the_command(tmp_path: Path):
     program = (
-        "import signal, sys\n"
+        "import signal, sys, time\n"
         "signal.signal(signal.SIGTERM, lambda *_: sys.exit(5))\n"
         "print('waiting', flush=True)\n"
-        "signal.pause()\n"
+        "while True: time.sleep(0.05)\n"  # pause() misses a signal that comes just before it.
     )
     with subprocess.Popen(
         [*MINIKAFKA, "run", sys.executable, "-c", program],
