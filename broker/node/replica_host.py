@@ -134,9 +134,13 @@ class ReplicaHost:
         deleted = await find_deleted_topics(ids) if ids else set[tuple[str, bytes]]()
         # With a wrong id in its directory, a partition in use would be lost. So the manifest must
         # have that id too. Otherwise, the store decides when it loads the partition.
-        in_use, saved = set(names) - set(strays), self._store.checkpoints.find
-        doubted = {name for name in in_use if saved(name).topic_id != topics[name][1]}
-        removed = [name for name in names if topics[name] in deleted and name not in doubted]
+        saved = self._store.checkpoints.find
+        removed = [
+            name
+            for name, (topic, topic_id) in topics.items()
+            if (topic, topic_id) in deleted
+            and (not self._is_placed_here(name) or saved(name).topic_id == topic_id)
+        ]
         if removed:
             self._store.delete(removed)
             await self._store.forget(removed)

@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from minikafka.protocol.api import ApiKey
 
 from .faults import pause_at
@@ -28,9 +30,12 @@ def test_a_worker_that_dies_between_its_two_requests_to_join_holds_up_no_delayed
     assert QueueWorld(Setup()).play(story) == []
 
 
-def test_a_request_to_join_that_a_reboot_has_swallowed_holds_up_no_delayed_job():
+@pytest.mark.parametrize(
+    ("share", "delay_s"), [(True, 0.3), (False, 0)], ids=["forwarder", "consumer"]
+)
+def test_a_request_to_join_that_a_reboot_has_swallowed_holds_up_no_job(share, delay_s):
     async def story(world: QueueWorld) -> None:
-        await SenderProgram(world).send(world.job(delay_s=0.3))
+        await SenderProgram(world).send(world.job(delay_s=delay_s))
         await world.finish_jobs()
         (silent := world.workers[0]).process.pause()
         WorkerProgram(world)  # Its JoinGroup waits for the silent member.
@@ -39,22 +44,6 @@ def test_a_request_to_join_that_a_reboot_has_swallowed_holds_up_no_delayed_job()
             world.machines[0].lose_power()
             silent.kill()
             await world.heal()
-        await SenderProgram(world).send(world.job(delay_s=0.3))
+        await SenderProgram(world).send(world.job(delay_s=delay_s))
 
-    assert QueueWorld(Setup()).play(story) == []
-
-
-def test_a_request_to_join_that_a_reboot_has_swallowed_holds_up_no_consumer_group():
-    async def story(world: QueueWorld) -> None:
-        await SenderProgram(world).send(world.job())
-        await world.finish_jobs()
-        (silent := world.workers[0]).process.pause()
-        WorkerProgram(world)
-        await asyncio.sleep(1.5)
-        with world.disturbed():
-            world.machines[0].lose_power()
-            silent.kill()
-            await world.heal()
-        await SenderProgram(world).send(world.job())
-
-    assert QueueWorld(Setup(share=False)).play(story) == []
+    assert QueueWorld(Setup(share=share)).play(story) == []

@@ -172,12 +172,8 @@ class ReaderBroker:
     def expect_no_exception(self) -> None:
         """Raise Missing if a thread other than that of a connection has died."""
         if "Exception in thread" in self._output:
-            # The broker may still be writing the traceback, whose last line is not indented.
-            give_up_s = time.monotonic() + DEADLINE_S
-            while time.monotonic() < give_up_s:
-                time.sleep(0.1)
-                if re.search(r"\n  .*\n\S.*\n", self._output.rpartition("Exception in thread")[2]):
-                    break
+            with contextlib.suppress(Missing):  # The error below says more.
+                wait_until(self._has_whole_traceback, "The traceback does not end.", "")
             self.kill()
             raise Missing("A thread of the broker ends with an exception.", self.last_words())
 
@@ -216,6 +212,11 @@ class ReaderBroker:
         with Connection(self) as connection:
             connection.send(request)
             return connection.receive(hint)
+
+    def _has_whole_traceback(self) -> bool:
+        """Return whether a thread's traceback has its last line, which is not indented."""
+        traceback = self._output.rpartition("Exception in thread")[2]
+        return re.search(r"\n  .*\n\S.*\n", traceback) is not None
 
     def _listens(self) -> bool:
         with contextlib.suppress(OSError), socket.create_connection((HOST, self.port), DEADLINE_S):
