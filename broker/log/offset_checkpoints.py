@@ -35,7 +35,7 @@ from .checkpoints import (
 from .files import TEMPORARY_ENDING, CorruptLog, File, Files
 from .manifest import MANIFEST, decode_manifest, encode_manifest
 from .recovery import Confirmed
-from .scan import Gaps
+from .scan import NO_GAPS, Gaps
 from .topic_partition import TopicPartition
 
 _CHECKPOINTS = (RECOVERY_POINT, HIGH_WATERMARK, LOG_START, CLEANER)
@@ -81,8 +81,11 @@ class OffsetCheckpoints:
         return row if row.end_offset else Confirmed(*row.offsets)
 
     def saved_gaps(self, name: TopicPartition) -> Gaps | None:
-        """Return the gaps that the manifest allows, even for an empty log; None if unknown."""
-        gaps = self._rows.get(name, Confirmed()).gaps
+        """Return the gaps that the manifest allows, even for an empty log; None if unknown.
+
+        A log that is in no checkpoint yet has no gaps.
+        """
+        gaps = self._rows[name].gaps if name in self._rows else NO_GAPS
         return None if gaps == Gaps() else gaps
 
     def saved_start(self, name: TopicPartition) -> int:

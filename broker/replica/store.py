@@ -331,9 +331,12 @@ class PartitionStore:
         segments = list_segments(self._files, directory, Expectations())
         first_offset = segments[0].base_offset if segments else row.log_start_offset
         gaps = Gaps(row.gaps.within_segments, first_offset)
-        if segments and not config.is_compacted:  # A gap in the newest records is a flipped bit.
-            saved = self.checkpoints.saved_gaps(name) or NO_GAPS
-            gaps = gaps.up_to(max(row.end_offset, segments[-1].base_offset, saved.within_segments))
+        saved = self.checkpoints.saved_gaps(name)
+        # A node saves each gap before it makes it. After a shutdown, the files may be Kafka's.
+        may_have_others = config.is_compacted and (saved is None or self.is_clean)
+        if segments and not may_have_others:  # A gap in the newest records is a flipped bit.
+            saved_offset = (saved or NO_GAPS).within_segments
+            gaps = gaps.up_to(max(row.end_offset, segments[-1].base_offset, saved_offset))
         claimed_start = max(first_offset, row.log_start_offset)
         is_doubted = claimed_start or (row.end_offset and self.checkpoints.lacks_starts)
         row = row._replace(log_start_offset=first_offset, gaps=gaps)
