@@ -172,10 +172,11 @@ class ReaderBroker:
     def expect_no_exception(self) -> None:
         """Raise Missing if a thread other than that of a connection has died."""
         if "Exception in thread" in self._output:
+            problem = "A thread of the broker ends with an exception."
             with contextlib.suppress(Missing):  # The error below says more.
-                wait_until(self._has_whole_traceback, "The traceback does not end.", "")
+                wait_until(self._has_whole_traceback, problem, "")
             self.kill()
-            raise Missing("A thread of the broker ends with an exception.", self.last_words())
+            raise Missing(problem, self.last_words())
 
     @contextlib.contextmanager
     def paused(self) -> Generator[None]:
