@@ -44,7 +44,7 @@ NAMES = {
     "minikafka.django_backend.hooks": "on_dead",
     "minikafka.django_backend.schedules": "schedule",
     "minikafka.tasks.sqlalchemy": (
-        "Outbox Outbox.__init__ Outbox.add Outbox.aadd Outbox.publish Outbox.apublish"
+        "Outbox Outbox.__init__ Outbox.add Outbox.aadd Outbox.attach Outbox.publish Outbox.apublish"
     ),
     "minikafka.history.event": "format_event",
     "minikafka.history.recorder": (
