@@ -143,7 +143,7 @@ sequences: $(VENV)/.dev ## try new examples in all Hypothesis tests, 1,000 in th
 		$(BIN)/pytest --long -m hypothesis $(ARGS)
 
 sim: $(VENV)/.dev ## simulate clusters with random failures (SEEDS=400), or repeat one (SEED=17)
-	$(BIN)/python -m tests.sim $(SEED) --seeds $(SEEDS) $(ARGS)
+	$(BIN)/python -m tests.sim $(SEED) --seeds $(SEEDS) --jobs $(JOBS) $(ARGS)
 
 sim-damage: $(VENV)/.dev ## simulate random damage on several nodes (SEEDS=300), or repeat one seed (SEED=17)
 	$(BIN)/python -m tests.damage.seeds $(or $(SEED),--seeds $(SEEDS))
