@@ -22,6 +22,7 @@ import pytest
 from minikafka.testing import directories
 
 from . import effort
+from .parallel import SIMULATED
 
 MARKER = "starts_process"
 LEFT_OUT = "left out"
@@ -29,15 +30,18 @@ PASSED_KEY = "minikafka/passed-in-quick-run"
 REASON = "it starts a process"
 VARIANT_STRIDE = 3
 SLOW = (
+    *SIMULATED,
     "tests/broker/controller/test_brokers_quorum.py",
+    "tests/broker/log/test_cleaner_crash.py",
     "tests/broker/node/test_cluster_start.py",
+    "tests/broker/requests/test_permissions.py",
     "tests/broker/transaction/test_failover.py",
     "tests/damage/",
     "tests/hostile/",
-    "tests/sim/test_full_volume.py",
     "tests/test_tidy.py",
+    "tests/tutorials/test_pictures.py",
 )
-"""These start no process, but take seconds for each test."""
+"""These start no process, but have tests that take seconds."""
 STARTERS = (
     (os, "fork"),
     (os, "forkpty"),
