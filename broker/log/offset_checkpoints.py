@@ -225,7 +225,7 @@ class OffsetCheckpoints:
                 return _allow_later_removals(rows, others)
         found = self._decode_all(_CHECKPOINTS)
         self.lacks_starts = any(found.values()) and not found.get(LOG_START)
-        # No release saves a high watermark above the recovery point, so such a number is wrong.
+        # A high watermark above the recovery point is wrong, or covers only deleted records.
         points = found.get(RECOVERY_POINT, {})
         found[HIGH_WATERMARK] = {
             name: min(offset, points.get(name, offset))

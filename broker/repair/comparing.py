@@ -16,18 +16,40 @@ from .copies import LEADER, LOADED, UNLOADED
 from .damaged_log import DamagedLog, Source, batches_in
 
 
-async def compare(damaged: DamagedLog, unloaded: UnloadedLog) -> None:
-    """Report the batches with a wrong epoch as damage, and note where the leader's log diverges."""
-    log = damaged.log
+async def compare(damaged: DamagedLog, unloaded: UnloadedLog) -> int:
+    """Report the batches with a wrong epoch as damage, and note where the leader's log diverges.
+
+    If other replicas have compacted such a batch, only a copy of their compacted part can replace
+    it. Returns the offset that this copy must reach, or 0.
+    """
+    log, compacted_offset = damaged.log, 0
     edges = [each async for each in _edges_of_epochs(damaged)]
     for source in damaged.sources:
         answer = await damaged.ask(source, log.log_start_offset, 1)
         if answer and answer.standing == LEADER and answer.log_start_offset > log.log_start_offset:
             log.advance_start(min(answer.log_start_offset, log.written_offset))
+        if answer and answer.standing != UNLOADED:
+            compacted_offset = max(compacted_offset, answer.compacted_offset)
         for index, own in enumerate(edges):
             if answer := await damaged.ask(source, own.base_offset, 1):
                 around = edges[max(index - 1, 0) : index + 2]
                 await _compare_batch(damaged, unloaded, source, answer, own, around)
+    return _end_of_disorder(unloaded, edges, compacted_offset)
+
+
+def _end_of_disorder(
+    unloaded: UnloadedLog, edges: Sequence[BatchHeader], compacted_offset: int
+) -> int:
+    """Return the end of the last batch with a lower epoch than a compacted one before it, or 0."""
+    end_offset, offset_before = 0, edges[0].base_offset - 1 if edges else 0
+    for header in edges:
+        if max(offset_before, 0) >= compacted_offset:
+            break
+        epoch = unloaded.epoch_of_record(header.last_offset)
+        if epoch != NO_EPOCH and epoch < unloaded.epoch_of_record(offset_before):
+            end_offset = header.next_offset
+        offset_before = header.last_offset
+    return end_offset
 
 
 async def _compare_batch(

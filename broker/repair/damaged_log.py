@@ -52,6 +52,8 @@ class DamagedLog:
     """Prepares the checkpoints for new segments, which are another replica's up to the offset."""
     on_swap: Callable[[int], None] = lambda copied_offset: None
     """Completes that when the new segments count. Before, it could hide the damage of the old."""
+    save_start: Callable[[], None] = lambda: None
+    """Saves the leader's log start for an unloaded log, whose recovery then skips older damage."""
     is_removed: Callable[[], bool] = lambda: False
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while segments are rewritten, so that a node needs room for one repair at a time."""
@@ -122,6 +124,12 @@ class DamagedLog:
         """Make files of the log durable."""
         await self.files.flush(files, has_records=self.is_partition)
         self._check()
+
+    async def flush_log(self) -> None:
+        """Make everything durable that the log has written."""
+        point = self.log.begin_flush()
+        await self.flush(point.files)
+        self.log.flushed(point)
 
     def _check(self) -> None:
         is_changed = self.is_removed() or self.log.truncations != self._truncations

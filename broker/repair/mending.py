@@ -2,7 +2,8 @@
 
     1  close the active segment if it is damaged, so that appends continue in a new one
     2  find the holes of the damaged segments; one without holes only gets new indexes
-    3  for an unloaded log, compare the epochs that no table confirms with those of other replicas
+    3  for an unloaded log, take the leader's log start, and compare the epochs that no table
+       confirms with those of other replicas
     4  rewrite each damaged segment from its own intact batches and those of other replicas
 
 Invariant: no step removes an intact batch, unless it is below the log start, or another replica's
@@ -71,10 +72,13 @@ async def _mend(damaged: DamagedLog) -> None:
     await _find_holes(damaged)
     for files in finish_swaps(log):
         await damaged.flush(files)
-    if damaged.unloaded is not None:
-        await compare(damaged, damaged.unloaded)
-        await _find_holes(damaged)
     compacted_end = 0
+    if damaged.unloaded is not None:
+        compacted_end = await compare(damaged, damaged.unloaded)
+        if log.log_start_offset > damaged.unloaded.confirmed.log_start_offset:
+            await damaged.flush_log()
+            damaged.save_start()
+        await _find_holes(damaged)
     for segment in log.segments[:-1]:
         if segment.holes and log.holds([segment]):
             damaged.held = [segment]
@@ -84,7 +88,7 @@ async def _mend(damaged: DamagedLog) -> None:
             for each in fillings:
                 is_open = bool(segment.holes) or not each.is_complete
                 if is_open and (each.is_compacted or each.is_compacted_elsewhere):
-                    compacted_end = each.hole.end_offset
+                    compacted_end = max(compacted_end, each.hole.end_offset)
             await _find_holes(damaged)
     for source in damaged.sources if compacted_end else ():
         with suppress(Postponed):

@@ -188,6 +188,7 @@ class ReplicaRepairs:
             compacted_offset=unloaded.compacted_offset,
             before_swap=partial(self._before_swap, name, unloaded),
             on_swap=partial(self._on_swap, name, unloaded.log),
+            save_start=partial(self._save_start, name, unloaded.log),
             is_removed=lambda: self._replicas.unloaded.get(name) is not unloaded,
             writing=self._writing,
         )
@@ -232,6 +233,19 @@ class ReplicaRepairs:
         # The controller must first stop counting on this log to be complete.
         may_be_elected = self._live.config.node_id in (*image.isr, *image.elr)
         return not may_be_elected
+
+    def _save_start(self, name: TopicPartition, opened: Log) -> None:
+        """Save the start of a flushed log in the manifest, even if it has no checkpoint yet."""
+        row, topic = self._store.checkpoints.find(name), self._image.topics.get(name[0])
+        if topic is not None:
+            row = row._replace(
+                log_start_offset=opened.log_start_offset,
+                high_watermark=max(row.high_watermark, opened.log_start_offset),
+                gaps=opened.expected.gaps,
+                topic_id=row.topic_id or topic.topic_id,
+                checksums=None,
+            )
+            self._store.checkpoints.update({name: row})
 
     def _before_swap(
         self, name: TopicPartition, replica: Partition | UnloadedLog, copied_offset: int

@@ -34,9 +34,7 @@ async def rewrite(
 ) -> AsyncGenerator["Rewriting"]:
     """Begin to replace `old` by about `size_bytes`; raises DiskFull if there is no room."""
     async with damaged.writing:
-        point = damaged.log.begin_flush()  # It includes the name of the next segment.
-        await damaged.flush(point.files)
-        damaged.log.flushed(point)
+        await damaged.flush_log()  # That includes the name of the next segment.
         with closing(Rewriting(damaged, old, size_bytes)) as rewriting:
             yield rewriting
 

@@ -354,6 +354,20 @@ MUTATIONS = (
         REPAIR,
     ),
     _mutation(
+        "mending: an unloaded log forgets the leader's log start",
+        "broker/repair/mending.py",
+        "            damaged.save_start()\n",
+        "",
+        "tests/sim/test_outdated_damage.py::test_the_others_have_deleted_the_batch",
+    ),
+    _mutation(
+        "mending: a wrong epoch stays if the others have compacted its batch",
+        "broker/repair/mending.py",
+        "compacted_end = await compare(",
+        "await compare(",
+        "tests/sim/test_outdated_damage.py::test_the_others_have_compacted_the_batch",
+    ),
+    _mutation(
         "mending: the new segment is not verified",
         "broker/repair/rewriting.py",
         "        await self._verify(copied_offset)\n",

@@ -11,12 +11,7 @@ def batches(nodes: ThreeNodes, node_id: int) -> list:
 
 def kill_and_move(nodes: ThreeNodes, offset: int) -> None:
     """Kill node 3, and flip a bit in the base offset of one of its batches."""
-    machine, segment = nodes.machine(3), nodes.replica(3).log.segment_of(offset)
-    position = segment.position_of(offset)
-    machine.kill()
-    content = bytearray(machine.disk.tree()[segment.path("log")])
-    content[position + 7] ^= 0x04
-    machine.disk.overwrite(segment.path("log"), bytes(content))
+    nodes.kill_and_flip(3, offset, 7, 0x04)
 
 
 @pytest.mark.parametrize("offset", [8, 9])

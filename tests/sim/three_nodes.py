@@ -78,6 +78,15 @@ class ThreeNodes(SimulatedCluster):
         """Return the replica of `orders` on a node."""
         return parts_of(self.machine(node_id).node).replicas.find("orders", 0)
 
+    def kill_and_flip(self, node_id: int, offset: int, position: int, mask: int) -> None:
+        """Kill a node, and flip bits of the byte at `position` in its batch with `offset`."""
+        machine, segment = self.machine(node_id), self.replica(node_id).log.segment_of(offset)
+        position += segment.position_of(offset)
+        machine.kill()
+        content = bytearray(machine.disk.tree()[segment.path("log")])
+        content[position] ^= mask
+        machine.disk.overwrite(segment.path("log"), bytes(content))
+
     def first_stored(self) -> list[int]:
         """Return the offset at which the files of `orders` begin, for each node."""
         return [self.replica(each).log.segments[0].base_offset for each in (1, 2, 3)]
