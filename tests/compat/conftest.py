@@ -25,6 +25,11 @@ ADMIN_CLIENTS: Sequence[type[AdminClient]] = (
 CLIENTS: Sequence[type[Client]] = (*ADMIN_CLIENTS, KcatClient)
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Let other clients, such as kafka-python, leave sockets to the garbage collector."""
+    item.add_marker(pytest.mark.filterwarnings("ignore::ResourceWarning"))
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Skip what needs kcat where there is none."""
     if PROGRAM is None:

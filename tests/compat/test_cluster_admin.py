@@ -28,9 +28,6 @@ Onlooker: TypeAlias = partial[Client]
 TOPIC = "seen"
 NODES = {1, 2, 3}
 
-# Clients leave the sockets of failed connections to the garbage collector.
-pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
-
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:

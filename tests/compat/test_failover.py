@@ -28,9 +28,6 @@ AT_ONCE = 200
 MORE = 1000
 """So many records are acknowledged before the kill, and again after it."""
 
-# Clients leave the sockets of failed connections to the garbage collector.
-pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
-
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:

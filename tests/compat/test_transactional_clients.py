@@ -15,9 +15,6 @@ FENCED = re.compile("fenced|epoch", re.IGNORECASE)
 """Two errors tell a producer that another one has its transactional id."""
 numbers = itertools.count()
 
-# Other clients leave sockets to the garbage collector.
-pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
-
 
 @pytest.fixture(scope="module")
 def cluster(kafka_session_broker: Broker) -> Broker:

@@ -31,6 +31,9 @@ CLIENTS = (ConfluentClient, KafkaPythonClient, AiokafkaClient, KcatClient, Minik
 GROUP_CLIENTS = ("confluent", "kafka-python", "aiokafka")
 needs_kcat = pytest.mark.skipif(PROGRAM is None, reason="kcat is not installed")
 
+# kafka-python leaves sockets to the garbage collector.
+pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
+
 
 class Process:
     """`python my_broker.py`, in a directory."""
