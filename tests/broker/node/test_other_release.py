@@ -59,6 +59,15 @@ async def test_transactions_are_read_from_the_log_once(data_dir, release):
     assert {path: path.stat().st_mtime_ns for path in rebuilt} == rebuilt
 
 
+async def test_an_upgrade_from_0_5_0_rebuilds_nothing(data_dir):
+    run = json.loads((data_dir / LAST_RUN).read_text())
+    (data_dir / LAST_RUN).write_text(json.dumps(run | {"release": "0.5.0"}))
+    written = {path: path.stat().st_mtime_ns for path in data_dir.glob("*/*.txnindex")}
+    assert written
+    await check_payments(data_dir)
+    assert {path: path.stat().st_mtime_ns for path in written} == written
+
+
 async def test_no_old_snapshot_remains_for_a_later_recovery(data_dir):
     run_other_release(data_dir)
     await check_payments(data_dir)
