@@ -135,10 +135,12 @@ def check_registry(url: str) -> None:
 
 
 def check_tutorials() -> None:
-    """The notebooks are there, in both languages."""
+    """The notebooks are there, in both languages, and the check of a chapter accepts its broker."""
     for language in ("en", "ko"):
         run(MINIKAFKA, "tutorial", "copy", language, "--language", language)
         assert Path(language, "00_use_it.ipynb").is_file()
+    run(MINIKAFKA, "tutorial", "start", "4")
+    run(MINIKAFKA, "tutorial", "check", "4", "my_broker.py")
 
 
 def check(url: str) -> None:
