@@ -58,7 +58,8 @@ def short_steps(monkeypatch):
 
 @cache
 def is_counted(file_name):
-    return any(each in file_name for each in COUNTED)
+    """The path of this file matches too, but its calls grow with the time that a test waits."""
+    return file_name != __file__ and any(each in file_name for each in COUNTED)
 
 
 @contextmanager
