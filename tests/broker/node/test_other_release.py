@@ -39,6 +39,14 @@ async def check_payments(data_dir: Path) -> None:
         assert partition.last_stable_offset == EXPECTED["read_committed"]["end_offset"]
 
 
+async def check_nothing_is_rebuilt(data_dir: Path) -> None:
+    """Start a node, which must leave its transaction indexes as they are."""
+    written = {path: path.stat().st_mtime_ns for path in data_dir.glob("*/*.txnindex")}
+    assert written
+    await check_payments(data_dir)
+    assert {path: path.stat().st_mtime_ns for path in written} == written
+
+
 @pytest.fixture
 async def data_dir(tmp_path: Path) -> Path:
     """Return the directory of a node with aborted and open transactions."""
@@ -53,19 +61,13 @@ async def data_dir(tmp_path: Path) -> Path:
 async def test_transactions_are_read_from_the_log_once(data_dir, release):
     run_other_release(data_dir, release)
     await check_payments(data_dir)
-    rebuilt = {path: path.stat().st_mtime_ns for path in data_dir.glob("*/*.txnindex")}
-    assert rebuilt
-    await check_payments(data_dir)
-    assert {path: path.stat().st_mtime_ns for path in rebuilt} == rebuilt
+    await check_nothing_is_rebuilt(data_dir)
 
 
 async def test_an_upgrade_from_0_5_0_rebuilds_nothing(data_dir):
     run = json.loads((data_dir / LAST_RUN).read_text())
     (data_dir / LAST_RUN).write_text(json.dumps(run | {"release": "0.5.0"}))
-    written = {path: path.stat().st_mtime_ns for path in data_dir.glob("*/*.txnindex")}
-    assert written
-    await check_payments(data_dir)
-    assert {path: path.stat().st_mtime_ns for path in written} == written
+    await check_nothing_is_rebuilt(data_dir)
 
 
 async def test_no_old_snapshot_remains_for_a_later_recovery(data_dir):
