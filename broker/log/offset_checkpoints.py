@@ -78,7 +78,7 @@ class OffsetCheckpoints:
         """Return what the checkpoints say about a log; the defaults if it is unknown or empty."""
         row = self._rows.get(name, Confirmed())
         # The files of Kafka or of a backup may have been copied into an empty log.
-        return row if row.end_offset else Confirmed(*row.offsets)
+        return row if row.end_offset or row.log_start_offset else Confirmed(*row.offsets)
 
     def saved_gaps(self, name: TopicPartition) -> Gaps | None:
         """Return the gaps that the manifest allows, even for an empty log; None if unknown.
