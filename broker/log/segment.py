@@ -269,12 +269,13 @@ class Segment:
 
     @property
     def size_bytes(self) -> int:
-        """The size of the .log file."""
+        """The size of the .log file; 0 if it is missing, which a read reports as damage."""
         if self._file is not None:
             return self._file.size_bytes
         if self._size_bytes is None:
-            self._size_bytes = self._files.file_size(self.path("log"))
-        return self._size_bytes
+            with suppress(FileNotFoundError):
+                self._size_bytes = self._files.file_size(self.path("log"))
+        return self._size_bytes or 0
 
     @property
     def largest(self) -> TimestampOffset:
@@ -292,7 +293,10 @@ class Segment:
         timestamp = self.largest.timestamp
         if timestamp != NO_TIMESTAMP:
             return timestamp
-        return self._files.modified_ms(self.path("log"))
+        try:
+            return self._files.modified_ms(self.path("log"))
+        except FileNotFoundError:
+            raise CorruptLog(self.path("log"), 0, "the file is missing") from None
 
     @property
     def first_timestamp(self) -> int:
