@@ -15,10 +15,10 @@ from ..controller.controller import MAX_CHANGES_PER_BATCH
 from ..controller.partitions import all_partitions
 from ..controller.voters import recover_quorum
 from ..raft.peers import ForeignDirectory
+from ..raft.quorum_state import EPOCHS_PER_VOTER
 from .stored_metadata import StoredMetadata
 
-EPOCHS_PER_RECOVERY = 100_000
-EPOCHS_PER_VOTER = 1000
+EPOCHS_PER_RECOVERY = 100 * EPOCHS_PER_VOTER
 
 
 class QuorumRecovery:

@@ -304,7 +304,7 @@ class RaftDriver:
                     await self.state.save_vote(vote, self._log)
                 case Append(batches):
                     await self._log.append(batches)
-                    self.state.after_append(self._log)
+                    await self.state.after_append(self._log)
                 case Truncate(offset):
                     await self.state.before_truncation(self._log, offset)
                     await self._log.truncate(offset)

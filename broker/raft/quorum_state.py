@@ -8,8 +8,8 @@ Each file alone could be missing or an older version without any sign of it. A v
 flushed to both before another node learns of it, and the later of the two counts.
 
 The manifest also shows a log that has lost its last batches, which the checkpoints do not know yet,
-or that has a flipped bit in an epoch, which the checksum of a batch does not cover. It is replaced
-after each append, but not flushed: after a power failure it may name an earlier end, or be invalid.
+or that has a flipped bit in an epoch, which the checksum of a batch does not cover. It is flushed
+after each append, before the records are acknowledged. Releases up to 0.5.0 do not flush it.
 An invalid or missing manifest is ignored. Releases up to 0.3.0 write none, and leave it outdated.
 
 A sole voter writes neither file: no other node can ever lead, and the first record of its new epoch
@@ -33,6 +33,8 @@ from .metadata_log import MetadataLog
 QUORUM_STATE = "quorum-state"
 QUORUM_STATE_VERSION = 1
 QUORUM_MANIFEST = "quorum-manifest"
+EPOCHS_PER_VOTER = 1000
+"""`recover-quorum` begins an epoch that is a multiple of this, and saves no vote for it."""
 
 log = logging.getLogger("minikafka.controller")
 
@@ -86,7 +88,7 @@ class QuorumState:
     def check(self, metadata: MetadataLog) -> None:
         """Find the latest vote; raises CorruptCheckpoint if it is lost, and CorruptLog."""
         manifest = self._manifest
-        if manifest and manifest.epochs_checksum != metadata.epochs_checksum(manifest.end_offset):
+        if manifest and not _has_right_epochs(metadata, manifest):
             reason = f"the epochs of its batches differ from those in {self._manifest_path}"
             raise CorruptLog(metadata.directory, 0, reason)
         self.load_vote(metadata)
@@ -116,14 +118,13 @@ class QuorumState:
         """Save durably that the log may end at `offset`."""
         await self._save(self._contents(self.vote, metadata, offset))
 
-    def after_append(self, metadata: MetadataLog) -> None:
-        """Note the new end of the log, unless the disk is full; raises StorageFailed."""
+    async def after_append(self, metadata: MetadataLog) -> None:
+        """Save the new end of the log durably, unless the disk is full; raises StorageFailed."""
         if self.is_only_voter:
             return
         content = self._contents(self.vote, metadata, metadata.end_offset)[self._manifest_path]
         with _unless_full():
-            temporary = self._files.write_temporary(self._manifest_path, content)
-            self._files.rename(temporary.path, self._manifest_path)
+            await self._save({self._manifest_path: content})
 
     def restore(self, metadata: MetadataLog) -> list[str]:
         """Write the files that are not up to date, unless the disk is full; return their paths."""
@@ -167,6 +168,18 @@ def _unless_full() -> Generator[None]:
         raise
     except StorageError as error:
         log.debug("%s", error)
+
+
+def _has_right_epochs(metadata: MetadataLog, manifest: Manifest) -> bool:
+    """Return whether the epochs of the log agree with the manifest.
+
+    A crash can leave batches after the manifest's end. A node saves an epoch before it appends in
+    it, so a higher one there is a flipped bit, with which an outdated log would win an election.
+    """
+    known_epoch = max(manifest.vote.epoch, metadata.epoch_at(manifest.end_offset - 1))
+    if metadata.last_epoch > known_epoch and metadata.last_epoch % EPOCHS_PER_VOTER:
+        return False
+    return manifest.epochs_checksum == metadata.epochs_checksum(manifest.end_offset)
 
 
 def _order(vote: Vote) -> tuple[int, bool]:

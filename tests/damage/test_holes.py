@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 
+from minikafka import NewTopic, TopicPartition
 from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
@@ -12,6 +13,7 @@ from minikafka.broker.log.recovery import Confirmed, complete_swaps
 from minikafka.broker.log.repair import LogRepair
 from minikafka.broker.log.scan import NO_GAPS
 from minikafka.broker.log.steps import run_through
+from minikafka.broker.raft.quorum_state import decode_manifest
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import Record, build_batch
 
@@ -154,6 +156,61 @@ def test_a_raised_epoch_does_not_cost_the_last_batch_after_it():
     ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
 
 
+@pytest.mark.parametrize("replicas", [[1], [1, 2, 3]])
+def test_damage_in_deleted_records_costs_nothing_before_the_first_checkpoint(replicas):
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill(replicas, segment_bytes="10000")
+        live = [*batches_from(stored(nodes.machine(1).disk))][4:]
+        await nodes.admin.delete_records({TopicPartition("orders", 0): 4})
+        await nodes.checks()
+        for each in replicas:
+            nodes.machine(each).kill()
+            flip_record(nodes, each, 1)
+        await nodes.start(*replicas)
+        assert (await nodes.producer.send_and_wait("orders", b"value")).offset == 10
+        assert all(b"".join(live) in stored(nodes.machine(each).disk) for each in replicas)
+
+    ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
+
+
+@pytest.mark.parametrize("lost", [0, 1])
+def test_a_segment_that_vanishes_before_its_first_use_is_damage(lost):
+    files = SimulatedFiles(SimulatedDisk())
+    for offsets in ([0, 1], [2, 3], [4, 5]):
+        log_with(files, offsets).close(sync=True)
+    log = Log.open(files, ORDERS, LogOptions(), recovery_point=6, gaps=NO_GAPS)
+    path = log.segments[lost].path("log")
+    files.disk.lose(path)
+    assert log.size_bytes == len(stored(files.disk))
+    for use in (lambda: log.read(2 * lost, 1000, 6), lambda: log.segments[lost].newest_ms):
+        with pytest.raises(CorruptLog) as caught:
+            use()
+        assert caught.value.path == path
+
+
+@pytest.mark.parametrize("is_acknowledged", [True, False])
+def test_a_raised_epoch_in_the_last_metadata_batch_wins_no_election(is_acknowledged):
+    async def test(nodes: ThreeNodes) -> None:
+        machine, path = nodes.machine(1), FIRST_LOG.replace("orders", "__cluster_metadata")
+        manifest = f"{DATA_DIR}/quorum-manifest"
+        earlier = machine.disk.tree()[manifest]
+        await nodes.fill([1, 2, 3])
+        machine.lose_power(Way.NOTHING)
+        if not is_acknowledged:
+            machine.disk.overwrite(manifest, earlier)
+        *before, _ = batches_from(machine.disk.tree()[path])
+        machine.disk.flip_bit(path, 8 * (sum(map(len, before)) + 13))
+        await nodes.admin.create_topics([NewTopic("later", replica_assignments={0: [2, 3]})])
+        for each in (2, 3):
+            nodes.machine(each).kill()
+        await nodes.start(1, 2)
+        await nodes.start(3)
+        for each in nodes.machines:
+            assert "later" in parts_of(each.node).controller.image.topics
+
+    ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
+
+
 def test_a_power_failure_leaves_all_new_segments_or_none():
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
@@ -253,6 +310,17 @@ def test_a_start_that_nobody_could_confirm_is_not_passed_on():
         await nodes.start(2)
         await nodes.until(lambda: is_repaired(nodes, 1))
         assert await read_keys(nodes, 11) == list(range(11))
+
+    ThreeNodes().run(test)
+
+
+def test_a_power_failure_leaves_the_acknowledged_end_in_the_quorum_manifest():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        for machine in nodes.machines:
+            end_offset = parts_of(machine.node).controller.committed_offset
+            files = crash(machine.disk, Way.NOTHING, Random(0)).tree()
+            assert decode_manifest(files[f"{DATA_DIR}/quorum-manifest"]).end_offset == end_offset
 
     ThreeNodes().run(test)
 

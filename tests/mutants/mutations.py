@@ -235,7 +235,7 @@ MUTATIONS = (
     _mutation(
         "a voter forgets the end of its metadata log",
         "broker/raft/driver.py",
-        "self.state.after_append(self._log)",
+        "await self.state.after_append(self._log)",
         "pass",
         f"{NODE_FILES}::test_a_voter_that_lost_a_committed_record_elects_no_controller_without_it",
     ),

@@ -36,7 +36,7 @@ async def with_a_record(path: Path, vote: Vote, epoch: int) -> tuple[QuorumState
     state, log = start(path)
     await state.save_vote(vote, log)
     await log.append([Batch(epoch, 0, 1, (ControllerElected(controller_id=2),))])
-    state.after_append(log)
+    await state.after_append(log)
     return state, log
 
 
