@@ -329,8 +329,7 @@ def is_torn(file: File, position: int, offset: int) -> Stepwise[bool]:
     following = yield from search_batch(file, position, 0)
     end = min(end, following or end)  # The length may be the damaged part.
     if end > file.size_bytes:  # The file is too short, or only the length is wrong.
-        rest = Window(file, _scan_window_bytes(file)).crc32c(position + CRC_END, file.size_bytes)
-        return rest != read_header(head).crc
+        return not _has_only_wrong_length(file, position, read_header(head))
     for sector in range(position - position % SECTOR_BYTES, end, SECTOR_BYTES):
         start = max(sector, position)
         part = file.pread(sector + SECTOR_BYTES - start, start)
@@ -338,6 +337,17 @@ def is_torn(file: File, position: int, offset: int) -> Stepwise[bool]:
         if (len(part) >= MIN_HOLE_BYTES or lacks_offset) and not any(part):
             return True
     return False
+
+
+def _has_only_wrong_length(file: File, position: int, header: BatchHeader) -> bool:
+    """Return whether a batch is intact if it ends with the file, or its length loses one bit."""
+    window, start = Window(file, _scan_window_bytes(file)), position + CRC_END
+    ends = {position + LENGTH_END + (header.batch_length & ~(1 << bit)) for bit in range(31)}
+    return any(
+        window.crc32c(start, end - start) == header.crc
+        for end in sorted({*ends, file.size_bytes})
+        if position + HEADER_BYTES <= end <= file.size_bytes
+    )
 
 
 def _stops_early(file: File, position: int) -> Stepwise[bool]:

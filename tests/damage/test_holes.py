@@ -173,6 +173,20 @@ def test_damage_in_deleted_records_costs_nothing_before_the_first_checkpoint(rep
     ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
 
 
+def test_a_raised_length_before_a_damaged_batch_is_no_torn_write():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2])
+        disk, last = nodes.machine(2).disk, nodes.replica(2).log.segments[0].next_offset - 1
+        intact = stored(disk)
+        nodes.kill_and_flip(2, last - 1, 10, 0x40)
+        flip_record(nodes, 2, last)
+        await nodes.start(2)
+        await nodes.until(lambda: stored(nodes.machine(2).disk) == intact)
+        assert not [path for path in nodes.machine(2).disk.tree() if path.endswith(".cut")]
+
+    ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
+
+
 @pytest.mark.parametrize("lost", [0, 1])
 def test_a_segment_that_vanishes_before_its_first_use_is_damage(lost):
     files = SimulatedFiles(SimulatedDisk())
