@@ -422,8 +422,6 @@ async def describe_segments(
         return partition
     try:
         return await _describe(partition, request)
-    except FileNotFoundError:
-        return Refused("UNKNOWN_TOPIC_OR_PARTITION", f"partition '{partition}' is being deleted")
     except CorruptLog as damage:
         partition.log.report(damage)
         raise
@@ -437,7 +435,7 @@ def _find_partition(topic: str, index: int, context: ControlContext) -> Partitio
     return Refused(found.error_code.name, f"partition '{topic}-{index}': {reason}")
 
 
-async def _describe(partition: Partition, request: DescribeSegments) -> Segments:
+async def _describe(partition: Partition, request: DescribeSegments) -> Segments | Refused:
     log, found, from_offset = partition.log, list[Segment](), request.from_offset
     limit = min(request.max_segments, MAX_ELEMENTS)
     while (segment := _first_from(log.segments, from_offset)) is not None and len(found) < limit:
@@ -454,7 +452,8 @@ async def _describe(partition: Partition, request: DescribeSegments) -> Segments
         from_offset = segment.base_offset + 1
         await asyncio.sleep(0)
         if partition.is_removed:  # A new topic may have files with the same names.
-            raise FileNotFoundError
+            message = f"partition '{partition}' is being deleted"
+            return Refused("UNKNOWN_TOPIC_OR_PARTITION", message)
     return Segments(
         log_start_offset=log.log_start_offset,
         high_watermark=partition.high_watermark,

@@ -120,7 +120,6 @@ async def test_an_unknown_partition_is_named_in_the_error(
     [
         (StorageError("the disk said no"), "KAFKA_STORAGE_ERROR"),
         (CorruptLog("some.log", 7, "not a batch"), "CORRUPT_MESSAGE"),
-        (FileNotFoundError("gone"), "UNKNOWN_TOPIC_OR_PARTITION"),
     ],
 )
 async def test_an_unreadable_file_returns_an_error(
@@ -142,6 +141,19 @@ async def test_an_unreadable_file_returns_an_error(
     answer = await peer.ask(DescribeSegments("orders", 0))
     assert isinstance(answer, Refused)
     assert answer.error == name
+
+
+async def test_a_missing_file_is_damage(node: ServedNode, peer: Peer) -> None:
+    await fill(node)
+    log = node.partition("orders").log
+    segment = log.segments[0]
+    segment.rest()
+    segment._size_bytes = segment._largest = None  # As after a start.
+    Path(segment.path("log")).unlink()
+    answer = await peer.ask(DescribeSegments("orders", 0))
+    assert isinstance(answer, Refused)
+    assert answer.error == "CORRUPT_MESSAGE"
+    assert log.damage is not None
 
 
 async def test_a_topic_deleted_during_the_request_returns_an_error(
