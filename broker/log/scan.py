@@ -341,12 +341,13 @@ def is_torn(file: File, position: int, offset: int) -> Stepwise[bool]:
 
 def _has_only_wrong_length(file: File, position: int, header: BatchHeader) -> bool:
     """Return whether a batch is intact if it ends with the file, or its length loses one bit."""
-    window, start = Window(file, _scan_window_bytes(file)), position + CRC_END
-    ends = {position + LENGTH_END + (header.batch_length & ~(1 << bit)) for bit in range(31)}
+    window = Window(file, _scan_window_bytes(file))
+    longest = file.size_bytes - position - LENGTH_END
+    lengths = {longest, *(header.batch_length & ~(1 << bit) for bit in range(31))}
     return any(
-        window.crc32c(start, end - start) == header.crc
-        for end in sorted({*ends, file.size_bytes})
-        if position + HEADER_BYTES <= end <= file.size_bytes
+        _crc_matches(window, position, header._replace(batch_length=length))
+        for length in sorted(lengths)
+        if HEADER_BYTES - LENGTH_END <= length <= longest
     )
 
 
