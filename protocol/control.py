@@ -520,6 +520,8 @@ class ReportLogEnds:
     log_ends: tuple[LogEnd, ...]
     has_waited: bool = later_field(False)
     """Whether the other replicas have had time to report since this broker's first report."""
+    are_torn: bool = later_field(False)
+    """Whether these logs go on after a tear at their reported ends, which a repair may fill."""
 
 
 class FaultyReplica(NamedTuple):

@@ -79,6 +79,9 @@ def elect_longest_logs(
         topic = image.topic_by_id(topic_id)
         before = topic.partitions.get(index) if topic else None
         if topic is not None and before is not None and before.leader == NO_NODE:
+            can_repair = all(map(image.can_lead, before.replicas))
+            if can_repair and log_ends.awaits_repair(image, topic_id, before):
+                continue
             ends = log_ends.of(image, topic_id, before)
             is_compared = has_waited or len(ends) == len(before.replicas)
             longest = _longest_complete(image, before, ends) if is_compared else NO_NODE
@@ -168,6 +171,9 @@ def _election_records(
     log_ends: LogEnds,
 ) -> list[MetadataRecord]:
     rules = rules_of(image, config, topic, election)
+    is_unclean = rules.election in (Election.UNCLEAN, Election.UNCLEAN_BY_CONFIG)
+    if not is_unclean and log_ends.awaits_repair(image, topic.topic_id, before):
+        return []
     rules = replace(rules, log_ends=log_ends.of(image, topic.topic_id, before))
     after = update_partition(before, before, rules)
     return change_records(topic, before, after) if after.leader != before.leader else []

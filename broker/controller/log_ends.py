@@ -7,13 +7,16 @@ end offset.
 A log does not change while its partition has no leader. A report therefore holds until the
 partition gets a leader, or the broker starts again. Reports are only in the memory of the active
 controller; brokers repeat them.
+
+The exception is a log with a tear (see `log.unloaded`). It counts up to the tear, and grows if the
+other replicas can fill that.
 """
 
 from ...protocol.control import LogEnd, ReportLogEnds
 from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from .features import STORAGE_FORMAT
-from .partitions import all_partitions
+from .partitions import UNKNOWN_END, all_partitions
 
 
 def can_report(image: Image, broker_id: int) -> bool:
@@ -27,16 +30,29 @@ class LogEnds:
     def __init__(self) -> None:
         self._reports: dict[tuple[bytes, int, int], tuple[int, LogEnd]] = {}
         """(topic id, partition, broker id) -> the broker's epoch and its report."""
+        self._torn: set[tuple[bytes, int, int]] = set()
+        """The keys of the reports that end at a tear."""
 
     def add(self, report: ReportLogEnds) -> None:
         """Store the report of a broker."""
         for each in report.log_ends:
             key = each.topic_id, each.partition, report.broker_id
             self._reports[key] = report.broker_epoch, each
+            if report.are_torn:
+                self._torn.add(key)
+            else:
+                self._torn.discard(key)
 
     def forget(self, topic_id: bytes) -> None:
         """Remove the reports about a deleted topic."""
         self._reports = {key: each for key, each in self._reports.items() if key[0] != topic_id}
+        self._torn.intersection_update(self._reports)
+
+    def awaits_repair(self, image: Image, topic_id: bytes, partition: PartitionImage) -> bool:
+        """Return whether all replicas have reported, but one of the logs may still grow."""
+        ends = self.of(image, topic_id, partition)
+        is_complete = len(ends) == len(partition.replicas) and UNKNOWN_END not in ends.values()
+        return is_complete and any((topic_id, partition.index, each) in self._torn for each in ends)
 
     def expects_reports(self, image: Image) -> bool:
         """Return whether a broker is about to report the end of a log."""

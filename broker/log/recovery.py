@@ -22,8 +22,8 @@ checkpoints. Confirmed records must not be missing:
 A power failure can lose unconfirmed writes in any order. For example, a segment can be incomplete
 although the next one, begun before the first was flushed, is complete. So valid batches after the
 damage can be such later writes, or the damage can be a flipped bit in the middle of the log. These
-batches are kept but not served. If the damage does not look like an incomplete write, a log with
-other replicas raises CorruptLog instead: see `BeforeKeeping`.
+batches are kept but not served. A partition with other replicas raises CorruptLog instead, and asks
+them for the missing batches: see `BeforeKeeping`.
 
 CorruptLog means that confirmed records are lost. The caller must not serve the log until other
 replicas have filled its holes (`broker/repair`), or an operator has given them up (`repair`).
@@ -158,6 +158,8 @@ class Damage(NamedTuple):
     error: CorruptLog
     is_hole: bool = False
     """For `BeforeKeeping`: the log goes on after the damage, and no crash explains it."""
+    is_tear: bool = False
+    """For `BeforeKeeping`: intact batches follow the damage, but a crash can explain it."""
 
 
 def load_segments(
@@ -439,7 +441,7 @@ def truncate_unconfirmed(
     if has_batches or not (yield from is_torn(file, position, damage.offset)):
         goes_on = has_batches or damage.segment_index < len(segments) - 1
         is_hole = goes_on and not (yield from is_incomplete_write(file, position, damage.offset))
-        before_keeping(damage._replace(is_hole=is_hole))
+        before_keeping(damage._replace(is_hole=is_hole, is_tear=has_batches and not is_hole))
         copies = yield from copy_to_cut(files, segment, position)
         kept = ", ".join(truncate_at(files, segments, damage, copies=copies))
         message = "%s; log recovery cut %d bytes that may contain records, and kept them as %s"

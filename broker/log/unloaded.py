@@ -3,6 +3,9 @@
 Replay never skips a hole: the producers, the transactions or the metadata would be wrong. So such a
 log serves no clients and takes no appends until `broker/repair` has filled it. Meanwhile it keeps
 all its intact batches, knows its end, and gives batches to other damaged replicas.
+
+A *tear* is an unconfirmed hole that looks like an incomplete write, or follows such a hole. Only
+the other replicas can tell whether it is one: if none of them can fill it, the log ends there.
 """
 
 from collections.abc import Callable
@@ -11,6 +14,7 @@ from contextlib import suppress
 from ...protocol.batch import HEADER_BYTES, MAX_BATCH_OFFSETS, BatchHeader, read_header
 from ...protocol.primitives import NO_EPOCH
 from .files import CorruptLog, Files
+from .holes import Hole
 from .log import Log, LogOptions
 from .recovery import (
     BeforeKeeping,
@@ -24,7 +28,7 @@ from .recovery import (
     truncate_at,
     truncate_unconfirmed,
 )
-from .scan import Expectations
+from .scan import MAX_OFFSET, Expectations
 from .segment import Segment
 from .steps import Pace, Stepwise, run_through
 
@@ -35,7 +39,11 @@ class UnloadedLog:
     def __init__(self, files: Files, directory: str, confirmed: Confirmed, min_end: int) -> None:
         self.log: Log
         """The segments, after `open`."""
-        self.confirmed = confirmed
+        # Log recovery accepts no gap between unconfirmed segments, so it must count as a hole.
+        between = min(confirmed.gaps.between_segments, max(confirmed.offsets))
+        self.confirmed = confirmed._replace(gaps=confirmed.gaps._replace(between_segments=between))
+        self.torn_offset = MAX_OFFSET
+        """The holes from this offset on are tears."""
         self.is_compacted = False
         self.is_diverging = False
         """Whether the log must be cut, because the leader has other records."""
@@ -110,6 +118,11 @@ class UnloadedLog:
         return any(hole.end_offset == last.next_offset for hole in last.holes)
 
     @property
+    def tears(self) -> list[Hole]:
+        """The holes at which the log may still turn out to end."""
+        return [each for each in self.log.holes if each.start_offset >= self.torn_offset]
+
+    @property
     def compacted_offset(self) -> int:
         """Below this offset, compaction may have removed records."""
         row = self.confirmed._replace(gaps=self.log.expected.gaps)
@@ -161,7 +174,7 @@ class UnloadedLog:
         """
         segments, segment = list(self.log.segments), self.log.segment_of(offset)
         position = segment.position_of(offset)
-        error = CorruptLog(segment.path("log"), position, "the leader has other records")
+        error = CorruptLog(segment.path("log"), position, "the log ends here")
         damage = Damage(segments.index(segment), offset, error)
         return truncate_at(self._files, segments, damage, copies=copies)
 

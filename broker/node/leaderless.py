@@ -70,8 +70,7 @@ class LeaderlessPartitions:
             elif warning_s <= loop.time():
                 warning_s = loop.time() + WARNING_INTERVAL_S
                 _log_wait(self._controller.image, waiting)
-            ends = [end for each in waiting if (end := self._log_end(*each))]
-            await self._report(ends, has_waited)
+            await self._report(waiting, has_waited)
             with suppress(TimeoutError):
                 async with asyncio.timeout(REPEAT_S if waiting else None):
                     await self._has_changed.wait()
@@ -98,6 +97,15 @@ class LeaderlessPartitions:
             if partition.leader == NO_NODE and self._node_id in partition.replicas
         ]
 
+    def _torn_end(self, topic: TopicImage, image: PartitionImage) -> LogEnd | None:
+        """Return the end of this broker's replica before its first tear; None if it has none."""
+        unloaded = self._replicas.unloaded.get((topic.name, image.index))
+        if unloaded is None or not unloaded.tears:
+            return None
+        offset = unloaded.tears[0].start_offset
+        epoch = unloaded.epoch_of_record(offset - 1)
+        return LogEnd(topic.topic_id, image.index, image.leader_epoch, epoch, offset)
+
     def _log_end(self, topic: TopicImage, image: PartitionImage) -> LogEnd | None:
         """Return the end of this broker's replica; None if it will be known later."""
         found = self._replicas.look_up(topic.name, image.index)
@@ -114,11 +122,25 @@ class LeaderlessPartitions:
         last_offset = max(end_offset - 1, found.log.log_start_offset)
         return LogEnd(*key, found.epochs.epoch_at(last_offset) if end_offset else -1, end_offset)
 
-    async def _report(self, ends: list[LogEnd], has_waited: bool) -> None:
+    async def _report(
+        self, waiting: Sequence[tuple[TopicImage, PartitionImage]], has_waited: bool
+    ) -> None:
+        torn, whole = list[LogEnd](), list[LogEnd]()
+        for each in waiting:
+            if end := self._torn_end(*each):
+                torn.append(end)
+            elif end := self._log_end(*each):
+                whole.append(end)
+        await self._send(torn, has_waited, are_torn=True)
+        await self._send(whole, has_waited, are_torn=False)
+
+    async def _send(self, ends: list[LogEnd], has_waited: bool, *, are_torn: bool) -> None:
         with suppress(ControllerUnavailable):
             for first in range(0, len(ends), MAX_ELEMENTS):
                 some = tuple(ends[first : first + MAX_ELEMENTS])
-                request = ReportLogEnds(self._node_id, self._broker_epoch(), some, has_waited)
+                request = ReportLogEnds(
+                    self._node_id, self._broker_epoch(), some, has_waited, are_torn
+                )
                 await self._controller.send_request(request, TIMEOUT_MS)
 
 

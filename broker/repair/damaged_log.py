@@ -59,6 +59,8 @@ class DamagedLog:
     """Held while segments are rewritten, so that a node needs room for one repair at a time."""
     diverging_offset: int | None = None
     """From here on, the leader has other records than this log, or none."""
+    unfilled: dict[int, bool] = field(default_factory=dict[int, bool])
+    """The offsets for which no batch was found, and whether an intact leader was asked for each."""
     held: Sequence[Segment] = ()
     """The segments that must stay in the log during the present step."""
     _truncations: int = field(init=False)

@@ -5,8 +5,9 @@ Replicas can have different records at an offset that was never committed. A bat
     its leader epoch is ours    two logs with the same epoch at an offset are equal up to there
     it matches the remains      the damaged bytes still have its epoch, and its checksum or content
     it is committed             and follows the same record as the hole does
+    it bridges a tear           its log has the same records before and after the hole
 
-The last two rules serve where the log has no table of epochs: in the metadata log at a start, and
+The last three rules serve where the log has no table of epochs: in the metadata log at a start, and
 above the recovery point after a crash.
 
 Compacted replicas differ. A batch of another replica could revive a key whose tombstone is gone
@@ -41,7 +42,8 @@ class Filling:
         self._segment = segment
         self._offset, self._position = hole.start_offset, hole.position
         self._epoch_before = damaged.own_epoch(hole.start_offset - 1)
-        self._epoch_after = damaged.own_epoch(hole.end_offset)
+        self._offset_after = _next_intact_offset(damaged, hole)
+        self._epoch_after = damaged.own_epoch(self._offset_after)
 
     async def next_batches(self) -> list[Batch]:
         """Return the next batches that fit; none at the end of the hole."""
@@ -53,12 +55,16 @@ class Filling:
                 return [padding(offset, hole.end_offset, 0)]
             max_bytes = max(hole.end_position - self._position, 0) or MAX_BYTES
             asked_offset = max(offset, log.log_start_offset)
+            has_asked_leader = False
             for source in damaged.sources:
                 if answer := await damaged.ask(source, asked_offset, max_bytes):
                     if found := await self._take(source, answer):
                         return found
                     if answer.first_offset > asked_offset:
                         resume_offset = min(resume_offset, answer.first_offset)
+                    is_intact = bool(answer.data) or answer.log_end_offset <= asked_offset
+                    has_asked_leader |= is_intact and answer.standing == LEADER
+            damaged.unfilled[offset] = has_asked_leader
             self._offset, self._epoch_before, self.is_complete = resume_offset, NO_EPOCH, False
         return []
 
@@ -110,9 +116,11 @@ class Filling:
             self._note_mismatch(answer)
             return False
         # The leader that wrote our batch after the hole also wrote all earlier ones of its epoch.
-        has_our_epoch = epoch in (own_epoch, self._epoch_after)
+        if epoch in (own_epoch, self._epoch_after):
+            return True
         is_committed = header.next_offset <= answer.high_watermark
-        return has_our_epoch or (is_committed and await self._follows_our_record(source, epoch))
+        is_trusted = is_committed or await self._bridges_tear(source, header)
+        return is_trusted and await self._follows_our_record(source, epoch)
 
     def _is_within_hole(self, header: BatchHeader) -> bool:
         # The log start can be within a batch, so the first segment may have begun earlier.
@@ -124,6 +132,21 @@ class Filling:
         """Return whether the logs are equal before a batch; else it would join two histories."""
         own = self._epoch_before
         return epoch == own or await self._damaged.agrees_before(source, self._offset, own)
+
+    async def _bridges_tear(self, source: Source, header: BatchHeader) -> bool:
+        """Return whether the other log has a batch, and also our first record after a tear.
+
+        A tear cannot wait until the batch is committed, because the election waits for the tear.
+        """
+        unloaded, agrees_before = self._damaged.unloaded, self._damaged.agrees_before
+        return (
+            unloaded is not None
+            and self.hole.start_offset >= unloaded.torn_offset
+            and self._epoch_after != NO_EPOCH
+            and await agrees_before(source, self._offset_after + 1, self._epoch_after)
+            # The replica may have truncated its log since it sent the batch.
+            and await agrees_before(source, header.next_offset, header.partition_leader_epoch)
+        )
 
     def _matches_remains(self, batch: Batch, known_epoch: int) -> bool:
         """Return whether the damaged bytes were this batch: its checksum or its content is left."""
@@ -140,6 +163,15 @@ class Filling:
         """Note a divergence if the leader differs. A follower may itself have stale records."""
         if answer.standing == LEADER:
             self._damaged.diverges_at(self._offset)
+
+
+def _next_intact_offset(damaged: DamagedLog, hole: Hole) -> int:
+    """Return the end of a hole, or of the holes that continue it in the next segments."""
+    offset = hole.end_offset
+    for each in damaged.log.holes:
+        if each.start_offset == offset:
+            offset = each.end_offset
+    return offset
 
 
 def _is_changed_by_compaction(header: BatchHeader) -> bool:

@@ -67,6 +67,18 @@ def offset_to_cut(damaged: DamagedLog) -> int | None:
     return offset
 
 
+def tear_to_cut(damaged: DamagedLog, *, may_wait: bool) -> int | None:
+    """Return where an unloaded log must end, because no replica can fill its tear there.
+
+    If it `may_wait` for replicas that have not answered, only the leader's answer decides.
+    """
+    lost = [offset for offset, is_final in damaged.unfilled.items() if is_final or not may_wait]
+    for tear in damaged.unloaded.tears if damaged.unloaded else ():
+        if any(tear.start_offset <= offset < tear.end_offset for offset in lost):
+            return tear.start_offset
+    return None
+
+
 async def _mend(damaged: DamagedLog) -> None:
     log = damaged.log
     await _find_holes(damaged)
@@ -161,11 +173,13 @@ def _check_rest(damaged: DamagedLog, fillings: list[Filling]) -> None:
     """Raise Postponed if a hole without a source must keep its bytes.
 
     In a new segment it is only a gap, which must not look like one of compaction. An unloaded log
-    gains nothing from a partial repair, unless the rest of it is about to be cut.
+    gains nothing from a partial repair, unless the rest of it is about to be cut. A tear would no
+    longer look like one at the next start.
     """
-    is_allowed = (
-        damaged.diverging_offset is not None if damaged.unloaded else not damaged.is_compacted
-    )
+    if damaged.unloaded is None:
+        is_allowed = not damaged.is_compacted
+    else:
+        is_allowed = damaged.diverging_offset is not None and not damaged.unloaded.tears
     for each in fillings:
         stays_visible = each.hole.start_offset >= max(damaged.log.expected.gaps)
         if not each.is_complete and not (is_allowed and stays_visible):

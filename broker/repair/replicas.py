@@ -42,10 +42,12 @@ from ..replica.store import PartitionStore
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
 from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start
-from .mending import FIRST_WARNING_S, LOG_CHANGED, Patience, mend, offset_to_cut
+from .mending import FIRST_WARNING_S, LOG_CHANGED, Patience, mend, offset_to_cut, tear_to_cut
 
 HAND_OVER_INTERVAL_S = 20.0
 """Keeps the leadership from circling fast among replicas that have the same hole."""
+_DIVERGED = "%s: the leader lacks the records from offset %d on; they are now in %s"
+_TORN = "%s: no replica can complete the write at offset %d; the records after it are now in %s"
 
 log = logging.getLogger("minikafka.repair")
 
@@ -195,26 +197,50 @@ class ReplicaRepairs:
         obstacle, end_offset = await mend(damaged), unloaded.log.log_end_offset
         if damaged.is_removed():
             return None
-        if (offset := offset_to_cut(damaged)) is not None and self._may_cut(name, unloaded, offset):
-            try:
-                copies = await damaged.finish(unloaded.prepare_cut(offset))
-            except LogChanged:
-                return LOG_CHANGED
-            self._store.checkpoints.lower(name, end_offset := offset)
-            message = "%s: the leader lacks the records from offset %d on; they are now in %s"
-            log.warning(
-                message,
-                directory_name(name),
-                offset,
-                ", ".join(unloaded.cut_at(offset, copies)) or "no file",
-            )
-        elif obstacle:
-            return obstacle
+        tear_offset = tear_to_cut(damaged, may_wait=self._may_wait(name, len(damaged.sources)))
+        offset = offset_to_cut(damaged)
+        try:
+            if tear_offset is not None:
+                await self._cut(name, damaged, unloaded, tear_offset, _TORN)
+                # The holes before it stay unconfirmed, since they may be tears too.
+                end_offset = min(tear_offset, unloaded.confirmed.end_offset)
+            elif offset is not None and self._may_cut(name, unloaded, offset):
+                await self._cut(name, damaged, unloaded, end_offset := offset, _DIVERGED)
+            elif obstacle:
+                return obstacle
+        except LogChanged:
+            return LOG_CHANGED
         await self._reopen(name, end_offset)
         if name not in self._replicas.partitions:
             return "the log still cannot be loaded"
         self._replicas.faults.count_repair()
         return None
+
+    async def _cut(
+        self,
+        name: TopicPartition,
+        damaged: DamagedLog,
+        unloaded: UnloadedLog,
+        offset: int,
+        message: str,
+    ) -> None:
+        """Move the batches from `offset` on to .cut files; raises LogChanged."""
+        copies = await damaged.finish(unloaded.prepare_cut(offset))
+        self._store.checkpoints.lower(name, offset)
+        kept = ", ".join(unloaded.cut_at(offset, copies)) or "no file"
+        log.warning(message, directory_name(name), offset, kept)
+
+    def _may_wait(self, name: TopicPartition, answer_count: int) -> bool:
+        """Return whether a log with a tear should wait for replicas that have not answered.
+
+        A leader cannot wait, and a follower of an earlier release will never answer.
+        """
+        topic = self._image.topics.get(name[0])
+        if topic is None or self._replicas.is_suspended:  # The metadata may be outdated.
+            return True
+        image = topic.partitions[name[1]]
+        is_futile = image.leader == self._live.config.node_id or name in self._refused
+        return answer_count < len(image.replicas) - 1 and not is_futile
 
     def _may_cut(self, name: TopicPartition, unloaded: UnloadedLog, offset: int) -> bool:
         """Return whether a log may end at `offset` now; if it could lead, ask to change that."""

@@ -309,10 +309,18 @@ class PartitionStore:
         unloaded = UnloadedLog(self._files, directory, confirmed, known_end or 0)
         epochs = LeaderEpochs(self._sound_epochs(directory, confirmed) or [])
         unloaded.saved_epoch_at = epochs.epoch_at
-        unloaded.is_compacted = config.is_compacted
-        yield from unloaded.open(log_options(config, self._flush), damage, self._refuse_hole)
-        if unloaded.has_damaged_end and not self.is_clean and known_end is None:
-            last_run.remove(self._files, self._data_dir)  # The log may have been longer.
+
+        def before_keeping(found: Damage) -> None:
+            if found.is_tear:
+                unloaded.torn_offset = min(unloaded.torn_offset, found.offset)
+            self._refuse_hole(found)
+
+        yield from unloaded.open(log_options(config, self._flush), damage, before_keeping)
+        # Before its first checkpoint, `_expect` allows more gaps than compaction can have made.
+        is_uncompacted = unloaded.tears and self.checkpoints.saved_gaps(name) == NO_GAPS
+        unloaded.is_compacted = config.is_compacted and not is_uncompacted
+        if (unloaded.has_damaged_end or unloaded.tears) and not self.is_clean and known_end is None:
+            last_run.remove(self._files, self._data_dir)  # The log may end earlier than it did.
         return unloaded
 
     def _expect(
@@ -562,7 +570,7 @@ class PartitionStore:
 
     def _refuse_hole(self, damage: Damage) -> None:
         """Keep log recovery from cutting off intact batches: other replicas can fill the hole."""
-        if damage.is_hole:
+        if damage.is_hole or damage.is_tear:
             raise damage.error
         self._before_keeping(damage)
 

@@ -88,6 +88,9 @@ FILLINGS = {
     "uncommitted": ("", batches("135"), LOADED, 1, "waits"),
     "committed after our record": ("", batches("135"), LOADED, 2, "taken"),
     "committed after another record": ("", batches("235"), LOADED, 2, "waits"),
+    "bridges a tear": ("tear", batches("135"), UNLOADED, 0, "taken"),
+    "in a tear, before another record": ("tear", batches("133"), UNLOADED, 0, "waits"),
+    "in a tear, after another record": ("tear", batches("235"), UNLOADED, 0, "waits"),
     "longer than the hole": ("", around(batch(1, 5, count=2)), LEADER, 4, "diverges"),
     "the leader ends before": ("table", batches("1"), LEADER, 1, "diverges"),
     "a follower ends before": ("table", batches("1"), LOADED, 1, "waits"),
@@ -109,6 +112,8 @@ async def test_which_batch_fills_a_hole(case):
         table="135" * ("table" in ours),
     )
     damaged.compacted_offset = 3 * ("compacted" in ours)
+    if "tear" in ours:
+        damaged.unloaded.torn_offset = 1
     filling = Filling(damaged, damaged.log.segments[0], *damaged.log.holes)
     taken = [bytes(each) for each, _ in await filling.next_batches()]
     assert taken == (theirs[1:2] if expected == "taken" else [])
