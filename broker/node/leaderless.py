@@ -159,5 +159,5 @@ def _log_wait(image: Image, waiting: Sequence[tuple[TopicImage, PartitionImage]]
         "--unclean`",
         len(names),
         ", ".join(names[:MAX_NAMES_LOGGED]) + (", ..." if len(names) > MAX_NAMES_LOGGED else ""),
-        " and ".join(awaited) or "the other replicas to report their logs",
+        " and ".join(awaited) or "the replicas to repair and report their logs",
     )

@@ -54,13 +54,15 @@ class DamagedLog:
     """Completes that when the new segments count. Before, it could hide the damage of the old."""
     save_start: Callable[[], None] = lambda: None
     """Saves the leader's log start for an unloaded log, whose recovery then skips older damage."""
+    is_elected: Callable[[], bool] = lambda: False
+    """Whether the partition waits for this unloaded log as its leader."""
     is_removed: Callable[[], bool] = lambda: False
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while segments are rewritten, so that a node needs room for one repair at a time."""
     diverging_offset: int | None = None
     """From here on, the leader has other records than this log, or none."""
     unfilled: dict[int, bool] = field(default_factory=dict[int, bool])
-    """The offsets for which no batch was found, and whether an intact leader was asked for each."""
+    """The offsets for which no batch can be had, and whether absent replicas cannot matter."""
     held: Sequence[Segment] = ()
     """The segments that must stay in the log during the present step."""
     _truncations: int = field(init=False)

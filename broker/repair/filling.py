@@ -5,7 +5,7 @@ Replicas can have different records at an offset that was never committed. A bat
     its leader epoch is ours    two logs with the same epoch at an offset are equal up to there
     it matches the remains      the damaged bytes still have its epoch, and its checksum or content
     it is committed             and follows the same record as the hole does
-    it bridges a tear           its log has the same records before and after the hole
+    it bridges a tear           its log has our record before the hole, and our epoch after it
 
 The last three rules serve where the log has no table of epochs: in the metadata log at a start, and
 above the recovery point after a crash.
@@ -24,6 +24,7 @@ from ...protocol.primitives import NO_EPOCH
 from ..log.files import CorruptLog, File
 from ..log.holes import Hole
 from ..log.salvage import is_skipped, padding
+from ..log.scan import MAX_OFFSET
 from ..log.segment import Batch, Segment
 from .copies import LEADER, MAX_BYTES
 from .damaged_log import DamagedLog, Postponed, Source, batches_in
@@ -62,8 +63,7 @@ class Filling:
                         return found
                     if answer.first_offset > asked_offset:
                         resume_offset = min(resume_offset, answer.first_offset)
-                    is_intact = bool(answer.data) or answer.log_end_offset <= asked_offset
-                    has_asked_leader |= is_intact and answer.standing == LEADER
+                    has_asked_leader |= _is_intact_leader(answer, asked_offset)
             damaged.unfilled[offset] = has_asked_leader
             self._offset, self._epoch_before, self.is_complete = resume_offset, NO_EPOCH, False
         return []
@@ -119,7 +119,7 @@ class Filling:
         if epoch in (own_epoch, self._epoch_after):
             return True
         is_committed = header.next_offset <= answer.high_watermark
-        is_trusted = is_committed or await self._bridges_tear(source, header)
+        is_trusted = is_committed or await self._bridges_tear(source, answer, header)
         return is_trusted and await self._follows_our_record(source, epoch)
 
     def _is_within_hole(self, header: BatchHeader) -> bool:
@@ -133,20 +133,21 @@ class Filling:
         own = self._epoch_before
         return epoch == own or await self._damaged.agrees_before(source, self._offset, own)
 
-    async def _bridges_tear(self, source: Source, header: BatchHeader) -> bool:
-        """Return whether the other log has a batch, and also our first record after a tear.
+    async def _bridges_tear(self, source: Source, answer: Batches, header: BatchHeader) -> bool:
+        """Return whether the other log goes on from a batch to the epoch after our tear.
 
         A tear cannot wait until the batch is committed, because the election waits for the tear.
         """
         unloaded, agrees_before = self._damaged.unloaded, self._damaged.agrees_before
-        return (
-            unloaded is not None
-            and self.hole.start_offset >= unloaded.torn_offset
-            and self._epoch_after != NO_EPOCH
-            and await agrees_before(source, self._offset_after + 1, self._epoch_after)
-            # The replica may have truncated its log since it sent the batch.
-            and await agrees_before(source, header.next_offset, header.partition_leader_epoch)
-        )
+        is_tear = unloaded is not None and self.hole.start_offset >= unloaded.torn_offset
+        if not is_tear or self._epoch_after == NO_EPOCH:
+            return False
+        for end_offset in (self._offset_after + 1, min(self._offset_after, answer.log_end_offset)):
+            if await agrees_before(source, end_offset, self._epoch_after):
+                # The replica may have truncated its log since it sent the batch.
+                epoch = header.partition_leader_epoch
+                return await agrees_before(source, header.next_offset, epoch)
+        return False
 
     def _matches_remains(self, batch: Batch, known_epoch: int) -> bool:
         """Return whether the damaged bytes were this batch: its checksum or its content is left."""
@@ -163,6 +164,13 @@ class Filling:
         """Note a divergence if the leader differs. A follower may itself have stale records."""
         if answer.standing == LEADER:
             self._damaged.diverges_at(self._offset)
+
+
+def _is_intact_leader(answer: Batches, offset: int) -> bool:
+    """Return whether a leader without a hole at `offset` has answered."""
+    # An earlier release does not tell its end, and answers a read of damage with an error.
+    has_hole = not answer.data and offset < answer.log_end_offset < MAX_OFFSET
+    return answer.standing == LEADER and not has_hole
 
 
 def _next_intact_offset(damaged: DamagedLog, hole: Hole) -> int:

@@ -14,13 +14,13 @@ import logging
 from contextlib import suppress
 
 from ..log.cleaner import finish_swaps
-from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.files import CorruptLog, DiskFull, StorageError, StorageFailed
 from ..log.log import Log
 from ..log.recovery import free_path
 from ..log.salvage import padding
 from ..log.segment import Batch, Segment, add_to_fingerprint
 from .comparing import compare
-from .copies import MAX_BYTES
+from .copies import LEADER, LOADED, MAX_BYTES
 from .damaged_log import DamagedLog, LogChanged, Postponed, Source
 from .filling import Filling, compacted_part, read_remains
 from .rewriting import Rewriting, rewrite
@@ -95,8 +95,12 @@ async def _mend(damaged: DamagedLog) -> None:
         if segment.holes and log.holds([segment]):
             damaged.held = [segment]
             fillings = [Filling(damaged, segment, hole) for hole in segment.holes]
-            with suppress(Postponed):
-                await _fill(damaged, segment, fillings)
+            try:
+                with suppress(Postponed):
+                    await _fill(damaged, segment, fillings)
+            except DiskFull:
+                await _note_needless_tears(damaged, fillings)
+                raise
             for each in fillings:
                 is_open = bool(segment.holes) or not each.is_complete
                 if is_open and (each.is_compacted or each.is_compacted_elsewhere):
@@ -167,6 +171,25 @@ async def _fill(damaged: DamagedLog, segment: Segment, fillings: list[Filling]) 
             filling.hole if filling.is_complete else f"what other replicas have of {filling.hole}"
         )
         logger.warning("repaired %s of %s; check the disk", extent, damaged.log.directory)
+
+
+async def _note_needless_tears(damaged: DamagedLog, fillings: list[Filling]) -> None:
+    """Let a log without room end at a tear, unless filling it could save the records after it."""
+    unloaded, end_offset = damaged.unloaded, damaged.log.log_end_offset
+    if unloaded is None or not unloaded.tears:
+        return
+    for each in fillings:
+        while await each.next_batches():  # This notes the offsets that have no source.
+            pass
+    is_needless = damaged.is_elected()
+    for source in damaged.sources:
+        if answer := await damaged.ask(source, end_offset - 1, 1):
+            is_needless |= answer.standing == LEADER or (
+                answer.standing == LOADED
+                and await damaged.agrees_before(source, end_offset, unloaded.last_epoch)
+            )
+    if is_needless:
+        damaged.unfilled |= {each.start_offset: True for each in unloaded.tears}
 
 
 def _check_rest(damaged: DamagedLog, fillings: list[Filling]) -> None:

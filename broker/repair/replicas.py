@@ -47,7 +47,7 @@ from .mending import FIRST_WARNING_S, LOG_CHANGED, Patience, mend, offset_to_cut
 HAND_OVER_INTERVAL_S = 20.0
 """Keeps the leadership from circling fast among replicas that have the same hole."""
 _DIVERGED = "%s: the leader lacks the records from offset %d on; they are now in %s"
-_TORN = "%s: no replica can complete the write at offset %d; the records after it are now in %s"
+_TORN = "%s: cannot complete the write at offset %d; the records after it are now in %s"
 
 log = logging.getLogger("minikafka.repair")
 
@@ -191,6 +191,7 @@ class ReplicaRepairs:
             before_swap=partial(self._before_swap, name, unloaded),
             on_swap=partial(self._on_swap, name, unloaded.log),
             save_start=partial(self._save_start, name, unloaded.log),
+            is_elected=partial(self._is_elected, name),
             is_removed=lambda: self._replicas.unloaded.get(name) is not unloaded,
             writing=self._writing,
         )
@@ -238,9 +239,14 @@ class ReplicaRepairs:
         topic = self._image.topics.get(name[0])
         if topic is None or self._replicas.is_suspended:  # The metadata may be outdated.
             return True
-        image = topic.partitions[name[1]]
-        is_futile = image.leader == self._live.config.node_id or name in self._refused
-        return answer_count < len(image.replicas) - 1 and not is_futile
+        has_absent = answer_count < len(topic.partitions[name[1]].replicas) - 1
+        return has_absent and not self._is_elected(name) and name not in self._refused
+
+    def _is_elected(self, name: TopicPartition) -> bool:
+        topic = self._image.topics.get(name[0])
+        if topic is None or self._replicas.is_suspended:
+            return False
+        return topic.partitions[name[1]].leader == self._live.config.node_id
 
     def _may_cut(self, name: TopicPartition, unloaded: UnloadedLog, offset: int) -> bool:
         """Return whether a log may end at `offset` now; if it could lead, ask to change that."""

@@ -1,7 +1,7 @@
 """Unconfirmed damage that looks like an incomplete write, and has intact batches after it.
 
-Invariant: the partition keeps its records up to the first one that no replica has, and needs no
-operator for that.
+Invariant: if all replicas answer, the partition keeps its records up to the first one that none of
+them can show to belong to its history, and needs no operator for that.
 """
 
 import asyncio
@@ -11,6 +11,8 @@ from random import Random
 import pytest
 
 from minikafka import AdminClient, TopicPartition
+from minikafka.broker.log.files import DiskFull
+from minikafka.broker.repair.rewriting import Rewriting
 
 from ..broker.node.test_damage import FIRST_LOG, read_keys
 from ..sim.cluster import DATA_DIR
@@ -54,6 +56,15 @@ async def check_goes_on_at(nodes, offset, node_ids=(1, 2)):
     await nodes.until(lambda: len({stored(nodes, each) for each in node_ids}) == 1)
 
 
+async def elect_unclean(nodes):
+    async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
+        await admin.elect_leaders(1, [TopicPartition("orders", 0)])
+
+
+def refuse_room(rewriting, size_bytes):
+    raise DiskFull("there is room for appends, but not for a second segment")
+
+
 def run(test, **options):
     ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000, **options).run(test)
 
@@ -94,7 +105,8 @@ def test_the_log_ends_at_the_first_batch_that_no_replica_has(first, second, end_
     run(test)
 
 
-def test_a_tear_before_a_new_leader_epoch_is_filled():
+@pytest.mark.parametrize("lost", [[15], range(12, 18)], ids=len)
+def test_a_tear_before_a_new_leader_epoch_is_filled(lost):
     async def test(nodes):
         await nodes.fill([1, 2], min_insync_replicas="1")
         nodes.machine(1).kill()
@@ -102,10 +114,39 @@ def test_a_tear_before_a_new_leader_epoch_is_filled():
         await nodes.until(lambda: nodes.replica(2).is_leader and len(nodes.replica(2).isr) == 2)
         for key in range(10, 18):
             await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % key)
-        crash(nodes, {15: "gone"}, dict.fromkeys((9, 10, 11), "gone"))
+        crash(nodes, dict.fromkeys(lost, "gone"), dict.fromkeys((9, 10, 11), "gone"))
         await nodes.start(1, 2)
         await check_goes_on_at(nodes, 18)
 
+    run(test)
+
+
+@pytest.mark.parametrize("others", [{}, dict.fromkeys(range(7, 10), "gone")], ids=len)
+def test_a_replica_without_room_for_a_needless_repair_cuts_its_log(others, monkeypatch):
+    async def test(nodes):
+        await nodes.fill([1, 2])
+        crash(nodes, others, {6: "gone", 7: "gone"})
+        await nodes.start(1, 2)
+        await check_goes_on_at(nodes, 10 - len(others))
+
+    monkeypatch.setattr(Rewriting, "_check_room", refuse_room)
+    run(test)
+
+
+@pytest.mark.parametrize(("gets_room", "end_offset"), [(True, 10), (False, 7)])
+def test_the_only_copy_waits_for_room_or_an_unclean_election(gets_room, end_offset, monkeypatch):
+    async def test(nodes):
+        await nodes.fill([1, 2])
+        crash(nodes, {3: "gone"}, {7: "gone"})
+        await nodes.start(1, 2)
+        await nodes.checks(30)
+        if gets_room:
+            monkeypatch.undo()
+        else:
+            await elect_unclean(nodes)
+        await check_goes_on_at(nodes, end_offset)
+
+    monkeypatch.setattr(Rewriting, "_check_room", refuse_room)
     run(test)
 
 
@@ -131,8 +172,7 @@ def test_an_unclean_election_counts_a_log_up_to_its_tear(other_end, end_offset):
         nodes.machine(2).disk.lose(f"{DATA_DIR}/last-run")
         await nodes.start(1, 2)
         await nodes.checks(20)
-        async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
-            await admin.elect_leaders(1, [TopicPartition("orders", 0)])  # 1: unclean
+        await elect_unclean(nodes)
         await check_goes_on_at(nodes, end_offset)
 
     run(test)
