@@ -252,8 +252,12 @@ class Watch:
         known = self._committed.setdefault(name, [])
         first = bisect_right(known, seen.compared, key=lambda each: each.next_offset)
         by_offset = {each.base_offset: each for each in known[first:]}
+        # A repair closes the active segment of an internal topic, so the cleaner may rewrite it.
+        compacted_offset = replica.partition.compacted_offset if replica.partition else 0
         for batch in batches_of(replica.log, seen.compared, replica.high_watermark):
             before = by_offset.get(batch.base_offset)
+            if before is not None and batch.next_offset <= compacted_offset:
+                before = before._replace(checksum=batch.checksum)
             if before is not None and before != batch:
                 self._report(f"same: {where} has {batch}, committed is {before}")
             elif before is None and batch.base_offset < self.committed_offset(name):
