@@ -5,7 +5,7 @@ Replicas can have different records at an offset that was never committed. A bat
     its leader epoch is ours    two logs with the same epoch at an offset are equal up to there
     it matches the remains      the damaged bytes still have its epoch, and its checksum or content
     it is committed             and follows the same record as the hole does
-    it bridges a tear           its log has our record before the hole, and our epoch after it
+    it bridges the hole         its log has our record before the hole, and our epoch after it
 
 The last three rules serve where the log has no table of epochs: in the metadata log at a start, and
 above the recovery point after a crash.
@@ -119,7 +119,7 @@ class Filling:
         if epoch in (own_epoch, self._epoch_after):
             return True
         is_committed = header.next_offset <= answer.high_watermark
-        is_trusted = is_committed or await self._bridges_tear(source, answer, header)
+        is_trusted = is_committed or await self._bridges_hole(source, answer, header)
         return is_trusted and await self._follows_our_record(source, epoch)
 
     def _is_within_hole(self, header: BatchHeader) -> bool:
@@ -133,14 +133,15 @@ class Filling:
         own = self._epoch_before
         return epoch == own or await self._damaged.agrees_before(source, self._offset, own)
 
-    async def _bridges_tear(self, source: Source, answer: Batches, header: BatchHeader) -> bool:
-        """Return whether the other log goes on from a batch to the epoch after our tear.
+    async def _bridges_hole(self, source: Source, answer: Batches, header: BatchHeader) -> bool:
+        """Return whether the other log goes on from a batch to the epoch after our hole.
 
-        A tear cannot wait until the batch is committed, because the election waits for the tear.
+        This is for holes after a partition's last checkpoint. No replica may know that the batch
+        is committed before there is a leader, and this log may have to be that leader.
         """
         unloaded, agrees_before = self._damaged.unloaded, self._damaged.agrees_before
-        is_tear = unloaded is not None and self.hole.start_offset >= unloaded.torn_offset
-        if not is_tear or self._epoch_after == NO_EPOCH:
+        is_recent = unloaded is not None and self.hole.end_offset > unloaded.confirmed.end_offset
+        if not (is_recent and self._damaged.is_partition) or self._epoch_after == NO_EPOCH:
             return False
         for end_offset in (self._offset_after + 1, min(self._offset_after, answer.log_end_offset)):
             if await agrees_before(source, end_offset, self._epoch_after):

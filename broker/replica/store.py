@@ -316,8 +316,9 @@ class PartitionStore:
             self._refuse_hole(found)
 
         yield from unloaded.open(log_options(config, self._flush), damage, before_keeping)
-        # Before its first checkpoint, `_expect` allows more gaps than compaction can have made.
-        is_uncompacted = unloaded.tears and self.checkpoints.saved_gaps(name) == NO_GAPS
+        # After a crash before the first checkpoint, `_expect` allows gaps that were never made.
+        has_crashed = bool(unloaded.tears) or not self.is_clean
+        is_uncompacted = has_crashed and self.checkpoints.saved_gaps(name) == NO_GAPS
         unloaded.is_compacted = config.is_compacted and not is_uncompacted
         if (unloaded.has_damaged_end or unloaded.tears) and not self.is_clean and known_end is None:
             last_run.remove(self._files, self._data_dir)  # The log may end earlier than it did.

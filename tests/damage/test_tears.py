@@ -20,6 +20,7 @@ from ..sim.crash import Way
 from ..sim.three_nodes import ThreeNodes
 from .ledger import batches_from, segments_of
 
+ORDERS = TopicPartition("orders", 0)
 FAULTS = {
     "bit": lambda batch: flipped(batch, 66),
     "length": lambda batch: flipped(flipped(batch, 10), 66),
@@ -58,7 +59,7 @@ async def check_goes_on_at(nodes, offset, node_ids=(1, 2)):
 
 async def elect_unclean(nodes):
     async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
-        await admin.elect_leaders(1, [TopicPartition("orders", 0)])
+        await admin.elect_leaders(1, [ORDERS])
 
 
 def refuse_room(rewriting, size_bytes):
@@ -105,20 +106,27 @@ def test_the_log_ends_at_the_first_batch_that_no_replica_has(first, second, end_
     run(test)
 
 
-@pytest.mark.parametrize("lost", [[15], range(12, 18)], ids=len)
-def test_a_tear_before_a_new_leader_epoch_is_filled(lost):
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [([15], [9, 10, 11]), (range(12, 18), [9, 10, 11]), ([17], [9])],
+    ids=["two tears", "the other log ends in the tear", "a hole"],
+)
+def test_damage_before_a_new_leader_epoch_is_repaired(first, second, policy):
     async def test(nodes):
-        await nodes.fill([1, 2], min_insync_replicas="1")
-        nodes.machine(1).kill()
-        await nodes.start(1)
-        await nodes.until(lambda: nodes.replica(2).is_leader and len(nodes.replica(2).isr) == 2)
+        await nodes.fill(
+            [1, 2], min_insync_replicas="1", cleanup_policy=policy, min_compaction_lag_ms="600000"
+        )
+        await nodes.admin.alter_partition_reassignments({ORDERS: [2, 1]})
+        await nodes.admin.elect_leaders(0, [ORDERS])
+        await nodes.until(lambda: nodes.replica(2).is_leader)
         for key in range(10, 18):
             await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % key)
-        crash(nodes, dict.fromkeys(lost, "gone"), dict.fromkeys((9, 10, 11), "gone"))
+        crash(nodes, dict.fromkeys(first, "gone"), dict.fromkeys(second, "zeros"))
         await nodes.start(1, 2)
         await check_goes_on_at(nodes, 18)
 
-    run(test)
+    run(test, flush="os")
 
 
 @pytest.mark.parametrize("others", [{}, dict.fromkeys(range(7, 10), "gone")], ids=len)

@@ -115,7 +115,7 @@ async def test_which_batch_fills_a_hole(case):
     )
     damaged.compacted_offset = 3 * ("compacted" in ours)
     if "tear" in ours:
-        damaged.unloaded.torn_offset = 1
+        damaged.unloaded.confirmed = Confirmed(1, gaps=NO_GAPS)
     filling = Filling(damaged, damaged.log.segments[0], *damaged.log.holes)
     taken = [bytes(each) for each, _ in await filling.next_batches()]
     assert taken == (theirs[1:2] if expected == "taken" else [])
