@@ -398,8 +398,8 @@ MUTATIONS = (
     _mutation(
         "mending: any batch of a follower fits",
         "broker/repair/filling.py",
-        "return has_our_epoch or",
-        "return answer.standing != LEADER or has_our_epoch or",
+        "if epoch in (own_epoch, self._epoch_after):",
+        "if answer.standing != LEADER or epoch in (own_epoch, self._epoch_after):",
         REPAIR,
     ),
     _mutation(

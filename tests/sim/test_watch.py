@@ -51,6 +51,7 @@ class Node:
             high_watermark=0,
             is_leader=node_id == 1,
             leader_epoch=0,
+            compacted_offset=0,
             in_sync=None,
             config=SimpleNamespace(min_insync_replicas=2),
         )

@@ -102,6 +102,7 @@ def test_a_restore_brings_back_topics_records_and_offsets(kind, request):
         kafka.produce(TOPIC, b"%d" % number, partition=number % 3)
     commit(kafka, offset=5)
     before = kafka.records(TOPIC)
+    saved_topics, _ = topics_and_groups(kafka)  # Earlier tests may have left internal topics.
     saved = kafka.snapshot()
     for _ in range(2):
         kafka.produce(TOPIC, b"later", partition=0)
@@ -110,7 +111,7 @@ def test_a_restore_brings_back_topics_records_and_offsets(kind, request):
         commit(kafka, "another group", offset=6)
         kafka.restore(saved)
         topics, groups = topics_and_groups(kafka)
-        assert sorted(topics) == ["__consumer_offsets", TOPIC]
+        assert set(topics) == {"__consumer_offsets", TOPIC, *saved_topics}
         assert [each.group_id for each in groups] == ["g"]
         assert committed(kafka) == {0: 5}
         assert kafka.records(TOPIC) == before
