@@ -12,7 +12,9 @@ The exception is a log with a tear (see `log.unloaded`). It counts up to the tea
 other replicas can fill that.
 """
 
-from ...protocol.control import LogEnd, ReportLogEnds
+from typing import NamedTuple
+
+from ...protocol.control import ReportLogEnds
 from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from .features import STORAGE_FORMAT
@@ -24,35 +26,38 @@ def can_report(image: Image, broker_id: int) -> bool:
     return image.can_lead(broker_id) and STORAGE_FORMAT in image.brokers[broker_id].features
 
 
+class _Report(NamedTuple):
+    broker_epoch: int
+    leader_epoch: int
+    end: EpochAndOffset
+    is_torn: bool
+
+
 class LogEnds:
     """The latest reports of all brokers."""
 
     def __init__(self) -> None:
-        self._reports: dict[tuple[bytes, int, int], tuple[int, LogEnd]] = {}
-        """(topic id, partition, broker id) -> the broker's epoch and its report."""
-        self._torn: set[tuple[bytes, int, int]] = set()
-        """The keys of the reports that end at a tear."""
+        self._reports: dict[tuple[bytes, int, int], _Report] = {}
+        """By topic id, partition and broker id."""
 
     def add(self, report: ReportLogEnds) -> None:
         """Store the report of a broker."""
         for each in report.log_ends:
             key = each.topic_id, each.partition, report.broker_id
-            self._reports[key] = report.broker_epoch, each
-            if report.are_torn:
-                self._torn.add(key)
-            else:
-                self._torn.discard(key)
+            end = EpochAndOffset(each.last_epoch, each.end_offset)
+            self._reports[key] = _Report(
+                report.broker_epoch, each.leader_epoch, end, report.are_torn
+            )
 
     def forget(self, topic_id: bytes) -> None:
         """Remove the reports about a deleted topic."""
         self._reports = {key: each for key, each in self._reports.items() if key[0] != topic_id}
-        self._torn.intersection_update(self._reports)
 
     def awaits_repair(self, image: Image, topic_id: bytes, partition: PartitionImage) -> bool:
         """Return whether all replicas have reported, but one of the logs may still grow."""
-        ends = self.of(image, topic_id, partition)
-        is_complete = len(ends) == len(partition.replicas) and UNKNOWN_END not in ends.values()
-        return is_complete and any((topic_id, partition.index, each) in self._torn for each in ends)
+        reports = self._valid_reports(image, topic_id, partition).values()
+        known = [each for each in reports if each.end != UNKNOWN_END]
+        return len(known) == len(partition.replicas) and any(each.is_torn for each in known)
 
     def expects_reports(self, image: Image) -> bool:
         """Return whether a broker is about to report the end of a log."""
@@ -67,13 +72,18 @@ class LogEnds:
         self, image: Image, topic_id: bytes, partition: PartitionImage
     ) -> dict[int, EpochAndOffset]:
         """Return the log end of each replica whose report still holds, by broker id."""
-        ends: dict[int, EpochAndOffset] = {}
+        reports = self._valid_reports(image, topic_id, partition)
+        return {broker_id: each.end for broker_id, each in reports.items()}
+
+    def _valid_reports(
+        self, image: Image, topic_id: bytes, partition: PartitionImage
+    ) -> dict[int, _Report]:
+        reports: dict[int, _Report] = {}
         for broker_id in partition.replicas:
             found = self._reports.get((topic_id, partition.index, broker_id))
             if found is None or broker_id not in image.brokers:
                 continue
-            broker_epoch, end = found
-            is_same_process = broker_epoch == image.brokers[broker_id].epoch
-            if is_same_process and end.leader_epoch == partition.leader_epoch:
-                ends[broker_id] = EpochAndOffset(end.last_epoch, end.end_offset)
-        return ends
+            is_same_process = found.broker_epoch == image.brokers[broker_id].epoch
+            if is_same_process and found.leader_epoch == partition.leader_epoch:
+                reports[broker_id] = found
+        return reports
