@@ -118,9 +118,13 @@ class LeaderlessPartitions:
         if found.leader_epoch != image.leader_epoch:
             return None
         # Not the latest epoch: its records may be lost. In an empty log, only the start is known.
-        end_offset = found.log.log_end_offset
-        last_offset = max(end_offset - 1, found.log.log_start_offset)
-        return LogEnd(*key, found.epochs.epoch_at(last_offset) if end_offset else -1, end_offset)
+        start_offset, end_offset = found.log.log_start_offset, found.log.log_end_offset
+        epoch = found.epochs.epoch_at(max(end_offset - 1, start_offset)) if end_offset else NO_EPOCH
+        if start_offset < end_offset:
+            epoch = max(epoch, 0)  # If all its segments were missing, it knows none of its epochs.
+        elif epoch == NO_EPOCH and not found.may_lead:
+            return None  # The comparison of its start shows whether they are missing.
+        return LogEnd(*key, epoch, end_offset)
 
     async def _report(
         self, waiting: Sequence[tuple[TopicImage, PartitionImage]], has_waited: bool

@@ -397,7 +397,9 @@ class ReplicaHost:
             partition.suspend(is_suspended)
             partition.lead(image, self._image.brokers, self._replicas.now_ms())
         else:
-            partition.follow(image)
+            leader = self._image.brokers.get(image.leader)
+            has_crashed = leader is not None and leader.has_crashed
+            partition.follow(image, doubts_leader=has_crashed and self._node_id in image.elr)
             partition.suspend(is_suspended)
 
     def _notify_role_change(self, topic: TopicImage, partition: Partition) -> None:

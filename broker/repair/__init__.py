@@ -5,6 +5,7 @@ copies       how a replica answers such a request
 mending      one attempt to repair a log: the steps, in order
 comparing    checks the epochs of a log that could not be loaded
 filling      decides which batches of other replicas belong into a hole
+tears        decides when a log ends at a hole that may be an incomplete write
 rewriting    writes the repaired segments, and puts them in the place of the damaged ones
 replicas     repairs the partitions of a node, until it succeeds
 metadata     the same for the metadata log

@@ -43,6 +43,12 @@ def read_batches(
     return Batches(data, first_offset, *offsets, standing)
 
 
+def has_hole_at(answer: Batches, offset: int) -> bool:
+    """Return whether the replica that was asked for `offset` reaches it, but lacks its batch."""
+    # An earlier release does not tell its end, and answers a read of damage with an error.
+    return not answer.data and offset < answer.log_end_offset < MAX_OFFSET
+
+
 def to_fetch_response(index: int, batches: Batches) -> FetchResponsePartition:
     """Return the response for the partition with this index."""
     return FetchResponsePartition(

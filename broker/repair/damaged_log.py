@@ -18,7 +18,7 @@ from ..log.log import Log
 from ..log.segment import Batch, Segment
 from ..log.steps import Result, Stepwise
 from ..log.unloaded import UnloadedLog
-from .copies import MAX_BYTES
+from .copies import LEADER, MAX_BYTES
 
 STEP_BYTES = 128 << 10
 """The work after which other tasks run."""
@@ -59,6 +59,8 @@ class DamagedLog:
     is_removed: Callable[[], bool] = lambda: False
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while segments are rewritten, so that a node needs room for one repair at a time."""
+    leader: Source | None = None
+    """The replica that has answered as the leader."""
     diverging_offset: int | None = None
     """From here on, the leader has other records than this log, or none."""
     unfilled: dict[int, bool] = field(default_factory=dict[int, bool])
@@ -81,6 +83,8 @@ class DamagedLog:
         answer = await source(offset, max_bytes) if source in self.sources else None
         if answer is None:
             self.sources = [each for each in self.sources if each is not source]
+        elif answer.standing == LEADER:
+            self.leader = source
         self._check()
         return answer
 
@@ -101,6 +105,13 @@ class DamagedLog:
                 yield batch, read_header(batch)
                 await self.count_work(len(batch))
             offset = part.end_offset if part else max(segment.next_offset, offset + 1)
+
+    def next_intact_offset(self, offset: int) -> int:
+        """Return the first offset from `offset` on that is in no hole."""
+        for each in self.log.holes:
+            if each.start_offset <= offset < each.end_offset:
+                offset = each.end_offset
+        return offset
 
     def own_epoch(self, offset: int) -> int:
         """Return the leader epoch of a record, from the table or from its batch, or NO_EPOCH."""

@@ -17,6 +17,7 @@ replica has compacted the range, the whole `compacted_part` comes from one repli
 
 from collections.abc import AsyncIterator
 from contextlib import suppress
+from itertools import islice
 
 from ...protocol.batch import CRC_END, HEADER_BYTES, BatchHeader, assign_offset, read_header
 from ...protocol.control import Batches
@@ -24,9 +25,9 @@ from ...protocol.primitives import NO_EPOCH
 from ..log.files import CorruptLog, File
 from ..log.holes import Hole
 from ..log.salvage import is_skipped, padding
-from ..log.scan import MAX_OFFSET
+from ..log.scan import scan
 from ..log.segment import Batch, Segment
-from .copies import LEADER, MAX_BYTES
+from .copies import LEADER, MAX_BYTES, has_hole_at
 from .damaged_log import DamagedLog, Postponed, Source, batches_in
 
 
@@ -43,7 +44,7 @@ class Filling:
         self._segment = segment
         self._offset, self._position = hole.start_offset, hole.position
         self._epoch_before = damaged.own_epoch(hole.start_offset - 1)
-        self._offset_after = _next_intact_offset(damaged, hole)
+        self._offset_after = damaged.next_intact_offset(hole.end_offset)
         self._epoch_after = damaged.own_epoch(self._offset_after)
 
     async def next_batches(self) -> list[Batch]:
@@ -63,7 +64,11 @@ class Filling:
                         return found
                     if answer.first_offset > asked_offset:
                         resume_offset = min(resume_offset, answer.first_offset)
-                    has_asked_leader |= _is_intact_leader(answer, asked_offset)
+                    has_asked_leader |= answer.standing == LEADER and not has_hole_at(
+                        answer, asked_offset
+                    )
+            if not self.is_compacted and (found := self._take_own()):
+                return found
             damaged.unfilled[offset] = has_asked_leader
             self._offset, self._epoch_before, self.is_complete = resume_offset, NO_EPOCH, False
         return []
@@ -92,9 +97,28 @@ class Filling:
             if skips_deleted:  # Without compaction, `_fits` allows a gap only below the log start.
                 taken.append(padding(self._offset, header.base_offset, epoch))
             taken.append((batch, header))
-            self._offset, self._epoch_before = header.next_offset, epoch
-            self._position += len(batch)
+            self._advance(header)
         return taken
+
+    def _take_own(self) -> list[Batch]:
+        """Return an intact batch within the hole, if the batches before it now prove its place.
+
+        A survey doubts the base offset of a batch that has lost both neighbours.
+        """
+        file, offset, position = self._segment.file, self._offset, self._position
+        with suppress(CorruptLog):
+            for _, header in islice(scan(file, offset, None, position), 1):
+                epoch, known = header.partition_leader_epoch, self._damaged.epoch_at(offset)
+                has_epoch = epoch == (self._epoch_before if known == NO_EPOCH else known)
+                if has_epoch and header.base_offset == offset and self._is_within_hole(header):
+                    batch = memoryview(file.pread(header.size_bytes, position))
+                    self._advance(header)
+                    return [(batch, header)]
+        return []
+
+    def _advance(self, header: BatchHeader) -> None:
+        self._offset, self._epoch_before = header.next_offset, header.partition_leader_epoch
+        self._position += header.size_bytes
 
     async def _fits(self, source: Source, answer: Batches, batch: Batch) -> bool:
         """Return whether a batch of another replica is the next one that the hole has lost."""
@@ -165,22 +189,6 @@ class Filling:
         """Note a divergence if the leader differs. A follower may itself have stale records."""
         if answer.standing == LEADER:
             self._damaged.diverges_at(self._offset)
-
-
-def _is_intact_leader(answer: Batches, offset: int) -> bool:
-    """Return whether a leader without a hole at `offset` has answered."""
-    # An earlier release does not tell its end, and answers a read of damage with an error.
-    has_hole = not answer.data and offset < answer.log_end_offset < MAX_OFFSET
-    return answer.standing == LEADER and not has_hole
-
-
-def _next_intact_offset(damaged: DamagedLog, hole: Hole) -> int:
-    """Return the end of a hole, or of the holes that continue it in the next segments."""
-    offset = hole.end_offset
-    for each in damaged.log.holes:
-        if each.start_offset == offset:
-            offset = each.end_offset
-    return offset
 
 
 def _is_changed_by_compaction(header: BatchHeader) -> bool:

@@ -10,9 +10,10 @@ that knows no log start at all also compares a start of 0.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from ...protocol.control import Batches
-from .copies import LEADER
+from .copies import LEADER, LOADED
 
 MAX_WAIT_S = 15.0
 """How long to wait for replicas that do not answer."""
@@ -20,12 +21,27 @@ MAX_WAIT_AT_ZERO_S = 3.0
 """The same for a claimed start of 0, which cannot cost a record."""
 
 
+def with_claim(answer: Batches, claimed: int) -> Batches:
+    """Return the response of a replica that still doubts its start.
+
+    It does not answer as the leader, because others delete what is below a leader's start.
+    """
+    lacks_checkpoint = claimed == answer.high_watermark < answer.log_end_offset
+    return replace(
+        answer,
+        log_start_offset=max(answer.log_start_offset, claimed),
+        high_watermark=0 if lacks_checkpoint else answer.high_watermark,
+        standing=LOADED,
+    )
+
+
 def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | None]) -> int | None:
     """Return the log start, given a response or None for each other replica; None to ask again.
 
     The start is the claimed one, but at most the highest start of the others: a lower one may be
     that of a replica which has missed a deletion. A log that is empty, or ends before our first
-    segment at `first_offset`, says nothing about it.
+    segment at `first_offset`, says nothing about it. A replica with a high watermark of 0 has no
+    checkpoint, and may have lost its first segments too; if all are such, the lowest start counts.
 
     A claimed start of 0 rises to the leader's, or to one that two replicas have reached: a single
     follower may have a flipped bit.
@@ -38,6 +54,12 @@ def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | No
         ]
         is_undecided = not confirmed and 0 not in starts and None in answers
         return None if is_undecided else max(confirmed, default=0)
-    highest = max((each.log_start_offset for each in known), default=claimed)
-    is_certain = any(each.standing == LEADER or each.log_start_offset >= claimed for each in known)
+    saved = [
+        each
+        for each in known
+        if each.standing == LEADER or each.high_watermark or not each.log_start_offset
+    ]
+    lowest = min((each.log_start_offset for each in known), default=claimed)
+    highest = max((each.log_start_offset for each in saved), default=lowest)
+    is_certain = any(each.standing == LEADER or each.log_start_offset >= claimed for each in saved)
     return min(claimed, highest) if is_certain or None not in answers else None

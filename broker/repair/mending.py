@@ -20,10 +20,11 @@ from ..log.recovery import free_path
 from ..log.salvage import padding
 from ..log.segment import Batch, Segment, add_to_fingerprint
 from .comparing import compare
-from .copies import LEADER, LOADED, MAX_BYTES
+from .copies import MAX_BYTES
 from .damaged_log import DamagedLog, LogChanged, Postponed, Source
 from .filling import Filling, compacted_part, read_remains
 from .rewriting import Rewriting, rewrite
+from .tears import note_needless_tears
 
 FIRST_PAUSE_S, MAX_PAUSE_S = 0.05, 2.0
 """The time between two attempts, which doubles."""
@@ -67,18 +68,6 @@ def offset_to_cut(damaged: DamagedLog) -> int | None:
     return offset
 
 
-def tear_to_cut(damaged: DamagedLog, *, may_wait: bool) -> int | None:
-    """Return where an unloaded log must end, because no replica can fill its tear there.
-
-    If it `may_wait` for replicas that have not answered, only the leader's answer decides.
-    """
-    lost = [offset for offset, is_final in damaged.unfilled.items() if is_final or not may_wait]
-    for tear in damaged.unloaded.tears if damaged.unloaded else ():
-        if any(tear.start_offset <= offset < tear.end_offset for offset in lost):
-            return tear.start_offset
-    return None
-
-
 async def _mend(damaged: DamagedLog) -> None:
     log = damaged.log
     await _find_holes(damaged)
@@ -99,7 +88,7 @@ async def _mend(damaged: DamagedLog) -> None:
                 with suppress(Postponed):
                     await _fill(damaged, segment, fillings)
             except DiskFull:
-                await _note_needless_tears(damaged, fillings)
+                await note_needless_tears(damaged, fillings)
                 raise
             for each in fillings:
                 is_open = bool(segment.holes) or not each.is_complete
@@ -171,25 +160,6 @@ async def _fill(damaged: DamagedLog, segment: Segment, fillings: list[Filling]) 
             filling.hole if filling.is_complete else f"what other replicas have of {filling.hole}"
         )
         logger.warning("repaired %s of %s; check the disk", extent, damaged.log.directory)
-
-
-async def _note_needless_tears(damaged: DamagedLog, fillings: list[Filling]) -> None:
-    """Let a log without room end at a tear, unless filling it could save the records after it."""
-    unloaded, end_offset = damaged.unloaded, damaged.log.log_end_offset
-    if unloaded is None or not unloaded.tears:
-        return
-    for each in fillings:
-        while await each.next_batches():  # This notes the offsets that have no source.
-            pass
-    is_needless = damaged.is_elected()
-    for source in damaged.sources:
-        if answer := await damaged.ask(source, end_offset - 1, 1):
-            is_needless |= answer.standing == LEADER or (
-                answer.standing == LOADED
-                and await damaged.agrees_before(source, end_offset, unloaded.last_epoch)
-            )
-    if is_needless:
-        damaged.unfilled |= {each.start_offset: True for each in unloaded.tears}
 
 
 def _check_rest(damaged: DamagedLog, fillings: list[Filling]) -> None:

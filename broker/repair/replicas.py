@@ -42,7 +42,8 @@ from ..replica.store import PartitionStore
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
 from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start
-from .mending import FIRST_WARNING_S, LOG_CHANGED, Patience, mend, offset_to_cut, tear_to_cut
+from .mending import FIRST_WARNING_S, LOG_CHANGED, Patience, mend, offset_to_cut
+from .tears import tear_to_cut
 
 HAND_OVER_INTERVAL_S = 20.0
 """Keeps the leadership from circling fast among replicas that have the same hole."""
@@ -198,10 +199,9 @@ class ReplicaRepairs:
         obstacle, end_offset = await mend(damaged), unloaded.log.log_end_offset
         if damaged.is_removed():
             return None
-        tear_offset = tear_to_cut(damaged, may_wait=self._may_wait(name, len(damaged.sources)))
-        offset = offset_to_cut(damaged)
+        may_wait, offset = self._may_wait(name, len(damaged.sources)), offset_to_cut(damaged)
         try:
-            if tear_offset is not None:
+            if (tear_offset := await tear_to_cut(damaged, may_wait=may_wait)) is not None:
                 await self._cut(name, damaged, unloaded, tear_offset, _TORN)
                 # The holes before it stay unconfirmed, since they may be tears too.
                 end_offset = min(tear_offset, unloaded.confirmed.end_offset)

@@ -247,13 +247,14 @@ def may_be_acknowledged(partition: Partition, offset: int) -> bool:
     """Whether records from `offset` on, which the leader lacks, may be acknowledged.
 
     The high watermark can only prove that they are: it lags, and may be 0 after a crash. A
-    leader without any of our records is not trusted, however it was elected.
+    leader without any of our records is not trusted, however it was elected. Nor is one that has
+    crashed, by an eligible replica: it cannot know whether its disk has lost flushed records.
     """
     log = partition.log
     if max(offset, log.log_start_offset) >= log.written_offset:
         return False
-    is_everything = offset <= log.log_start_offset
-    return may_have_other_history(partition) or is_everything or offset < partition.high_watermark
+    is_doubted = offset <= log.log_start_offset or partition.doubts_leader
+    return may_have_other_history(partition) or is_doubted or offset < partition.high_watermark
 
 
 def truncate_to(partition: Partition, offset: int) -> None:

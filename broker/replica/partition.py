@@ -208,6 +208,8 @@ class Partition:
         """The leader epoch that began with the last unclean election."""
         self.matched_epoch = NO_EPOCH
         """The last leader epoch in which a fetch has shown that the leader has all our records."""
+        self.doubts_leader = False
+        """Whether this follower is eligible, and its leader has started after a crash."""
         self.unbroken_copy: tuple[int, int] = NO_EPOCH, 0
         """Leader epoch and time (ms) of the last fetch of a series that began with an empty log."""
         self._isr: tuple[int, ...] = ()
@@ -275,9 +277,10 @@ class Partition:
         self.is_led_here = True
         self._set_role()
 
-    def follow(self, image: "PartitionImage") -> None:
+    def follow(self, image: "PartitionImage", *, doubts_leader: bool = False) -> None:
         """Become a follower of the leader that the controller has elected; there may be none."""
         self.write()
+        self.doubts_leader = doubts_leader
         self._take_image(image)
         self._resign()
 

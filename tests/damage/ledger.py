@@ -27,6 +27,11 @@ def segments_of(disk: SimulatedDisk, folder: str) -> dict[str, bytes]:
     }
 
 
+def stored(disk: SimulatedDisk) -> bytes:
+    """Return all segments of orders-0 in one piece."""
+    return b"".join(segments_of(disk, "orders-0").values())
+
+
 def batches_from(content: bytes, position: int = 0) -> Iterator[bytes]:
     """Yield batches, up to the first one with a wrong checksum."""
     while position + HEADER_BYTES <= len(content):

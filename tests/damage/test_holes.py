@@ -24,13 +24,9 @@ from ..sim.crash import Way, crash
 from ..sim.disk import SimulatedDisk
 from ..sim.files import SimulatedFiles
 from ..sim.three_nodes import ThreeNodes
-from .ledger import batches_from, segments_of
+from .ledger import batches_from, segments_of, stored
 
 ORDERS = f"{DATA_DIR}/orders-0"
-
-
-def stored(disk: SimulatedDisk) -> bytes:
-    return b"".join(segments_of(disk, "orders-0").values())
 
 
 def flip_record(nodes: ThreeNodes, node_id: int, offset: int) -> None:

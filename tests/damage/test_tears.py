@@ -6,6 +6,7 @@ them can show to belong to its history, and needs no operator for that.
 
 import asyncio
 from itertools import takewhile
+from pathlib import PurePath
 from random import Random
 
 import pytest
@@ -18,7 +19,7 @@ from ..broker.node.test_damage import FIRST_LOG, read_keys
 from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way
 from ..sim.three_nodes import ThreeNodes
-from .ledger import batches_from, segments_of
+from .ledger import batches_from, segments_of, stored
 
 ORDERS = TopicPartition("orders", 0)
 FAULTS = {
@@ -36,25 +37,26 @@ def flipped(batch, position):
     return batch[:position] + bytes([batch[position] ^ 0x40]) + batch[position + 1 :]
 
 
-def stored(nodes, node_id):
-    return b"".join(segments_of(nodes.machine(node_id).disk, "orders-0").values())
+def damage(disk, faults):
+    """Damage the batches of a replica, given {offset: fault}."""
+    for path, content in segments_of(disk, "orders-0").items():
+        batches = {int.from_bytes(each[:8]): each for each in batches_from(content)}
+        batches |= {at: FAULTS[faults[at]](batches[at]) for at in batches if at in faults}
+        disk.overwrite(path, b"".join(batches.values()))
 
 
 def crash(nodes, *faults_of_nodes):
-    """Cut the power of the first nodes, and damage their batches: {offset: fault} for each."""
+    """Cut the power of the first nodes, and `damage` each of them."""
     for machine, faults in zip(nodes.machines, faults_of_nodes, strict=False):
         machine.lose_power(Way.EVERYTHING)
-        for path, content in segments_of(machine.disk, "orders-0").items():
-            batches = {int.from_bytes(each[:8]): each for each in batches_from(content)}
-            batches |= {at: FAULTS[faults[at]](batches[at]) for at in batches if at in faults}
-            machine.disk.overwrite(path, b"".join(batches.values()))
+        damage(machine.disk, faults)
 
 
 async def check_goes_on_at(nodes, offset, node_ids=(1, 2)):
     sent = await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % offset)
     assert sent.offset == offset
     assert await asyncio.wait_for(read_keys(nodes, offset + 1), 60) == list(range(offset + 1))
-    await nodes.until(lambda: len({stored(nodes, each) for each in node_ids}) == 1)
+    await nodes.until(lambda: len({stored(nodes.machine(each).disk) for each in node_ids}) == 1)
 
 
 async def elect_unclean(nodes):
@@ -158,6 +160,97 @@ def test_the_only_copy_waits_for_room_or_an_unclean_election(gets_room, end_offs
     run(test)
 
 
+@pytest.mark.parametrize("replicas_wait", [False, True], ids=["leader", "no leader"])
+def test_a_replica_without_room_keeps_the_batch_that_another_needs(replicas_wait, monkeypatch):
+    async def test(nodes):
+        await nodes.fill([1, 2], min_insync_replicas="1")
+        if replicas_wait:
+            crash(nodes, {}, {3: "gone"})
+            await nodes.start(1)
+        else:
+            nodes.machine(2).lose_power(Way.EVERYTHING)
+            damage(nodes.machine(2).disk, {3: "gone"})
+        damage(nodes.machine(1).disk, {6: "bit"})
+        await nodes.checks(10)
+        await nodes.start(2)
+        await nodes.checks(20)
+        monkeypatch.undo()
+        await check_goes_on_at(nodes, 10)
+
+    monkeypatch.setattr(Rewriting, "_check_room", refuse_room)
+    run(test, flush="os")
+
+
+@pytest.mark.parametrize("pause_s", [0, 30])
+@pytest.mark.parametrize("order", [(1, 2), (2, 1)], ids=str)
+@pytest.mark.parametrize("flush", ["os", "fsync"])
+@pytest.mark.parametrize("other", [{}, {7: "gone"}, {4: "zeros"}, {6: "bit"}], ids=str)
+def test_a_first_segment_that_no_checkpoint_knows_is_restored(other, flush, order, pause_s):
+    async def test(nodes):
+        await nodes.fill([1, 2], min_insync_replicas="2")
+        crash(nodes, {}, other)
+        nodes.machine(1).disk.lose(FIRST_LOG)
+        for each in order:
+            nodes.machine(each).start()
+            await asyncio.sleep(pause_s)
+        await check_goes_on_at(nodes, 10)
+
+    run(test, flush=flush)
+
+
+@pytest.mark.parametrize("tear", [{}, {7: "gone"}], ids=len)
+def test_two_missing_first_segments_do_not_outvote_the_third(tear):
+    async def test(nodes):
+        await nodes.fill([1, 2, 3])
+        crash(nodes, {}, tear, {})
+        for each in (1, 2):
+            nodes.machine(each).disk.lose(FIRST_LOG)
+        await nodes.start(1, 2, 3)
+        await check_goes_on_at(nodes, 10, (1, 2, 3))
+
+    run(test)
+
+
+def test_an_eligible_replica_with_nothing_but_an_empty_segment_yields_to_a_longer_log():
+    async def test(nodes):
+        await nodes.fill([1, 2], min_insync_replicas="2")
+        crash(nodes, {8: "gone", 9: "gone"}, {})
+        for path in sorted(segments_of(nodes.machine(1).disk, "orders-0"))[:-1]:
+            nodes.machine(1).disk.lose(path)
+        nodes.machine(2).disk.lose(f"{DATA_DIR}/last-run")
+        await nodes.start(1, 2)
+        await check_goes_on_at(nodes, 10)
+
+    run(test)
+
+
+def test_the_only_copy_of_a_batch_survives_the_loss_of_both_neighbours():
+    async def test(nodes):
+        await nodes.fill([1, 2])
+        await nodes.stop(1, 2)
+        damage(nodes.machine(1).disk, {0: "zeros", 1: "zeros", 3: "gone"})
+        damage(nodes.machine(2).disk, {2: "zeros"})
+        await nodes.start(1, 2)
+        await check_goes_on_at(nodes, 10)
+
+    run(test)
+
+
+def test_a_late_replica_keeps_the_flushed_records_that_the_elected_one_has_lost():
+    async def test(nodes):
+        await nodes.fill([1, 2], min_insync_replicas="2")
+        *_, last = batches_from(stored(nodes.machine(2).disk))
+        crash(nodes, {9: "gone"}, {})
+        await nodes.start(1)
+        await nodes.checks(30)
+        await nodes.start(2)
+        await check_goes_on_at(nodes, 9)
+        files = nodes.machine(2).disk.tree()
+        assert [files[path] for path in files if path.endswith(".cut")] == [last]
+
+    run(test)
+
+
 @pytest.mark.parametrize("fault", TEARS)
 def test_a_clean_shutdown_does_not_turn_a_tear_into_a_hole(fault):
     async def test(nodes):
@@ -186,9 +279,19 @@ def test_an_unclean_election_counts_a_log_up_to_its_tear(other_end, end_offset):
     run(test)
 
 
-@pytest.mark.parametrize("seed", range(20))
+def lose_first_segment(disk, *others, batches):
+    """No crash explains this loss, so it needs an operator unless the `others` can repair it."""
+    bases = sorted(int(PurePath(path).stem) for path in segments_of(disk, "orders-0"))
+    lost = batches[: bases[1]] if bases[1:] else batches
+    if all(any(batch in stored(each) for each in others) for batch in lost):
+        disk.lose(FIRST_LOG)
+
+
+@pytest.mark.parametrize("seed", [*range(20), 1593])
 def test_replicas_that_lose_random_sectors_keep_what_any_of_them_has(seed):
-    random = Random(seed)
+    random, flush = Random(seed), ("os", "fsync")[seed % 2]
+    # An eligible replica trusts its flushes, and does not wait long for the others.
+    pauses_s = (0, 0.1, 10 if flush == "os" else 0.2)
     node_ids = random.choice(([1, 2], [1, 2, 3]))
 
     def lose_sectors(disk, flushed):
@@ -206,26 +309,23 @@ def test_replicas_that_lose_random_sectors_keep_what_any_of_them_has(seed):
         await nodes.fill(
             node_ids, segment_bytes="3000", cleanup_policy=policy, min_compaction_lag_ms="600000"
         )
-        if flushed := random.choice((b"", stored(nodes, 1))):
+        if flushed := random.choice((b"", stored(nodes.machine(1).disk))):
             await nodes.stop(*node_ids)
             await nodes.start(*node_ids)
             await nodes.checks()
         for key in range(10, 30):
             value = random.randbytes(random.randrange(600))
             await nodes.producer.send_and_wait("orders", value, key=b"%d" % key)
-        batches = list(batches_from(stored(nodes, 1)))
+        batches = list(batches_from(stored(nodes.machine(1).disk)))
         for machine in map(nodes.machine, node_ids):
             machine.lose_power(Way.EVERYTHING)
             lose_sectors(machine.disk, flushed)
-        left = [
-            each
-            for one in node_ids
-            for each in segments_of(nodes.machine(one).disk, "orders-0").values()
-        ]
-        kept = list(takewhile(lambda batch: any(batch in each for each in left), batches))
+        disks = [nodes.machine(each).disk for each in node_ids]
+        kept = list(takewhile(lambda batch: any(batch in stored(each) for each in disks), batches))
+        lose_first_segment(*random.sample(disks, len(disks)), batches=batches)
         for each in random.sample(node_ids, len(node_ids)):
             nodes.machine(each).start()
-            await asyncio.sleep(random.choice((0, 0.1, 10)))
+            await asyncio.sleep(random.choice(pauses_s))
         await check_goes_on_at(nodes, len(kept), node_ids)
 
-    run(test, flush="os")
+    run(test, flush=flush)

@@ -1,7 +1,5 @@
 """The Fetch requests of damaged replicas, which any replica answers: see `repair/copies.py`."""
 
-from dataclasses import replace
-
 from ....protocol.api.fetch import (
     FetchRequest,
     FetchRequestPartition,
@@ -12,6 +10,7 @@ from ....protocol.control import Batches
 from ....protocol.errors import ErrorCode
 from ...log.files import StorageError
 from ...repair.copies import LEADER, LOADED, UNLOADED, read_batches, to_fetch_response
+from ...repair.log_start import with_claim
 from ...requests.context import Context
 from ...requests.exchange import Exchange
 from ...requests.permissions import CLUSTER, CLUSTER_ACTION, FULL_ACCESS
@@ -49,6 +48,4 @@ def _read(topic_id: bytes, asked: FetchRequestPartition, context: Context) -> Ba
     standing = LOADED if partition.refuse_as_leader(asked.current_leader_epoch) else LEADER
     offsets = partition.high_watermark, partition.compacted_offset
     found = read_batches(partition.log, *wanted, standing, *offsets)
-    return replace(
-        found, log_start_offset=max(found.log_start_offset, partition.claimed_start or 0)
-    )
+    return found if partition.claimed_start is None else with_claim(found, partition.claimed_start)

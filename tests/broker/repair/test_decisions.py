@@ -17,8 +17,9 @@ from minikafka.broker.repair.copies import LEADER, LOADED, UNLOADED, from_fetch_
 from minikafka.broker.repair.damaged_log import DamagedLog
 from minikafka.broker.repair.filling import Filling
 from minikafka.broker.repair.log_start import agreed_start
-from minikafka.broker.repair.mending import mend, tear_to_cut
+from minikafka.broker.repair.mending import mend
 from minikafka.broker.repair.replicas import ReplicaRepairs
+from minikafka.broker.repair.tears import tear_to_cut
 from minikafka.broker.replica.manager import Faults
 from minikafka.protocol.api.fetch import FetchResponsePartition
 from minikafka.protocol.batch import read_header
@@ -130,7 +131,7 @@ async def test_a_leader_of_an_earlier_release_decides_about_a_tear():
     damaged = damaged_log("135", old_leader)
     damaged.unloaded.torn_offset = 1
     await mend(damaged)
-    assert tear_to_cut(damaged, may_wait=True) == 1
+    assert await tear_to_cut(damaged, may_wait=True) == 1
 
 
 @pytest.mark.parametrize(
