@@ -132,8 +132,9 @@ async def list_offsets(
     async def query_leader(
         leader: int, part: dict[TopicPartition, int], left_ms: int
     ) -> PartitionResults[OffsetAndTimestamp]:
-        request = _list_offsets_request(part, left_ms, isolation_level)
-        response = await network.request(request, ListOffsetsResponse, left_ms, leader)
+        attempt_ms = min(left_ms, network.settings.request_timeout_ms)
+        request = _list_offsets_request(part, attempt_ms, isolation_level)
+        response = await network.request(request, ListOffsetsResponse, attempt_ms, leader)
         results = (
             (
                 TopicPartition(topic.name, each.partition_index),
