@@ -92,7 +92,9 @@ async def _mend(damaged: DamagedLog) -> None:
                 raise
             for each in fillings:
                 is_open = bool(segment.holes) or not each.is_complete
-                if is_open and (each.is_compacted or each.is_compacted_elsewhere):
+                # A missing segment is a hole in the one before it, whose fingerprint omits it.
+                is_unproven = each.is_complete and segment.fingerprint is not None
+                if is_open and (each.is_compacted or each.is_compacted_elsewhere or is_unproven):
                     compacted_end = max(compacted_end, each.hole.end_offset)
             await _find_holes(damaged)
     for source in damaged.sources if compacted_end else ():

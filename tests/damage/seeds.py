@@ -22,7 +22,7 @@ from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.client.consumer import Consumer
 from minikafka.client.producer import Producer
-from minikafka.protocol.batch import CRC_END, read_header
+from minikafka.protocol.batch import CRC_END, MAGIC, read_header
 from minikafka.protocol.records import iterate
 
 from ..parts import parts_of
@@ -377,7 +377,7 @@ def _checkpoint_on(machine: Machine, folder: str) -> Confirmed:
 def _table_on(machine: Machine) -> dict[bytes, bytes] | None:
     """Return the keys that are not deleted in a replica of `keys`; None if it is damaged."""
     content = b"".join(segments_of(machine.disk, "keys-0").values())
-    batches = list(batches_from(content))
+    batches = [each for each in batches_from(content) if read_header(each).magic == MAGIC]
     if sum(map(len, batches)) < len(content) or parts_of(machine.node).replicas.damaged():
         return None
     table = {

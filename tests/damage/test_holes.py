@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from minikafka import NewTopic, TopicPartition
+from minikafka import ConfigChange, ConfigResource, NewTopic, TopicPartition
 from minikafka.broker.log.files import CorruptLog
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
@@ -123,6 +123,26 @@ def test_an_unloaded_log_drops_a_hole_that_was_never_committed():
         assert await read_keys(nodes, 12) == list(range(12))
 
     ThreeNodes().run(test)
+
+
+def test_a_missing_segment_after_the_compacted_part_is_repaired():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2], cleanup_policy="compact", min_cleanable_dirty_ratio="0.01")
+        for _ in range(3):
+            await nodes.producer.send_and_wait("orders", b"value", key=b"9")
+        await nodes.until(lambda: all(nodes.replica(each).cleaned_offset == 12 for each in (1, 2)))
+        policy = {ConfigResource.topic("orders"): [ConfigChange("cleanup.policy", "delete")]}
+        await nodes.admin.incremental_alter_configs(policy)
+        for key in range(13, 20):
+            await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % key)
+        await nodes.checks(10)
+        await nodes.stop(2)
+        intact = stored(nodes.machine(2).disk)
+        nodes.machine(2).disk.lose(f"{ORDERS}/{12:020d}.log")
+        await nodes.start(2)
+        await nodes.until(lambda: stored(nodes.machine(2).disk) == intact)
+
+    ThreeNodes(log_verify_interval_ms=2000).run(test)
 
 
 def test_a_replica_whose_directory_was_removed_is_one_hole():
