@@ -115,18 +115,23 @@ def _is_in_place(
         return True  # No offset is missing, or the damaged header accounts for all of them.
     next_position = before.end_position + header.size_bytes
     if next_position == file.size_bytes:
-        # The last batch must end where the segment does, unless damaged bytes explain the offsets
-        # that are missing before it. Then the known end may be outdated, or later batches lost.
-        # But its base offset must not be the fitting one with some bits cleared.
-        shortfall = end_offset - header.next_offset
-        has_lost_bits = shortfall > 0 and not shortfall & header.base_offset
-        return may_be_gap or not shortfall or (follows_damage and not has_lost_bits)
+        # The last batch must end where the segment does. After a crash, that end may be later than
+        # the known one, but only damaged bytes explain the offsets that are missing before it.
+        return (
+            may_be_gap
+            or header.next_offset == end_offset
+            or (follows_damage and header.next_offset > end_offset)
+        )
     following = _header_at(file, next_position)
     if following is None or not following.batch_length:
         return follows_damage or may_be_gap  # No successor can confirm or contradict it.
     # A flipped bit in the base offset would move the batch away from its successor, or into it.
     if follows_damage and not may_be_gap:
         return header.next_offset == following.base_offset
+    if header.next_offset < following.base_offset and not may_be_gap:
+        # A partial repair leaves such gaps, but so does a flipped bit in the successor too.
+        third = _header_at(file, next_position + max(following.size_bytes, 0))
+        return following.next_offset <= (third.base_offset if third else end_offset)
     return header.next_offset <= following.base_offset
 
 

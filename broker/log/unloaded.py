@@ -44,6 +44,10 @@ class UnloadedLog:
         self.confirmed = confirmed._replace(gaps=confirmed.gaps._replace(between_segments=between))
         self.torn_offset = MAX_OFFSET
         """The holes from this offset on are tears."""
+        self.answered_s: float | None = None
+        """Since when all other replicas have answered its repair, in the event loop's time."""
+        self.had_checkpoint = True
+        """False if the log start is only the name of the first segment."""
         self.is_compacted = False
         self.is_diverging = False
         """Whether the log must be cut, because the leader has other records."""

@@ -19,18 +19,19 @@ MAX_WAIT_S = 15.0
 """How long to wait for replicas that do not answer."""
 MAX_WAIT_AT_ZERO_S = 3.0
 """The same for a claimed start of 0, which cannot cost a record."""
+NO_CHECKPOINT = -1
+"""The high watermark in the response of a replica whose start is only the name of a file."""
 
 
-def with_claim(answer: Batches, claimed: int) -> Batches:
+def with_claim(answer: Batches, claimed: int, *, had_checkpoint: bool) -> Batches:
     """Return the response of a replica that still doubts its start.
 
     It does not answer as the leader, because others delete what is below a leader's start.
     """
-    lacks_checkpoint = claimed == answer.high_watermark < answer.log_end_offset
     return replace(
         answer,
         log_start_offset=max(answer.log_start_offset, claimed),
-        high_watermark=0 if lacks_checkpoint else answer.high_watermark,
+        high_watermark=answer.high_watermark if had_checkpoint else NO_CHECKPOINT,
         standing=LOADED,
     )
 
@@ -40,8 +41,8 @@ def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | No
 
     The start is the claimed one, but at most the highest start of the others: a lower one may be
     that of a replica which has missed a deletion. A log that is empty, or ends before our first
-    segment at `first_offset`, says nothing about it. A replica with a high watermark of 0 has no
-    checkpoint, and may have lost its first segments too; if all are such, the lowest start counts.
+    segment at `first_offset`, says nothing about it. A replica with NO_CHECKPOINT may have lost
+    its first segments too, so it counts only if all are such, and then the lowest start does.
 
     A claimed start of 0 rises to the leader's, or to one that two replicas have reached: a single
     follower may have a flipped bit.
@@ -54,11 +55,7 @@ def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | No
         ]
         is_undecided = not confirmed and 0 not in starts and None in answers
         return None if is_undecided else max(confirmed, default=0)
-    saved = [
-        each
-        for each in known
-        if each.standing == LEADER or each.high_watermark or not each.log_start_offset
-    ]
+    saved = [each for each in known if each.high_watermark != NO_CHECKPOINT]
     lowest = min((each.log_start_offset for each in known), default=claimed)
     highest = max((each.log_start_offset for each in saved), default=lowest)
     is_certain = any(each.standing == LEADER or each.log_start_offset >= claimed for each in saved)

@@ -42,11 +42,13 @@ from ..replica.store import PartitionStore
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
 from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start
-from .mending import FIRST_WARNING_S, LOG_CHANGED, Patience, mend, offset_to_cut
+from .mending import FIRST_WARNING_S, LOG_CHANGED, MAX_PAUSE_S, Patience, mend, offset_to_cut
 from .tears import tear_to_cut
 
 HAND_OVER_INTERVAL_S = 20.0
 """Keeps the leadership from circling fast among replicas that have the same hole."""
+TEAR_WAIT_S = 2 * MAX_PAUSE_S
+"""Lets the other replicas try their repairs, which can uncover a batch (`Filling._take_own`)."""
 _DIVERGED = "%s: the leader lacks the records from offset %d on; they are now in %s"
 _TORN = "%s: cannot complete the write at offset %d; the records after it are now in %s"
 
@@ -199,7 +201,8 @@ class ReplicaRepairs:
         obstacle, end_offset = await mend(damaged), unloaded.log.log_end_offset
         if damaged.is_removed():
             return None
-        may_wait, offset = self._may_wait(name, len(damaged.sources)), offset_to_cut(damaged)
+        may_wait = self._may_wait(name, unloaded, len(damaged.sources))
+        offset = offset_to_cut(damaged)
         try:
             if (tear_offset := await tear_to_cut(damaged, may_wait=may_wait)) is not None:
                 await self._cut(name, damaged, unloaded, tear_offset, _TORN)
@@ -231,16 +234,21 @@ class ReplicaRepairs:
         kept = ", ".join(unloaded.cut_at(offset, copies)) or "no file"
         log.warning(message, directory_name(name), offset, kept)
 
-    def _may_wait(self, name: TopicPartition, answer_count: int) -> bool:
-        """Return whether a log with a tear should wait for replicas that have not answered.
+    def _may_wait(self, name: TopicPartition, unloaded: UnloadedLog, answer_count: int) -> bool:
+        """Return whether a log with a tear should wait for the answers and repairs of others.
 
         A leader cannot wait, and a follower of an earlier release will never answer.
         """
         topic = self._image.topics.get(name[0])
         if topic is None or self._replicas.is_suspended:  # The metadata may be outdated.
             return True
-        has_absent = answer_count < len(topic.partitions[name[1]].replicas) - 1
-        return has_absent and not self._is_elected(name) and name not in self._refused
+        now_s = self._loop.time()
+        if answer_count < len(topic.partitions[name[1]].replicas) - 1:
+            unloaded.answered_s = None
+        elif unloaded.answered_s is None:
+            unloaded.answered_s = now_s
+        is_early = unloaded.answered_s is None or now_s < unloaded.answered_s + TEAR_WAIT_S
+        return is_early and not self._is_elected(name) and name not in self._refused
 
     def _is_elected(self, name: TopicPartition) -> bool:
         topic = self._image.topics.get(name[0])
@@ -285,6 +293,8 @@ class ReplicaRepairs:
         """Save checkpoints that are right for the old segments, and also for the new ones."""
         row = self._store.checkpoints.find(name)
         start_offset = max(replica.log.log_start_offset, row.log_start_offset)
+        if isinstance(replica, UnloadedLog) and not replica.had_checkpoint:
+            start_offset = row.log_start_offset  # Its first segments may be missing.
         if copied_offset:  # The other replica may have compacted less, or more.
             row = row._replace(cleaned_offset=0)
             if isinstance(replica, Partition):

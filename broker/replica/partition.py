@@ -199,6 +199,8 @@ class Partition:
         """The leader epoch in which a repair has found that another replica should lead."""
         self.claimed_start: int | None = None
         """A log start that no manifest confirms; see `repair/log_start.py`."""
+        self.had_checkpoint = True
+        """False if that start is only the name of the first segment."""
         self.may_lead = True
         """False while the replica waits for the comparison of that start."""
         self.staged: list[AppendResult] = []

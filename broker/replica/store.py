@@ -203,6 +203,7 @@ class PartitionStore:
         opened.on_roll = partial(self._save_producers, partition)
         opened.expected.has_right_epoch = partition.has_right_epoch
         opened.scanned_offset, partition.claimed_start = MAX_OFFSET, claimed_start
+        partition.had_checkpoint = any(self.checkpoints.find(name).offsets)
         partition.may_lead = claimed_start is None
         self.save_progress(partition)
         return partition
@@ -308,6 +309,7 @@ class PartitionStore:
         confirmed, _ = yield from self._expect(name, config, is_replicated=True)
         unloaded = UnloadedLog(self._files, directory, confirmed, known_end or 0)
         epochs = LeaderEpochs(self._sound_epochs(directory, confirmed) or [])
+        unloaded.had_checkpoint = any(self.checkpoints.find(name).offsets)
         unloaded.saved_epoch_at = epochs.epoch_at
 
         def before_keeping(found: Damage) -> None:

@@ -66,6 +66,25 @@ def test_any_flipped_bit_costs_exactly_its_own_batch(offset):
             assert log.read(other, 1000, 5).read() == intact[other * size : end * size]
 
 
+@pytest.mark.parametrize(
+    ("bases", "holes"),
+    [
+        pytest.param([4, 9, *range(2, 10)], [(0, 2)], id="two raised neighbours"),
+        pytest.param([None, None, None, None, 6], [(0, 10)], id="no neighbours"),
+    ],
+)
+def test_no_batch_is_believed_at_a_wrong_offset(bases, holes):
+    disk = SimulatedDisk()
+    log = log_with(SimulatedFiles(disk), list(range(10)))
+    damaged = [
+        bytes(len(batch)) if base is None else base.to_bytes(8) + batch[8:]
+        for base, batch in zip(bases, batches_from(stored(disk)), strict=False)
+    ]
+    disk.overwrite(FIRST_LOG, b"".join(damaged))
+    list(log.segments[0].find_holes())
+    assert [hole[:2] for hole in log.holes] == holes
+
+
 def test_a_hole_without_a_source_waits_and_the_rest_is_repaired():
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2], segment_bytes="10000")
@@ -305,6 +324,23 @@ def test_a_wrong_checkpoint_without_a_manifest_changes_no_offset(checkpoint):
         await nodes.until(lambda: len(nodes.replica(2).isr) == 3)
         assert [nodes.replica(each).log.log_start_offset for each in (1, 2, 3)] == [4, 4, 4]
         assert await read_keys(nodes, 6, first=4) == list(range(4, 10))
+
+    ThreeNodes().run(test)
+
+
+def test_saved_starts_without_a_manifest_outvote_a_replica_that_missed_the_deletion():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        await nodes.stop(3)
+        await nodes.admin.delete_records({TopicPartition("orders", 0): 10})
+        await nodes.checks(10)
+        await nodes.producer.send_and_wait("orders", b"value", key=b"10")
+        for machine in nodes.machines[:2]:
+            machine.kill()
+            machine.disk.lose(f"{DATA_DIR}/checkpoint-manifest")
+        await nodes.start(1, 2, 3)
+        await nodes.checks(30)
+        assert [nodes.replica(each).log.log_start_offset for each in (1, 2, 3)] == [10] * 3
 
     ThreeNodes().run(test)
 

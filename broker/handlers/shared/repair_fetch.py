@@ -10,7 +10,7 @@ from ....protocol.control import Batches
 from ....protocol.errors import ErrorCode
 from ...log.files import StorageError
 from ...repair.copies import LEADER, LOADED, UNLOADED, read_batches, to_fetch_response
-from ...repair.log_start import with_claim
+from ...repair.log_start import NO_CHECKPOINT, with_claim
 from ...requests.context import Context
 from ...requests.exchange import Exchange
 from ...requests.permissions import CLUSTER, CLUSTER_ACTION, FULL_ACCESS
@@ -39,7 +39,8 @@ def _read(topic_id: bytes, asked: FetchRequestPartition, context: Context) -> Ba
     replicas, wanted = context.replicas, (asked.fetch_offset, asked.partition_max_bytes)
     name = context.controller.image.topic_names.get(topic_id, ""), asked.partition
     if unloaded := replicas.unloaded.get(name):
-        offsets = unloaded.confirmed.high_watermark, unloaded.compacted_offset
+        saved = unloaded.confirmed.high_watermark
+        offsets = saved if unloaded.had_checkpoint else NO_CHECKPOINT, unloaded.compacted_offset
         return read_batches(unloaded.log, *wanted, UNLOADED, *offsets)
     partition = replicas.find(*name)
     if partition is None or partition.topic_id != topic_id:
@@ -48,4 +49,6 @@ def _read(topic_id: bytes, asked: FetchRequestPartition, context: Context) -> Ba
     standing = LOADED if partition.refuse_as_leader(asked.current_leader_epoch) else LEADER
     offsets = partition.high_watermark, partition.compacted_offset
     found = read_batches(partition.log, *wanted, standing, *offsets)
-    return found if partition.claimed_start is None else with_claim(found, partition.claimed_start)
+    if partition.claimed_start is None:
+        return found
+    return with_claim(found, partition.claimed_start, had_checkpoint=partition.had_checkpoint)
