@@ -216,6 +216,8 @@ class ClusterLog:
     def _reason_for_election(self, before: PartitionImage, after: PartitionImage) -> str:
         """Return the reason for a new leader, or for the loss of the leader, or ""."""
         if after.leader not in (NO_NODE, *before.isr, *before.elr):
+            if after.unclean_epoch != after.leader_epoch:
+                return ", because its log is longer than those of the eligible replicas"
             if before.isr or before.elr or len(after.replicas) == 1:
                 return f", although it was not in sync: {_MAY_BE_LOST}"
             return f", with the longest log, because no replica was in sync: {_MAY_BE_LOST}"

@@ -51,6 +51,8 @@ class UnloadedLog:
         self.is_compacted = False
         self.is_diverging = False
         """Whether the log must be cut, because the leader has other records."""
+        self.is_stuck = False
+        """Whether the log has been elected, and its repair keeps failing."""
         self.saved_epoch_at: Callable[[int], int] = lambda offset: NO_EPOCH
         """Looks up an offset in the saved leader epochs, which end at the recovery point."""
         self.corrected_epochs: dict[int, int] = {}

@@ -93,8 +93,13 @@ class FaultyReplicas:
         if image is None:
             return False
         unloaded = self._replicas.unloaded.get(name)
-        is_diverging = unloaded is not None and unloaded.is_diverging
-        return self._node_id in ((*image.isr, *image.elr) if is_diverging else (image.leader,))
+        if unloaded is not None and unloaded.is_diverging:
+            return self._node_id in (*image.isr, *image.elr)
+        # After a crash, this log may have been elected because the others have lost records.
+        brokers = self._controller.image.brokers
+        may_be_longest = any(brokers[each].has_crashed for each in image.elr if each in brokers)
+        may_load_soon = unloaded is not None and not unloaded.is_stuck
+        return image.leader == self._node_id and not (may_be_longest and may_load_soon)
 
     def _unwritable(self) -> list[TopicPartition]:
         """Return the replicas that could not be opened, or written in their present role."""

@@ -143,8 +143,14 @@ class ReplicaRepairs:
                 obstacle = str(error)
             if obstacle and patience.must_warn(self._loop.time()):
                 log.error("%s", describe_damage(replica.log, obstacle))
-            is_due = obstacle and self._loop.time() >= hand_over_s
-            if is_due and isinstance(replica, Partition) and self._should_hand_over(replica):
+            is_due = bool(obstacle) and self._loop.time() >= hand_over_s
+            if unloaded := self._replicas.unloaded.get(name):
+                unloaded.is_stuck = is_due and self._is_elected(name)
+                if unloaded.is_stuck:
+                    self._replicas.faults.has_news.set()
+                elif not self._is_elected(name):
+                    hand_over_s = self._loop.time() + FIRST_WARNING_S
+            elif is_due and isinstance(replica, Partition) and self._should_hand_over(replica):
                 replica.hand_over_epoch = replica.leader_epoch
                 self._replicas.faults.has_news.set()
                 hand_over_s = self._loop.time() + HAND_OVER_INTERVAL_S

@@ -211,7 +211,7 @@ def test_two_missing_first_segments_do_not_outvote_the_third(tear):
     run(test)
 
 
-def test_an_eligible_replica_with_nothing_but_an_empty_segment_yields_to_a_longer_log():
+def test_an_eligible_replica_with_nothing_but_an_empty_segment_yields_to_a_longer_log(caplog):
     async def test(nodes):
         await nodes.fill([1, 2], min_insync_replicas="2")
         crash(nodes, {8: "gone", 9: "gone"}, {})
@@ -221,7 +221,11 @@ def test_an_eligible_replica_with_nothing_but_an_empty_segment_yields_to_a_longe
         await nodes.start(1, 2)
         await check_goes_on_at(nodes, 10)
 
+    caplog.set_level("INFO", "minikafka")
     run(test)
+    elections = [each for each in caplog.messages if "orders-0: broker 2 is the new leader" in each]
+    assert elections
+    assert not any("may be lost" in each for each in elections)
 
 
 def test_the_only_copy_of_a_batch_survives_the_loss_of_both_neighbours():
@@ -248,6 +252,24 @@ def test_a_late_replica_keeps_the_flushed_records_that_the_elected_one_has_lost(
         files = nodes.machine(2).disk.tree()
         assert [files[path] for path in files if path.endswith(".cut")] == [last]
 
+    run(test)
+
+
+@pytest.mark.parametrize(("room_after_s", "end_offset"), [(0.5, 10), (30, 9)])
+def test_the_longest_log_tries_its_repair_before_it_hands_over(
+    room_after_s, end_offset, monkeypatch
+):
+    async def test(nodes):
+        await nodes.fill([1, 2], min_insync_replicas="2")
+        *_, last = batches_from(stored(nodes.machine(2).disk))
+        crash(nodes, {9: "gone"}, {1: "bit"})
+        await nodes.start(1, 2)
+        await asyncio.sleep(room_after_s)
+        monkeypatch.undo()
+        await check_goes_on_at(nodes, end_offset)
+        assert any(last in (each or b"") for each in nodes.machine(2).disk.tree().values())
+
+    monkeypatch.setattr(Rewriting, "_check_room", refuse_room)
     run(test)
 
 
@@ -287,7 +309,7 @@ def lose_first_segment(disk, *others, batches):
         disk.lose(FIRST_LOG)
 
 
-@pytest.mark.parametrize("seed", [*range(20), 1593])
+@pytest.mark.parametrize("seed", [*range(20), 1593, 5127])
 def test_replicas_that_lose_random_sectors_keep_what_any_of_them_has(seed):
     random, flush = Random(seed), ("os", "fsync")[seed % 2]
     # An eligible replica trusts its flushes, and does not wait long for the others.
