@@ -111,9 +111,15 @@ def _is_in_place(
     follows_damage = before.position < before.end_position
     lost_count = before.end_offset - before.start_offset
     lost = _header_at(file, before.position) if follows_damage else None
-    if not lost_count or (lost and lost_count in (lost.record_count, lost.last_offset_delta + 1)):
-        return True  # No offset is missing, or the damaged header accounts for all of them.
     next_position = before.end_position + header.size_bytes
+    following = _header_at(file, next_position)
+    if not lost_count:
+        # Either the damaged bytes were no batch, or the damage has also lowered this offset.
+        is_no_batch = before.end_position - before.position < HEADER_BYTES
+        next_offset = following.base_offset if following else end_offset
+        return is_no_batch or header.next_offset == next_offset
+    if lost and lost_count in (lost.record_count, lost.last_offset_delta + 1):
+        return True  # The damaged header accounts for all missing offsets.
     if next_position == file.size_bytes:
         # The last batch must end where the segment does. After a crash, that end may be later than
         # the known one, but only damaged bytes explain the offsets that are missing before it.
@@ -122,7 +128,6 @@ def _is_in_place(
             or header.next_offset == end_offset
             or (follows_damage and header.next_offset > end_offset)
         )
-    following = _header_at(file, next_position)
     if following is None or not following.batch_length:
         return follows_damage or may_be_gap  # No successor can confirm or contradict it.
     # A flipped bit in the base offset would move the batch away from its successor, or into it.

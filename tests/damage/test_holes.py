@@ -71,6 +71,9 @@ def test_any_flipped_bit_costs_exactly_its_own_batch(offset):
     [
         pytest.param([4, 9, *range(2, 10)], [(0, 2)], id="two raised neighbours"),
         pytest.param([None, None, None, None, 6], [(0, 10)], id="no neighbours"),
+        pytest.param([None, None, 0, *range(3, 10)], [(0, 3)], id="zeros reach into an offset"),
+        pytest.param([None, None, 0], [(0, 10)], id="zeros reach into the last offset"),
+        pytest.param([0, 1, None, 2, None, *range(5, 10)], [(2, 5)], id="lowered into a hole"),
     ],
 )
 def test_no_batch_is_believed_at_a_wrong_offset(bases, holes):
