@@ -75,7 +75,7 @@ export default {
   "broker {} is the new leader in epoch {}, because it is available again":
     "브로커 {1}을/를 다시 사용할 수 있습니다. 그래서 에포크 {2}의 리더가 되었습니다",
   "broker {} is the new leader in epoch {}, because its log is longer than those of the eligible replicas":
-    "브로커 {1}의 로그가 리더 자격이 있는 레플리카의 로그보다 깁니다. 그래서 에포크 {2}의 새 리더가 되었습니다",
+    "브로커 {1}의 로그가 리더 자격이 있는 복제본의 로그보다 깁니다. 그래서 에포크 {2}의 새 리더가 되었습니다",
   "broker {} is the new leader in epoch {}, because it is the preferred leader":
     "복제본 목록의 첫 번째인 브로커 {1}이/가 에포크 {2}의 리더가 되었습니다",
   "broker {} is the new leader in epoch {}, although it was not in sync: acknowledged records may be lost":
