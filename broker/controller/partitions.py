@@ -91,7 +91,7 @@ def rules_of(
     if election is None:
         is_unclean = options.unclean_leader_election_enable
         election = Election.UNCLEAN_BY_CONFIG if is_unclean else Election.ONLINE
-    crashed = frozenset(each.broker_id for each in image.brokers.values() if each.has_crashed)
+    crashed = frozenset(filter(image.has_crashed, image.brokers))
     return PartitionRules(options.min_insync_replicas, image.can_lead, election, crashed=crashed)
 
 

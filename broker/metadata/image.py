@@ -181,6 +181,11 @@ class Image:
         broker = self.brokers.get(broker_id)
         return broker is not None and broker.state is BrokerState.UNFENCED
 
+    def has_crashed(self, broker_id: int) -> bool:
+        """Return whether a broker is registered, and its previous run had no clean shutdown."""
+        broker = self.brokers.get(broker_id)
+        return broker is not None and broker.has_crashed
+
     def replay(self, record: LogRecord) -> MetadataRecord:
         """Apply a record of the metadata log, and return it decoded; raises UnknownRecord."""
         try:

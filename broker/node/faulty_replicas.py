@@ -96,8 +96,7 @@ class FaultyReplicas:
         if unloaded is not None and unloaded.is_diverging:
             return self._node_id in (*image.isr, *image.elr)
         # After a crash, this log may have been elected because the others have lost records.
-        brokers = self._controller.image.brokers
-        may_be_longest = any(brokers[each].has_crashed for each in image.elr if each in brokers)
+        may_be_longest = any(map(self._controller.image.has_crashed, image.elr))
         may_load_soon = unloaded is not None and not unloaded.is_stuck
         return image.leader == self._node_id and not (may_be_longest and may_load_soon)
 

@@ -397,8 +397,7 @@ class ReplicaHost:
             partition.suspend(is_suspended)
             partition.lead(image, self._image.brokers, self._replicas.now_ms())
         else:
-            leader = self._image.brokers.get(image.leader)
-            has_crashed = leader is not None and leader.has_crashed
+            has_crashed = self._image.has_crashed(image.leader)
             partition.follow(image, doubts_leader=has_crashed and self._node_id in image.elr)
             partition.suspend(is_suspended)
 
