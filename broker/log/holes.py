@@ -4,7 +4,8 @@
     survey      0-9   Hole(10, 20)           20-29   30-39   Hole(40, 60)
 
 Unlike `scan`, a survey continues after damage. It finds the batches whose checksums match, and then
-compares their base offsets, which no checksum covers, with those of their neighbours.
+compares their base offsets, which no checksum covers, with those of their neighbours. The offset
+after a hole remains a *guess*, which other replicas can refute.
 """
 
 from collections.abc import Generator, Iterator
@@ -13,7 +14,7 @@ from typing import NamedTuple, TypeAlias
 
 from ...protocol.batch import HEADER_BYTES, BatchHeader, read_header
 from .files import CorruptLog, File
-from .scan import REPLAY_WINDOW_BYTES, Expectations, find_batch, scan
+from .scan import REPLAY_WINDOW_BYTES, Expectations, Guess, find_batch, scan
 from .steps import Pace, Stepwise
 
 SEARCH_BYTES = 4096
@@ -65,9 +66,13 @@ def survey(
         if header.base_offset > offset or position > end_position:
             before = Hole(offset, header.base_offset, end_position, position)
             may_be_gap = header.base_offset <= expected.gaps.within_segments
-            if not _is_in_place(file, header, before, min_end, may_be_gap=may_be_gap):
+            if not _is_plausible(file, header, before, min_end, may_be_gap=may_be_gap):
                 continue
             if position > end_position or not may_be_gap:
+                is_sure = _is_confirmed(file, header, before, may_be_gap=may_be_gap)
+                guess = Guess(offset, position - end_position, is_sure or expected.first_verdict)
+                if not expected.guesses.setdefault(header, guess).verdict:
+                    continue
                 yield before
         yield found
         offset, end_position = header.next_offset, position + header.size_bytes
@@ -104,10 +109,22 @@ def _is_one_batch(file: File, hole: Hole) -> bool:
     return header is not None and hole.position + header.size_bytes == hole.end_position
 
 
-def _is_in_place(
+def _is_confirmed(file: File, header: BatchHeader, before: Hole, *, may_be_gap: bool) -> bool:
+    """Return whether a neighbour agrees with the base offset of a batch after a hole."""
+    lost = _header_at(file, before.position) if _is_one_batch(file, before) else None
+    if lost and lost.record_count == before.end_offset - before.start_offset > 0:
+        return True
+    following = _header_at(file, before.end_position + header.size_bytes)
+    if following is None or not following.batch_length:
+        return False
+    # Among the gaps of compaction, only the fingerprint of the segment confirms an offset.
+    return may_be_gap or header.next_offset == following.base_offset
+
+
+def _is_plausible(
     file: File, header: BatchHeader, before: Hole, end_offset: int, *, may_be_gap: bool
 ) -> bool:
-    """Return whether to believe the base offset of a batch that follows a gap or damaged bytes."""
+    """Return whether the neighbours allow the base offset of a batch after a gap or damage."""
     follows_damage = before.position < before.end_position
     lost_count = before.end_offset - before.start_offset
     lost = _header_at(file, before.position) if follows_damage else None

@@ -22,6 +22,7 @@ limited. Compaction does not use these limits, since it must be able to read eve
 """
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from struct import Struct
 from typing import NamedTuple
 
@@ -86,16 +87,29 @@ ANY_GAPS = Gaps()
 NO_GAPS = Gaps(0, 0)
 
 
+@dataclass(slots=True)
+class Guess:
+    """What is known about the base offset of a batch after a hole; see `repair.guesses`."""
+
+    hole_offset: int
+    hole_bytes: int
+    verdict: bool | None
+    """Whether to believe the offset; None until the other replicas have answered."""
+
+
 class Expectations:
     """What the batches of one log must satisfy, besides their checksums. Its segments share it."""
 
-    __slots__ = ("gaps", "has_indexes", "has_right_epoch")
+    __slots__ = ("first_verdict", "gaps", "guesses", "has_indexes", "has_right_epoch")
 
     def __init__(self, gaps: Gaps = ANY_GAPS) -> None:
         self.gaps = gaps
         self.has_right_epoch: Callable[[BatchHeader], bool] = _any_epoch
         self.has_indexes = False
         """Whether a large segment without indexes counts as damaged; a repair then builds them."""
+        self.guesses: dict[BatchHeader, Guess] = {}
+        self.first_verdict: bool | None = True
+        """The verdict on a new guess that no neighbour confirms."""
 
 
 def _any_epoch(header: BatchHeader) -> bool:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
-from ...protocol.batch import MAGIC, crc_matches, iterate_batches, read_header
+from ...protocol.batch import MAGIC, BatchHeader, crc_matches, iterate_batches, read_header
 from ...protocol.control import Batches
 from ...protocol.primitives import ProtocolError
 from ..log.files import File, Files
@@ -59,6 +59,9 @@ class DamagedLog:
     is_removed: Callable[[], bool] = lambda: False
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while segments are rewritten, so that a node needs room for one repair at a time."""
+    has_silent_source: bool = False
+    judged: set[BatchHeader] = field(default_factory=set[BatchHeader])
+    """The guesses about which this attempt has asked the other replicas."""
     leader: Source | None = None
     """The replica that has answered as the leader."""
     diverging_offset: int | None = None
@@ -83,6 +86,7 @@ class DamagedLog:
         answer = await source(offset, max_bytes) if source in self.sources else None
         if answer is None:
             self.sources = [each for each in self.sources if each is not source]
+            self.has_silent_source = True
         elif answer.standing == LEADER:
             self.leader = source
         self._check()

@@ -1,7 +1,8 @@
 """One attempt to repair a log.
 
     1  close the active segment if it is damaged, so that appends continue in a new one
-    2  find the holes of the damaged segments; one without holes only gets new indexes
+    2  find the holes of the damaged segments; one without holes only gets new indexes, and a
+       batch that other replicas have at another offset becomes part of a hole
     3  for an unloaded log, take the leader's log start, and compare the epochs that no table
        confirms with those of other replicas
     4  rewrite each damaged segment from its own intact batches and those of other replicas
@@ -23,6 +24,7 @@ from .comparing import compare
 from .copies import MAX_BYTES
 from .damaged_log import DamagedLog, LogChanged, Postponed, Source
 from .filling import Filling, compacted_part, read_remains
+from .guesses import awaits_verdict, judge_guesses
 from .rewriting import Rewriting, rewrite
 from .tears import note_needless_tears
 
@@ -57,7 +59,10 @@ async def mend(damaged: DamagedLog) -> str | None:
         return str(damage)
     finally:
         log.is_being_rewritten = False
-    return NO_SOURCE if log.holes or log.suspects else None
+    if log.holes or log.suspects:
+        return NO_SOURCE
+    log.expected.guesses.clear()
+    return None
 
 
 def offset_to_cut(damaged: DamagedLog) -> int | None:
@@ -70,6 +75,8 @@ def offset_to_cut(damaged: DamagedLog) -> int | None:
 
 async def _mend(damaged: DamagedLog) -> None:
     log = damaged.log
+    if damaged.unloaded is None:
+        log.expected.first_verdict = None  # Clients must not read a guess before it is judged.
     await _find_holes(damaged)
     for files in finish_swaps(log):
         await damaged.flush(files)
@@ -81,7 +88,7 @@ async def _mend(damaged: DamagedLog) -> None:
             damaged.save_start()
         await _find_holes(damaged)
     for segment in log.segments[:-1]:
-        if segment.holes and log.holds([segment]):
+        if segment.holes and log.holds([segment]) and not awaits_verdict(segment):
             damaged.held = [segment]
             fillings = [Filling(damaged, segment, hole) for hole in segment.holes]
             try:
@@ -104,6 +111,15 @@ async def _mend(damaged: DamagedLog) -> None:
 
 
 async def _find_holes(damaged: DamagedLog) -> None:
+    """Note the holes of the log, with the verdicts of other replicas on its guesses."""
+    while True:
+        await _survey_suspects(damaged)
+        await judge_guesses(damaged)
+        if not damaged.log.suspects:
+            return
+
+
+async def _survey_suspects(damaged: DamagedLog) -> None:
     """Read the segments in which damage was reported, and note their holes."""
     log, damaged.held = damaged.log, ()
     while log.suspects or log.segments[-1].holes:

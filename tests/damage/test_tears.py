@@ -28,6 +28,8 @@ FAULTS = {
     "zeros": lambda batch: bytes(len(batch)),
     "short": lambda batch: batch[:30],
     "gone": lambda batch: b"",
+    "lowered": lambda batch: (int.from_bytes(batch[:8]) - 1).to_bytes(8) + batch[8:],
+    "raised": lambda batch: (int.from_bytes(batch[:8]) + 1).to_bytes(8) + batch[8:],
 }
 TEARS = ["length", "zeros", "short", "gone"]
 """The faults that look like an incomplete write at the end of a segment: at offsets 3 and 7."""
