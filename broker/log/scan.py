@@ -22,7 +22,6 @@ limited. Compaction does not use these limits, since it must be able to read eve
 """
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from struct import Struct
 from typing import NamedTuple
 
@@ -36,6 +35,7 @@ from ...protocol.batch import (
     read_header,
 )
 from ...protocol.crc32c import completion, crc32c, native_crc32c
+from ...protocol.lazy_dataclass import dataclass
 from ...protocol.primitives import Buffer, ProtocolError
 from ...protocol.records import Record, iterate
 from .blocks import LARGE_BATCH_BYTES, BlockChecksums
