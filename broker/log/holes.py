@@ -4,8 +4,8 @@
     survey      0-9   Hole(10, 20)           20-29   30-39   Hole(40, 60)
 
 Unlike `scan`, a survey continues after damage. It finds the batches whose checksums match, and then
-compares their base offsets, which no checksum covers, with those of their neighbours. The offset
-after a hole remains a *guess*, which other replicas can refute.
+compares their base offsets, which no checksum covers, with those of their neighbours. The offsets
+next to a hole remain *guesses*, which other replicas can refute.
 """
 
 from collections.abc import Generator, Iterator
@@ -54,14 +54,14 @@ def survey(
     A long search for the next batch also yields None, so that the caller can pause. The survey
     begins at the position `start`, where it expects `base_offset`.
     """
-    offset, end_position = base_offset, start
+    offset, end_position, last = base_offset, start, None
     for found in _with_valid_checksums(file, base_offset, start):
         if found is None:
             yield None
             continue
         position, header = found
         is_in_range = offset <= header.base_offset and header.next_offset <= max_end
-        if not is_in_range or not expected.has_right_epoch(header):
+        if not is_in_range or not expected.has_right_epoch(header) or expected.is_refuted(header):
             continue
         if header.base_offset > offset or position > end_position:
             before = Hole(offset, header.base_offset, end_position, position)
@@ -70,14 +70,22 @@ def survey(
                 continue
             if position > end_position or not may_be_gap:
                 is_sure = _is_confirmed(file, header, before, may_be_gap=may_be_gap)
-                guess = Guess(offset, position - end_position, is_sure or expected.first_verdict)
-                if not expected.guesses.setdefault(header, guess).verdict:
+                verdict = is_sure or expected.first_verdict
+                guess = Guess(offset, position - end_position, is_sure, verdict)
+                if not expected.note_guess(header, guess):
                     continue
+                _note_batch_before_hole(last, expected)
                 yield before
         yield found
-        offset, end_position = header.next_offset, position + header.size_bytes
+        offset, end_position, last = header.next_offset, position + header.size_bytes, header
     if end_position < file.size_bytes or min_end > max(offset, expected.gaps.between_segments):
+        _note_batch_before_hole(last, expected)
         yield Hole(offset, max(offset, min_end), end_position, file.size_bytes)
+
+
+def _note_batch_before_hole(header: BatchHeader | None, expected: Expectations) -> None:
+    if header is not None:
+        expected.note_guess(header, Guess(header.base_offset, 0))
 
 
 def find_deleted_part(

@@ -89,11 +89,14 @@ NO_GAPS = Gaps(0, 0)
 
 @dataclass(slots=True)
 class Guess:
-    """What is known about the base offset of a batch after a hole; see `repair.guesses`."""
+    """What is known about the base offset of a batch next to a hole; see `repair.guesses`."""
 
     hole_offset: int
     hole_bytes: int
-    verdict: bool | None
+    """The hole before the batch, which can be empty."""
+    is_confirmed: bool = True
+    """Whether a neighbour agrees with the offset."""
+    verdict: bool | None = True
     """Whether to believe the offset; None until the other replicas have answered."""
 
 
@@ -110,6 +113,16 @@ class Expectations:
         self.guesses: dict[BatchHeader, Guess] = {}
         self.first_verdict: bool | None = True
         """The verdict on a new guess that no neighbour confirms."""
+
+    def note_guess(self, header: BatchHeader, guess: Guess) -> bool | None:
+        """Return the verdict on a batch. It needs a new one if the hole before it has grown."""
+        if guess.hole_offset < self.guesses.setdefault(header, guess).hole_offset:
+            self.guesses[header] = guess
+        return self.guesses[header].verdict
+
+    def is_refuted(self, header: BatchHeader) -> bool:
+        """Return whether another replica has shown that a batch is not at its true offset."""
+        return header in self.guesses and self.guesses[header].verdict is False
 
 
 def _any_epoch(header: BatchHeader) -> bool:

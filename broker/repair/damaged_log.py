@@ -15,6 +15,7 @@ from ...protocol.control import Batches
 from ...protocol.primitives import ProtocolError
 from ..log.files import File, Files
 from ..log.log import Log
+from ..log.scan import Guess
 from ..log.segment import Batch, Segment
 from ..log.steps import Result, Stepwise
 from ..log.unloaded import UnloadedLog
@@ -60,7 +61,7 @@ class DamagedLog:
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while segments are rewritten, so that a node needs room for one repair at a time."""
     has_silent_source: bool = False
-    judged: set[BatchHeader] = field(default_factory=set[BatchHeader])
+    judged: dict[BatchHeader, Guess] = field(default_factory=dict[BatchHeader, Guess])
     """The guesses about which this attempt has asked the other replicas."""
     leader: Source | None = None
     """The replica that has answered as the leader."""

@@ -110,7 +110,8 @@ class Filling:
             for _, header in islice(scan(file, offset, None, position), 1):
                 epoch, known = header.partition_leader_epoch, self._damaged.epoch_at(offset)
                 has_epoch = epoch == (self._epoch_before if known == NO_EPOCH else known)
-                if has_epoch and header.base_offset == offset and self._is_within_hole(header):
+                is_next = header.base_offset == offset and self._is_within_hole(header)
+                if has_epoch and is_next and not self._segment.expected.is_refuted(header):
                     batch = memoryview(file.pread(header.size_bytes, position))
                     self._advance(header)
                     return [(batch, header)]

@@ -1,4 +1,4 @@
-"""Asks the other replicas whether the batch after each hole is at its true offset.
+"""Asks the other replicas whether the batches next to each hole are at their true offsets.
 
     this log     | 2 | zeros | zeros | 4? | zeros | 7 |
     another      | 2 |   3   |   4   | 5  |   6   | 7 |
@@ -7,7 +7,9 @@ No checksum covers a base offset, so the damage may have changed it too. But the
 the only copy. So it stays in the log unless another replica proves that it has moved.
 """
 
-from ...protocol.batch import BatchHeader
+from collections.abc import AsyncIterator
+
+from ...protocol.batch import HEADER_BYTES, BatchHeader
 from ..log.files import CorruptLog
 from ..log.scan import Guess
 from ..log.segment import Segment
@@ -20,11 +22,11 @@ async def judge_guesses(damaged: DamagedLog) -> None:
     for header, guess in list(log.expected.guesses.items()):
         offset, was_believed = header.base_offset, bool(guess.verdict)
         if (
-            header in damaged.judged
+            damaged.judged.get(header) is guess
             or not log.segments[0].base_offset <= offset < log.written_offset
         ):
             continue
-        damaged.judged.add(header)
+        damaged.judged[header] = guess
         path = log.segment_of(offset).path("log")
         guess.verdict = await _verdict(damaged, header, guess)
         if bool(guess.verdict) != was_believed:
@@ -42,13 +44,18 @@ def awaits_verdict(segment: Segment) -> bool:
 async def _verdict(damaged: DamagedLog, own: BatchHeader, guess: Guess) -> bool | None:
     """Return whether to believe a batch, or None to wait for replicas that have not answered."""
     verdict = guess.verdict
+    if verdict and guess.hole_offset == own.base_offset and guess.hole_bytes >= HEADER_BYTES:
+        verdict = None  # A hole without offsets needs no source, but its bytes may be a batch.
+    follows_hole = guess.hole_offset < own.base_offset or guess.hole_bytes
     for source in damaged.sources:
         found = batches_in(await damaged.ask(source, own.base_offset, 1))
         if found and found[0][1] == own:
             return True
-        if (found and _displaces(found[0][1], own)) or await _has_moved(
-            damaged, source, own, guess
-        ):
+        if found and _displaces(found[0][1], own):
+            # It may be their batch that has moved, so a neighbour's word counts as much as theirs.
+            if not guess.is_confirmed or await _is_elsewhere(damaged, source, own, guess):
+                verdict = False
+        elif follows_hole and await _has_moved(damaged, source, own, guess):
             verdict = False
     return True if verdict is None and not damaged.has_silent_source else verdict
 
@@ -59,20 +66,45 @@ def _displaces(theirs: BatchHeader, own: BatchHeader) -> bool:
     is_comparable = min(theirs.record_count, own.record_count) > 0 and is_same_history
     if not is_comparable or theirs.base_offset > own.base_offset:
         return False
-    # Compaction and `log recompress` change the checksum of a batch, but not these fields.
-    fields = ["base_offset", "last_offset_delta", "producer_id", "base_sequence"]
+    return theirs.base_offset != own.base_offset or not _are_alike(theirs, own)
+
+
+def _are_alike(theirs: BatchHeader, own: BatchHeader) -> bool:
+    """Compare the fields that neither a move, compaction nor `log recompress` changes."""
+    fields = ["last_offset_delta", "producer_id", "base_sequence"]
     if theirs.record_count == own.record_count > own.last_offset_delta:
         fields.append("max_timestamp")
-    return any(getattr(theirs, each) != getattr(own, each) for each in fields)
+    return all(getattr(theirs, each) == getattr(own, each) for each in fields)
+
+
+async def _is_elsewhere(
+    damaged: DamagedLog, source: Source, own: BatchHeader, guess: Guess
+) -> bool:
+    """Return whether a replica has our batch anywhere after our previous one."""
+    async for theirs in _headers(damaged, source, guess.hole_offset):
+        if _are_alike(theirs, own):
+            return True
+    return False
 
 
 async def _has_moved(damaged: DamagedLog, source: Source, own: BatchHeader, guess: Guess) -> bool:
-    """Return whether a replica has our batch at the same position, but with another offset."""
-    offset, rest_bytes = guess.hole_offset, guess.hole_bytes
-    while found := batches_in(await damaged.ask(source, offset)):
-        for _, theirs in found:
-            if rest_bytes <= 0:
-                is_same_batch = theirs._replace(base_offset=own.base_offset) == own
-                return not rest_bytes and is_same_batch and theirs.base_offset != own.base_offset
-            offset, rest_bytes = theirs.next_offset, rest_bytes - theirs.size_bytes
+    """Return whether a replica has our batch at the same position, but with another offset.
+
+    If the hole has lost bytes, their copy is at a later position, and still has a lower offset.
+    """
+    rest_bytes = guess.hole_bytes
+    async for theirs in _headers(damaged, source, guess.hole_offset):
+        if rest_bytes < 0 and theirs.base_offset >= own.base_offset:
+            break
+        if rest_bytes <= 0 and theirs._replace(base_offset=own.base_offset) == own:
+            return theirs != own
+        rest_bytes -= theirs.size_bytes
     return False
+
+
+async def _headers(damaged: DamagedLog, source: Source, offset: int) -> AsyncIterator[BatchHeader]:
+    """Yield the headers of another replica from an offset up to its next hole."""
+    while found := batches_in(await damaged.ask(source, offset)):
+        for _, header in found:
+            yield header
+            offset = header.next_offset

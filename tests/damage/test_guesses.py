@@ -9,6 +9,7 @@ import asyncio
 import pytest
 
 from ..broker.node.test_damage import read_keys
+from .ledger import batches_from, stored
 from .test_tears import check_goes_on_at, crash, damage, elect_unclean, run
 
 MOVED = [
@@ -20,6 +21,9 @@ MOVED = [
     {3: "raised", 4: "raised", 5: "zeros"},
     {5: "zeros", 6: "lowered", 7: "lowered"},
     {7: "zeros", 8: "raised", 9: "gone"},
+    {5: "gone", 6: "lowered", 7: "zeros"},
+    {6: "bit", 7: "lowered", 8: "lowered"},
+    {3: "gone", 4: "lowered", 5: "lowered"},
 ]
 
 
@@ -51,6 +55,12 @@ def test_a_moved_batch_is_replaced(faults, when, policy):
     run(test, log_verify_interval_ms=2000)
 
 
+@pytest.mark.parametrize("when", ["running", "stopped"])
+def test_a_moved_batch_before_a_damaged_end_is_replaced(when):
+    """After a crash, the zeros would be an incomplete write, and the rest a valid log."""
+    test_a_moved_batch_is_replaced({7: "gone", 8: "lowered", 9: "zeros"}, when, "delete")
+
+
 @pytest.mark.parametrize("when", ["running", "stopped", "crashed"])
 def test_replicas_that_have_lost_every_other_batch_repair_each_other(when):
     async def test(nodes):
@@ -58,6 +68,19 @@ def test_replicas_that_have_lost_every_other_batch_repair_each_other(when):
         halves = (dict.fromkeys(range(first, 10, 2), "zeros") for first in (1, 2))
         await damage_replicas(nodes, when, *halves)
         await check_goes_on_at(nodes, 10)
+
+    run(test, log_verify_interval_ms=2000)
+
+
+@pytest.mark.parametrize("when", ["running", "stopped", "crashed"])
+@pytest.mark.parametrize("other", [{4: "zeros"}, {6: "zeros"}], ids=str)
+@pytest.mark.parametrize("step", [1, -1])
+def test_a_moved_batch_does_not_displace_the_only_copy_of_another(other, when, step):
+    async def test(nodes):
+        await nodes.fill([1, 2], segment_bytes="10000")
+        batch = list(batches_from(stored(nodes.machine(1).disk)))[5]
+        await damage_replicas(nodes, when, *[{5: "gone", 6: "lowered", 7: "zeros"}, other][::step])
+        assert any(batch in stored(nodes.machine(each).disk) for each in (1, 2))
 
     run(test, log_verify_interval_ms=2000)
 
@@ -76,13 +99,13 @@ def test_a_moved_batch_is_not_served_while_the_intact_replica_is_away():
     run(test, log_verify_interval_ms=2000)
 
 
-@pytest.mark.parametrize("fault", ["zeros", "bit"])
-def test_a_last_batch_that_has_moved_past_the_end_is_not_repeated(fault):
+@pytest.mark.parametrize("faults", [{8: "zeros"}, {8: "bit"}, {7: "gone", 8: "zeros"}], ids=str)
+def test_a_last_batch_that_has_moved_past_the_end_is_not_repeated(faults):
     """Its log wins the election with an offset that nobody has, so an operator must step in."""
 
     async def test(nodes):
         await nodes.fill([1, 2], segment_bytes="10000")
-        await damage_replicas(nodes, "crashed", {8: fault, 9: "raised"}, {})
+        await damage_replicas(nodes, "crashed", faults | {9: "raised"}, {})
         await nodes.stop(1)
         await elect_unclean(nodes)
         await nodes.start(1)
