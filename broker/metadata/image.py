@@ -96,6 +96,8 @@ class PartitionImage:
     adding, removing    those of `replicas` that a reassignment adds and removes (KIP-455)
     unclean_epoch       the leader epoch that began with the last election of a replica outside ISR
                         and ELR, else -1; it is not stored, but follows from the records
+    crash_epoch         the same for an ELR member that had crashed, whose disk may have lost
+                        flushed records
     replaced            replicas that have not been in sync since their disk was replaced
     """
 
@@ -111,6 +113,7 @@ class PartitionImage:
     removing: tuple[int, ...] = ()
     unclean_epoch: int = -1
     replaced: tuple[int, ...] = ()
+    crash_epoch: int = -1
 
 
 _PARTITION_FIELDS = frozenset(each.name for each in fields(PartitionImage))
@@ -311,6 +314,8 @@ class Image:
         after = replace(before, **changes) if before else PartitionImage(**changes)
         if before and _is_unclean(before, after):
             after = replace(after, unclean_epoch=after.leader_epoch)
+        elif before and after.leader in before.elr and self.has_crashed(after.leader):
+            after = replace(after, crash_epoch=after.leader_epoch)
         partitions[index] = after
 
 

@@ -397,8 +397,7 @@ class ReplicaHost:
             partition.suspend(is_suspended)
             partition.lead(image, self._image.brokers, self._replicas.now_ms())
         else:
-            has_crashed = self._image.has_crashed(image.leader)
-            partition.follow(image, doubts_leader=has_crashed and self._node_id in image.elr)
+            partition.follow(image)
             partition.suspend(is_suspended)
 
     def _notify_role_change(self, topic: TopicImage, partition: Partition) -> None:

@@ -2,8 +2,8 @@
 
 A flipped bit in the checkpoint, or a missing first segment, makes a log start too late. As the
 leader, such a replica would make all others delete their records. So it opens all its segments, and
-does not lead until it has compared its *claimed* start with theirs. If they do not answer in time,
-it serves clients from its first segment, but no followers.
+does not lead until it has compared its *claimed* start with theirs. If no *witness* answers in
+time, it serves clients from its first segment, but no followers.
 
 Without its checkpoint, a log starts too early, and would serve deleted records again. So a node
 that knows no log start at all also compares a start of 0.
@@ -36,6 +36,18 @@ def with_claim(answer: Batches, claimed: int, *, had_checkpoint: bool) -> Batche
     )
 
 
+def has_witness(first_offset: int, answers: Sequence[Batches | None]) -> bool:
+    """Return whether a response shows that the silent replicas need no records below its start."""
+    return any(
+        each.high_watermark != NO_CHECKPOINT or not each.log_start_offset
+        for each in _reaching(first_offset, answers)
+    )
+
+
+def _reaching(first_offset: int, answers: Sequence[Batches | None]) -> list[Batches]:
+    return [each for each in answers if each and each.log_end_offset >= max(first_offset, 1)]
+
+
 def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | None]) -> int | None:
     """Return the log start, given a response or None for each other replica; None to ask again.
 
@@ -47,7 +59,7 @@ def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | No
     A claimed start of 0 rises to the leader's, or to one that two replicas have reached: a single
     follower may have a flipped bit.
     """
-    known = [each for each in answers if each and each.log_end_offset >= max(first_offset, 1)]
+    known = _reaching(first_offset, answers)
     if not claimed:
         starts = sorted(each.log_start_offset for each in known)
         confirmed = starts[:-1] + [

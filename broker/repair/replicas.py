@@ -30,7 +30,7 @@ from ..log.offset_checkpoints import directory_name
 from ..log.scan import Gaps
 from ..log.topic_partition import TopicPartition
 from ..log.unloaded import UnloadedLog
-from ..metadata.image import Image, TopicImage
+from ..metadata.image import Image, PartitionImage, TopicImage
 from ..metadata.live_config import LiveConfig
 from ..peers.addresses import peer_address
 from ..peers.brokers import Brokers, Purpose
@@ -41,7 +41,7 @@ from ..replica.problems import describe_damage
 from ..replica.store import PartitionStore
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
-from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start
+from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start, has_witness
 from .mending import FIRST_WARNING_S, LOG_CHANGED, MAX_PAUSE_S, Patience, mend, offset_to_cut
 from .tears import tear_to_cut
 
@@ -51,6 +51,10 @@ TEAR_WAIT_S = 2 * MAX_PAUSE_S
 """Lets the other replicas try their repairs, which can uncover a batch (`Filling._take_own`)."""
 _DIVERGED = "%s: the leader lacks the records from offset %d on; they are now in %s"
 _TORN = "%s: cannot complete the write at offset %d; the records after it are now in %s"
+_UNCONFIRMED = (
+    "%s: cannot confirm that the log starts at offset %d, and serves no followers until then; "
+    "start these brokers, or reassign the partition without them: %s"
+)
 
 log = logging.getLogger("minikafka.repair")
 
@@ -207,7 +211,7 @@ class ReplicaRepairs:
         obstacle, end_offset = await mend(damaged), unloaded.log.log_end_offset
         if damaged.is_removed():
             return None
-        may_wait = self._may_wait(name, unloaded, len(damaged.sources))
+        may_wait = self._may_wait(name, unloaded, is_answered=not damaged.has_silent_source)
         offset = offset_to_cut(damaged)
         try:
             if (tear_offset := await tear_to_cut(damaged, may_wait=may_wait)) is not None:
@@ -240,16 +244,15 @@ class ReplicaRepairs:
         kept = ", ".join(unloaded.cut_at(offset, copies)) or "no file"
         log.warning(message, directory_name(name), offset, kept)
 
-    def _may_wait(self, name: TopicPartition, unloaded: UnloadedLog, answer_count: int) -> bool:
+    def _may_wait(self, name: TopicPartition, unloaded: UnloadedLog, *, is_answered: bool) -> bool:
         """Return whether a log with a tear should wait for the answers and repairs of others.
 
         A leader cannot wait, and a follower of an earlier release will never answer.
         """
-        topic = self._image.topics.get(name[0])
-        if topic is None or self._replicas.is_suspended:  # The metadata may be outdated.
-            return True
+        if name[0] not in self._image.topics or self._replicas.is_suspended:
+            return True  # The metadata may be outdated.
         now_s = self._loop.time()
-        if answer_count < len(topic.partitions[name[1]].replicas) - 1:
+        if not is_answered:
             unloaded.answered_s = None
         elif unloaded.answered_s is None:
             unloaded.answered_s = now_s
@@ -299,7 +302,7 @@ class ReplicaRepairs:
         """Save checkpoints that are right for the old segments, and also for the new ones."""
         row = self._store.checkpoints.find(name)
         start_offset = max(replica.log.log_start_offset, row.log_start_offset)
-        if isinstance(replica, UnloadedLog) and not replica.had_checkpoint:
+        if not replica.had_checkpoint:
             start_offset = row.log_start_offset  # Its first segments may be missing.
         if copied_offset:  # The other replica may have compacted less, or more.
             row = row._replace(cleaned_offset=0)
@@ -325,14 +328,21 @@ class ReplicaRepairs:
         began_s = self._loop.time()
         patience = Patience(began_s)
         while (claimed := partition.claimed_start) is not None and not partition.is_removed:
-            sources = self._sources(partition.log_name)
-            answers = await asyncio.gather(*(source(0, 1) for source in sources))
+            name = partition.log_name
+            others = self._other_replicas(name)
+            answers = await asyncio.gather(*(source(0, 1) for source in self._sources(name)))
+            first_offset = partition.log.segments[0].base_offset
             if self._loop.time() >= began_s + (MAX_WAIT_S if claimed else MAX_WAIT_AT_ZERO_S):
-                if not claimed or any(answers) or partition.log_name in self._refused:
-                    answers = [each for each in answers if each]
-                else:
+                silent = {each for each, answer in zip(others, answers, strict=True) if not answer}
+                awaited = sorted(silent - self._leaving_replicas(name))
+                can_help = claimed and awaited and name not in self._refused
+                if can_help and not has_witness(first_offset, answers):
                     self._let_lead(partition)
-            agreed = agreed_start(claimed, partition.log.segments[0].base_offset, answers)
+                    if patience.must_warn(self._loop.time()):
+                        log.error(_UNCONFIRMED, partition, claimed, ", ".join(map(str, awaited)))
+                else:
+                    answers = [each for each in answers if each]
+            agreed = agreed_start(claimed, first_offset, answers)
             try:
                 if agreed is not None and not partition.is_removed:
                     self._set_start(partition, claimed, agreed)
@@ -358,15 +368,25 @@ class ReplicaRepairs:
             partition.let_lead()
             self._replicas.changed_role(partition)
 
-    def _sources(self, name: TopicPartition) -> list[Source]:
-        """Return the other replicas, beginning with those that are most likely to answer."""
+    def _find_image(self, name: TopicPartition) -> PartitionImage | None:
         topic = self._image.topics.get(name[0])
-        image = topic.partitions.get(name[1]) if topic else None
-        if topic is None or image is None:
+        return topic.partitions.get(name[1]) if topic else None
+
+    def _leaving_replicas(self, name: TopicPartition) -> set[int]:
+        image = self._find_image(name)
+        return set(image.removing if image else ())
+
+    def _other_replicas(self, name: TopicPartition) -> list[int]:
+        """Return the other replicas, beginning with those that are most likely to answer."""
+        if (image := self._find_image(name)) is None:
             return []
         others = [each for each in image.replicas if each != self._live.config.node_id]
         others.sort(key=lambda each: (not self._image.is_alive(each), each != image.leader))
-        return [partial(self._fetch, each, topic, image.index) for each in others]
+        return others
+
+    def _sources(self, name: TopicPartition) -> list[Source]:
+        topics, others = self._image.topics, self._other_replicas(name)
+        return [partial(self._fetch, each, topics[name[0]], name[1]) for each in others]
 
     async def _fetch(
         self, broker_id: int, topic: TopicImage, index: int, offset: int, max_bytes: int

@@ -106,11 +106,11 @@ def copy_again(files: Files, partition: Partition) -> None:
 def remove_stale_copy(files: Files, partition: Partition) -> None:
     """Delete the files of `copy_again`; call this when the replica is in sync.
 
-    Those from before an unclean election stay: the new leader may lack their records.
+    Those from before `Partition.doubted_epoch` stay: the new leader may lack their records.
     """
     directory = partition.log.directory
     for match in map(_STALE_NAME.fullmatch, files.list_directory(directory)):
-        if match and int(match[1]) >= partition.unclean_epoch:
+        if match and int(match[1]) >= partition.doubted_epoch:
             files.in_background(partial(files.unlink, f"{directory}/{match[0]}"))
     partition.may_have_stale_copy = False
 

@@ -223,13 +223,13 @@ def diverging_offset(partition: Partition, epoch: int, end_offset: int) -> int:
 def may_have_other_history(partition: Partition) -> bool:
     """Whether the leader may lack acknowledged records that this follower has.
 
-    That is so if our log has not matched a leader's since an unclean election, or if the
-    cluster has lost the metadata of our last leader epoch.
+    That is so if our log has not matched a leader's since an unclean election or that of a replica
+    which had crashed, or if the cluster has lost the metadata of our last leader epoch.
     """
     if partition.log.written_offset == partition.log.log_start_offset:
         return False
     epoch = max(partition.epochs.latest, partition.matched_epoch)
-    return not partition.unclean_epoch <= epoch <= partition.leader_epoch
+    return not partition.doubted_epoch <= epoch <= partition.leader_epoch
 
 
 def skips_other_history(partition: Partition, leader_start_offset: int) -> bool:
@@ -247,14 +247,13 @@ def may_be_acknowledged(partition: Partition, offset: int) -> bool:
     """Whether records from `offset` on, which the leader lacks, may be acknowledged.
 
     The high watermark can only prove that they are: it lags, and may be 0 after a crash. A
-    leader without any of our records is not trusted, however it was elected. Nor is one that has
-    crashed, by an eligible replica: it cannot know whether its disk has lost flushed records.
+    leader without any of our records is not trusted, however it was elected.
     """
     log = partition.log
     if max(offset, log.log_start_offset) >= log.written_offset:
         return False
-    is_doubted = offset <= log.log_start_offset or partition.doubts_leader
-    return may_have_other_history(partition) or is_doubted or offset < partition.high_watermark
+    lacks_all = offset <= log.log_start_offset
+    return may_have_other_history(partition) or lacks_all or offset < partition.high_watermark
 
 
 def truncate_to(partition: Partition, offset: int) -> None:

@@ -208,10 +208,10 @@ class Partition:
         self.is_suspended = False
         self.unclean_epoch = NO_EPOCH
         """The leader epoch that began with the last unclean election."""
+        self.doubted_epoch = NO_EPOCH
+        """The last leader epoch whose leader may have begun without some acknowledged records."""
         self.matched_epoch = NO_EPOCH
         """The last leader epoch in which a fetch has shown that the leader has all our records."""
-        self.doubts_leader = False
-        """Whether this follower is eligible, and its leader has started after a crash."""
         self.unbroken_copy: tuple[int, int] = NO_EPOCH, 0
         """Leader epoch and time (ms) of the last fetch of a series that began with an empty log."""
         self._isr: tuple[int, ...] = ()
@@ -279,10 +279,9 @@ class Partition:
         self.is_led_here = True
         self._set_role()
 
-    def follow(self, image: "PartitionImage", *, doubts_leader: bool = False) -> None:
+    def follow(self, image: "PartitionImage") -> None:
         """Become a follower of the leader that the controller has elected; there may be none."""
         self.write()
-        self.doubts_leader = doubts_leader
         self._take_image(image)
         self._resign()
 
@@ -303,7 +302,7 @@ class Partition:
     def start_agreed(self) -> None:
         """Note that the other replicas have confirmed or corrected the log start."""
         self.high_watermark = max(self.high_watermark, self.log.log_start_offset)
-        self.claimed_start = None
+        self.claimed_start, self.had_checkpoint = None, True
 
     def let_lead(self) -> None:
         """Stop waiting for that comparison, and serve clients if this node is the leader."""
@@ -319,6 +318,7 @@ class Partition:
         if image.leader_epoch != self.leader_epoch:
             self.replay = None
         self.unclean_epoch = image.unclean_epoch
+        self.doubted_epoch = max(image.unclean_epoch, image.crash_epoch)
         self.leader_id = image.leader
         self.leader_epoch = image.leader_epoch
         self.replicas = image.replicas
@@ -508,6 +508,8 @@ class Partition:
     def complete(self, row: Confirmed) -> Confirmed:
         """Return the offsets of a row of the checkpoints, with the fields for the manifest."""
         if self.claimed_start is not None:  # The next start must doubt it too.
+            if not self.had_checkpoint and row.log_start_offset <= self.claimed_start:
+                return Confirmed()  # A checkpoint would make other replicas believe this start.
             return Confirmed(*row.offsets)._replace(
                 log_start_offset=max(self.claimed_start, row.log_start_offset)
             )

@@ -203,7 +203,7 @@ class PartitionStore:
         opened.on_roll = partial(self._save_producers, partition)
         opened.expected.has_right_epoch = partition.has_right_epoch
         opened.scanned_offset, partition.claimed_start = MAX_OFFSET, claimed_start
-        partition.had_checkpoint = any(self.checkpoints.find(name).offsets)
+        partition.had_checkpoint = not claimed_start or any(self.checkpoints.find(name).offsets)
         partition.may_lead = claimed_start is None
         self.save_progress(partition)
         return partition

@@ -31,8 +31,10 @@ async def node(monkeypatch):
     monkeypatch.setattr("minikafka.broker.repair.mending.FIRST_PAUSE_S", 0)
     damaged, node = damaged_log("135", table="135"), mock.Mock(sources=[], row={NAME: ROW})
     node.unloaded, node.log = damaged.unloaded, damaged.log
-    node.image.topics = {"orders": SimpleNamespace(partitions=[node.state])}
-    node.state.configure_mock(unclean_epoch=NO_EPOCH, isr=[2], elr=[])
+    node.image.topics = {"orders": SimpleNamespace(partitions={0: node.state})}
+    node.state.configure_mock(
+        unclean_epoch=NO_EPOCH, isr=[2], elr=[], replicas=[1, 2, 3], removing=[]
+    )
     node.live.config.node_id = 1
     node.manager.configure_mock(files=damaged.files, unloaded={NAME: node.unloaded}, partitions={})
     node.manager.find.return_value = None
@@ -41,6 +43,7 @@ async def node(monkeypatch):
     )
     node.store.index_aborted, node.reopen = mock.AsyncMock(), mock.AsyncMock()
     node.partition = mock.Mock(Partition, log=node.log, log_name=NAME, is_removed=False)
+    node.partition.had_checkpoint = True
     parts = node.image, node.live, node.manager, node.store, None, node.reopen
     node.repairs = replicas.ReplicaRepairs(*parts)
     node.repairs._sources = lambda _: node.sources

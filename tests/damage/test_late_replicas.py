@@ -1,0 +1,73 @@
+"""All nodes crash, disks lose flushed records, and the replica that has them starts much later.
+
+Invariant: whatever the others do meanwhile, that replica does not delete the last copy of a record.
+"""
+
+import asyncio
+from random import Random
+
+import pytest
+
+from minikafka import AdminClient
+
+from ..broker.node.test_damage import FIRST_LOG
+from .ledger import batches_from, stored
+from .test_tears import ORDERS, check_goes_on_at, crash, run
+
+
+def cut_files(machine):
+    return [content for path, content in machine.disk.tree().items() if path.endswith(".cut")]
+
+
+async def restart_each(nodes, node_ids):
+    for each in node_ids:
+        await nodes.stop(each)
+        await nodes.start(each)
+        await asyncio.sleep(30)
+
+
+async def start_without_first_segments(nodes):
+    await nodes.fill([1, 2, 3], min_insync_replicas="2")
+    crash(nodes, {}, {}, {})
+    for each in (1, 2):
+        nodes.machine(each).disk.lose(FIRST_LOG)
+    await nodes.start(1, 2)
+    await asyncio.sleep(60)
+
+
+@pytest.mark.parametrize("restarted", [(), (1, 2)], ids=len)
+@pytest.mark.parametrize("faults", [{}, {9: "gone"}], ids=len)
+def test_a_replica_that_is_no_longer_eligible_keeps_what_the_others_have_lost(faults, restarted):
+    async def test(nodes):
+        await nodes.fill([1, 2, 3], min_insync_replicas="2")
+        *_, last = batches_from(stored(nodes.machine(3).disk))
+        crash(nodes, faults, faults, {})
+        await nodes.start(1, 2)
+        await asyncio.sleep(60)
+        await restart_each(nodes, restarted)
+        await nodes.start(3)
+        await check_goes_on_at(nodes, 10 - len(faults), (1, 2, 3))
+        assert cut_files(nodes.machine(3)) == [last] * len(faults)
+
+    run(test)
+
+
+@pytest.mark.parametrize("restarted", [(), (1, 2)], ids=len)
+def test_a_late_replica_restores_the_first_segment_of_the_others(restarted):
+    async def test(nodes):
+        await start_without_first_segments(nodes)
+        await restart_each(nodes, restarted)
+        await nodes.start(3)
+        await check_goes_on_at(nodes, 10, (1, 2, 3))
+
+    run(test)
+
+
+def test_a_reassignment_ends_the_wait_for_a_replica_that_never_returns():
+    async def test(nodes):
+        await start_without_first_segments(nodes)
+        async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
+            await admin.alter_partition_reassignments({ORDERS: [1, 2]})
+        assert (await nodes.producer.send_and_wait("orders", b"value")).offset == 10
+
+    run(test)
