@@ -69,6 +69,7 @@ class OffsetCheckpoints:
         """How often a file was found damaged; the next save replaces it."""
         self._written = {name: self._read(name) for name in (*_CHECKPOINTS, MANIFEST)}
         """The content of each file; None if it is unreadable, or a manifest that is missing."""
+        self._has_found_manifest = False
         self._rows = self._load()
         self._saved_rows = dict(self._rows)
         self._must_compare = True
@@ -87,6 +88,10 @@ class OffsetCheckpoints:
         """
         gaps = self._rows[name].gaps if name in self._rows else NO_GAPS
         return None if gaps == Gaps() else gaps
+
+    def is_new(self, name: TopicPartition) -> bool:
+        """Return whether the manifest shows that a log has had no checkpoint, and so no gap."""
+        return self._has_found_manifest and name not in self._rows
 
     def saved_start(self, name: TopicPartition) -> int:
         """Return the log start offset that is on disk."""
@@ -222,6 +227,7 @@ class OffsetCheckpoints:
             if len(others) < 2:
                 for name in others:
                     self._report(f"{self._path(name)} differs from {MANIFEST}")
+                self._has_found_manifest = True
                 return _allow_later_removals(rows, others)
         found = self._decode_all(_CHECKPOINTS)
         self.lacks_starts = any(found.values()) and not found.get(LOG_START)

@@ -345,7 +345,9 @@ class PartitionStore:
         saved = self.checkpoints.saved_gaps(name)
         # A node saves each gap before it makes it. After a shutdown, the files may be Kafka's.
         may_have_others = config.is_compacted and (saved is None or self.is_clean)
-        if segments and not may_have_others:  # A gap in the newest records is a flipped bit.
+        if self.checkpoints.is_new(name):
+            gaps = Gaps(0, first_offset)
+        elif segments and not may_have_others:  # A gap in the newest records is a flipped bit.
             saved_offset = (saved or NO_GAPS).within_segments
             gaps = gaps.up_to(max(row.end_offset, segments[-1].base_offset, saved_offset))
         claimed_start = max(first_offset, row.log_start_offset)

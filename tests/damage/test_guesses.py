@@ -99,7 +99,9 @@ def test_a_moved_batch_is_not_served_while_the_intact_replica_is_away():
     run(test, log_verify_interval_ms=2000)
 
 
-@pytest.mark.parametrize("faults", [{8: "zeros"}, {8: "bit"}, {7: "gone", 8: "zeros"}], ids=str)
+@pytest.mark.parametrize(
+    "faults", [{8: "zeros"}, {8: "bit"}, {7: "gone", 8: "zeros"}, {7: "gone", 8: "raised"}], ids=str
+)
 def test_a_last_batch_that_has_moved_past_the_end_is_not_repeated(faults):
     """Its log wins the election with an offset that nobody has, so an operator must step in."""
 

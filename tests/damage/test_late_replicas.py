@@ -9,8 +9,9 @@ from random import Random
 import pytest
 
 from minikafka import AdminClient
+from minikafka.broker.log.manifest import MANIFEST
 
-from ..broker.node.test_damage import FIRST_LOG
+from ..broker.node.test_damage import FIRST_LOG, read_keys
 from .ledger import batches_from, stored
 from .test_tears import ORDERS, check_goes_on_at, crash, run
 
@@ -69,5 +70,41 @@ def test_a_reassignment_ends_the_wait_for_a_replica_that_never_returns():
         async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
             await admin.alter_partition_reassignments({ORDERS: [1, 2]})
         assert (await nodes.producer.send_and_wait("orders", b"value")).offset == 10
+
+    run(test)
+
+
+@pytest.mark.parametrize("restarted", [(), (1,)], ids=len)
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+@pytest.mark.parametrize("offset", [1, 4, 8])
+def test_a_gap_before_the_first_checkpoint_is_not_taken_for_compaction(offset, policy, restarted):
+    async def test(nodes):
+        await nodes.fill([1, 2], cleanup_policy=policy, min_compaction_lag_ms="600000")
+        crash(nodes, {offset: "gone"}, {})
+        await nodes.start(1)
+        await restart_each(nodes, restarted)
+        await nodes.start(2)
+        await check_goes_on_at(nodes, 10)
+
+    run(test)
+
+
+@pytest.mark.parametrize("losers", [(1,), (1, 2)], ids=len)
+def test_compaction_is_not_taken_for_damage_if_a_crash_destroys_all_checkpoints(losers):
+    async def test(nodes):
+        await nodes.fill([1, 2], cleanup_policy="compact", min_cleanable_dirty_ratio="0")
+        for key in (1, 5, *range(10, 16)):
+            await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % key)
+        await nodes.until(lambda: all(nodes.replica(each).cleaned_offset > 11 for each in (1, 2)))
+        before = await read_keys(nodes, 16)
+        crash(nodes, {}, {})
+        for disk in (nodes.machine(each).disk for each in losers):
+            for path in disk.tree():
+                if path.endswith(("offset-checkpoint", MANIFEST)):
+                    disk.lose(path)
+        await nodes.start(1, 2)
+        assert (await nodes.producer.send_and_wait("orders", b"value", key=b"16")).offset == 18
+        assert await read_keys(nodes, 16) == before
+        await nodes.until(lambda: len(nodes.replica(2).isr) == 2)
 
     run(test)
