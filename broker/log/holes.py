@@ -112,6 +112,14 @@ def find_deleted_part(
     return Hole(base_offset, end_offset, 0, end_position) if end_offset > base_offset else None
 
 
+def batches_within(file: File, hole: Hole, base_offset: int) -> Iterator[BatchHeader | None]:
+    """Yield the batches in a hole of a segment whose checksums match, and None for each pause."""
+    for found in _with_valid_checksums(file, base_offset, hole.position):
+        if found is not None and found[0] >= hole.end_position:
+            return
+        yield found[1] if found else None
+
+
 def _is_one_batch(file: File, hole: Hole) -> bool:
     header = _header_at(file, hole.position)
     return header is not None and hole.position + header.size_bytes == hole.end_position

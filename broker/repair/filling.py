@@ -15,6 +15,7 @@ here, so only the remains count where this log is compacted. If they do not suff
 replica has compacted the range, the whole `compacted_part` comes from one replica.
 """
 
+from array import array
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from itertools import islice
@@ -23,7 +24,7 @@ from ...protocol.batch import CRC_END, HEADER_BYTES, BatchHeader, assign_offset,
 from ...protocol.control import Batches
 from ...protocol.primitives import NO_EPOCH
 from ..log.files import CorruptLog, File
-from ..log.holes import Hole
+from ..log.holes import SEARCH_BYTES, Hole, batches_within
 from ..log.salvage import is_skipped, padding
 from ..log.scan import scan
 from ..log.segment import Batch, Segment
@@ -42,6 +43,7 @@ class Filling:
         """False once a part of the hole has turned out to have no source."""
         self._damaged = damaged
         self._segment = segment
+        self._taken_checksums = array("I")
         self._offset, self._position = hole.start_offset, hole.position
         self._epoch_before = damaged.own_epoch(hole.start_offset - 1)
         self._offset_after = damaged.next_intact_offset(hole.end_offset)
@@ -72,6 +74,18 @@ class Filling:
             damaged.unfilled[offset] = has_asked_leader
             self._offset, self._epoch_before, self.is_complete = resume_offset, NO_EPOCH, False
         return []
+
+    async def leaves_out_a_batch(self) -> bool:
+        """Return whether the hole has an intact batch that is not among those which replace it."""
+        segment, damaged, checksums = self._segment, self._damaged, set[int]()
+        start_offset = damaged.log.log_start_offset
+        if self.hole.start_offset < self.hole.end_offset <= start_offset:
+            return False  # Its records are deleted.
+        for header in batches_within(segment.file, self.hole, segment.base_offset):
+            if header is not None and header.next_offset > start_offset:
+                checksums.add(header.crc)
+            await damaged.count_work(header.size_bytes if header else SEARCH_BYTES)
+        return bool(checksums and checksums.difference(self._taken_checksums))
 
     def _is_at_end(self) -> bool:
         hole = self.hole
@@ -120,6 +134,7 @@ class Filling:
     def _advance(self, header: BatchHeader) -> None:
         self._offset, self._epoch_before = header.next_offset, header.partition_leader_epoch
         self._position += header.size_bytes
+        self._taken_checksums.append(header.crc)
 
     async def _fits(self, source: Source, answer: Batches, batch: Batch) -> bool:
         """Return whether a batch of another replica is the next one that the hole has lost."""

@@ -169,9 +169,9 @@ async def _fill(damaged: DamagedLog, segment: Segment, fillings: list[Filling]) 
         if must_be_same and segment.fingerprint != rewriting.fingerprint:
             raise Postponed
         for filling in fillings:
-            if not filling.is_complete:
+            if not filling.is_complete or await filling.leaves_out_a_batch():
                 await _keep_remains(damaged, segment, filling)
-                rewriting.has_holes = True
+            rewriting.has_holes |= not filling.is_complete
         await rewriting.finish()
     for filling in fillings:
         extent = (
@@ -208,7 +208,8 @@ async def _keep_remains(damaged: DamagedLog, segment: Segment, filling: Filling)
             copy.append([read_remains(segment.file, position, size_bytes)])
             await damaged.count_work(size_bytes)
         await damaged.flush([copy])
-        files.rename(copy.path, free_path(files, path))
+        files.rename(copy.path, path := free_path(files, path))
+        logger.warning("kept the remains of %s in %s, because they may contain records", hole, path)
 
 
 async def _copy_compacted_part(damaged: DamagedLog, source: Source, min_end: int) -> None:

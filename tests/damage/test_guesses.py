@@ -85,6 +85,27 @@ def test_a_moved_batch_does_not_displace_the_only_copy_of_another(other, when, s
     run(test, log_verify_interval_ms=2000)
 
 
+@pytest.mark.parametrize("when", ["running", "stopped", "crashed"])
+@pytest.mark.parametrize(
+    ("first", "second", "offset"),
+    [
+        ({1: "gone", 2: "raised", 3: "lowered"}, {0: "bit", 1: "raised", 2: "raised"}, 3),
+        ({4: "raised", 5: "raised"}, {4: "gone", 5: "lowered", 6: "bit"}, 6),
+    ],
+    ids=str,
+)
+def test_no_intact_batch_is_deleted_if_both_replicas_have_moved_ones(first, second, offset, when):
+    async def test(nodes):
+        await nodes.fill([1, 2])
+        batch = list(batches_from(stored(nodes.machine(1).disk)))[offset]
+        await damage_replicas(nodes, when, first, second)
+        await nodes.checks(20)
+        files = [each for machine in nodes.machines for each in machine.disk.tree().values()]
+        assert any(batch[8:] in (each or b"") for each in files)
+
+    run(test, log_verify_interval_ms=2000)
+
+
 def test_a_moved_batch_is_not_served_while_the_intact_replica_is_away():
     async def test(nodes):
         await nodes.fill([1, 2], segment_bytes="10000", min_insync_replicas="1")
