@@ -142,6 +142,11 @@ class BatchHeader(NamedTuple):
         return self.base_timestamp if self.attributes & DELETE_HORIZON_BIT else None
 
     @property
+    def is_changed_by_compaction(self) -> bool:
+        """Whether the batch has lost records, or has got a time at which its tombstones expire."""
+        return self.record_count <= self.last_offset_delta or bool(self.delete_horizon_ms)
+
+    @property
     def has_producer_id(self) -> bool:
         """Whether the producer was idempotent or transactional."""
         return self.producer_id >= 0

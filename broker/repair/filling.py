@@ -147,7 +147,7 @@ class Filling:
             return may_fit and self._matches_remains(batch, own_epoch)
         if may_fit and not leaves_gap and self._matches_remains(batch, own_epoch):
             return True
-        if leaves_gap or _is_changed_by_compaction(header):
+        if leaves_gap or header.is_changed_by_compaction:
             # It lacks records that this log had. That is no sign of another history.
             self.is_compacted_elsewhere |= not is_skipped(header)
             return False
@@ -205,11 +205,6 @@ class Filling:
         """Note a divergence if the leader differs. A follower may itself have stale records."""
         if answer.standing == LEADER:
             self._damaged.diverges_at(self._offset)
-
-
-def _is_changed_by_compaction(header: BatchHeader) -> bool:
-    """Return whether a batch has lost records, or has got a time at which its tombstones expire."""
-    return header.record_count <= header.last_offset_delta or bool(header.delete_horizon_ms)
 
 
 def read_remains(file: File, position: int, size_bytes: int) -> bytes:

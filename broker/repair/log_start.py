@@ -36,6 +36,11 @@ def with_claim(answer: Batches, claimed: int, *, had_checkpoint: bool) -> Batche
     )
 
 
+def of_old_follower(offsets: range) -> Batches:
+    """Return the response that a follower of 0.4.0 or earlier refuses, but its fetches imply."""
+    return Batches(b"", offsets.start, offsets.start, 0, offsets.start, offsets.stop, LOADED)
+
+
 def has_witness(first_offset: int, answers: Sequence[Batches | None]) -> bool:
     """Return whether a response shows that the silent replicas need no records below its start."""
     return any(

@@ -41,7 +41,7 @@ from ..replica.problems import describe_damage
 from ..replica.store import PartitionStore
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
-from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start, has_witness
+from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start, has_witness, of_old_follower
 from .mending import FIRST_WARNING_S, LOG_CHANGED, MAX_PAUSE_S, Patience, mend, offset_to_cut
 from .tears import tear_to_cut
 
@@ -94,8 +94,8 @@ class ReplicaRepairs:
         self._brokers = Brokers(config.node_id, address_of, self._loop, connector, REPAIR)
         self._tasks: dict[object, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
-        self._refused: set[TopicPartition] = set()
-        """The partitions for which a replica of an earlier release has refused the last attempt."""
+        self._refused: dict[TopicPartition, set[int]] = {}
+        """The followers of an earlier release that have refused the last request."""
 
     def repair(self, name: TopicPartition) -> None:
         """Begin to repair a replica, unless that is under way."""
@@ -135,7 +135,7 @@ class ReplicaRepairs:
         if isinstance(first := self._find_damaged(name), Partition):
             log.error("partition %s is damaged: %s", first, first.damage)
         while replica := self._find_damaged(name):
-            self._refused.discard(name)
+            self._refused.pop(name, None)
             try:
                 if isinstance(replica, Partition):
                     obstacle = await self._mend_loaded(replica)
@@ -164,7 +164,8 @@ class ReplicaRepairs:
         is_uncommitted = any(
             each.end_offset > partition.high_watermark for each in partition.log.holes
         )
-        return partition.is_led_here and (is_uncommitted or partition.log_name in self._refused)
+        is_refused = bool(self._refused.get(partition.log_name))
+        return partition.is_led_here and (is_uncommitted or is_refused)
 
     async def _mend_loaded(self, partition: Partition) -> str | None:
         damaged = DamagedLog(
@@ -257,20 +258,17 @@ class ReplicaRepairs:
         elif unloaded.answered_s is None:
             unloaded.answered_s = now_s
         is_early = unloaded.answered_s is None or now_s < unloaded.answered_s + TEAR_WAIT_S
-        return is_early and not self._is_elected(name) and name not in self._refused
+        return is_early and not self._is_elected(name) and not self._refused.get(name)
 
     def _is_elected(self, name: TopicPartition) -> bool:
-        topic = self._image.topics.get(name[0])
-        if topic is None or self._replicas.is_suspended:
+        if (image := self._find_image(name)) is None or self._replicas.is_suspended:
             return False
-        return topic.partitions[name[1]].leader == self._live.config.node_id
+        return image.leader == self._live.config.node_id
 
     def _may_cut(self, name: TopicPartition, unloaded: UnloadedLog, offset: int) -> bool:
         """Return whether a log may end at `offset` now; if it could lead, ask to change that."""
-        topic = self._image.topics.get(name[0])
-        if topic is None:
+        if (image := self._find_image(name)) is None:
             return False
-        image = topic.partitions[name[1]]
         is_committed = offset < unloaded.confirmed.high_watermark
         # Only an unclean election gives up committed records. Without one, the leader has lost
         # them, and this log may have the last copy.
@@ -331,12 +329,14 @@ class ReplicaRepairs:
             name = partition.log_name
             others = self._other_replicas(name)
             answers = await asyncio.gather(*(source(0, 1) for source in self._sources(name)))
+            for index, each in enumerate(others):
+                if each in self._refused.get(name, ()) and each in partition.follower_ranges:
+                    answers[index] = of_old_follower(partition.follower_ranges[each])
             first_offset = partition.log.segments[0].base_offset
             if self._loop.time() >= began_s + (MAX_WAIT_S if claimed else MAX_WAIT_AT_ZERO_S):
                 silent = {each for each, answer in zip(others, answers, strict=True) if not answer}
-                awaited = sorted(silent - self._leaving_replicas(name))
-                can_help = claimed and awaited and name not in self._refused
-                if can_help and not has_witness(first_offset, answers):
+                awaited = sorted(silent - self._given_up_replicas(partition))
+                if claimed and awaited and not has_witness(first_offset, answers):
                     self._let_lead(partition)
                     if patience.must_warn(self._loop.time()):
                         log.error(_UNCONFIRMED, partition, claimed, ", ".join(map(str, awaited)))
@@ -372,9 +372,10 @@ class ReplicaRepairs:
         topic = self._image.topics.get(name[0])
         return topic.partitions.get(name[1]) if topic else None
 
-    def _leaving_replicas(self, name: TopicPartition) -> set[int]:
-        image = self._find_image(name)
-        return set(image.removing if image else ())
+    def _given_up_replicas(self, partition: Partition) -> set[int]:
+        """Return the replicas that an operator has removed in order to end the wait for them."""
+        image = self._find_image(partition.log_name)
+        return set(image.removing if image else ()).difference(partition.leaving_earlier)
 
     def _other_replicas(self, name: TopicPartition) -> list[int]:
         """Return the other replicas, beginning with those that are most likely to answer."""
@@ -404,9 +405,11 @@ class ReplicaRepairs:
             topics=[FetchRequestTopic(topic_id=topic.topic_id, partitions=[wanted])],
         )
         response = await self._brokers.ask(broker_id, request, FetchResponse)
+        refused = self._refused.setdefault((topic.name, index), set())
+        refused.discard(broker_id)
         if response is None or not response.responses or not response.responses[0].partitions:
             return None
         answer = response.responses[0].partitions[0]
         if answer.error_code == int(ErrorCode.NOT_LEADER_OR_FOLLOWER):
-            self._refused.add((topic.name, index))
+            refused.add(broker_id)
         return from_fetch_response(answer, offset)

@@ -13,6 +13,7 @@ The next request then names all partitions, so the more there are, the longer th
     records                 appended unchanged; the high watermark is the leader's
     records with a gap      if it may hide tombstones or markers, the log is copied again
     a diverging epoch       the log is truncated, and the high watermark ignored (KAFKA-14704)
+    last_batch.MISMATCH     the last batch is removed, because the leader has another one there
     OFFSET_OUT_OF_RANGE     the log restarts at the leader's log start, if that is beyond its end
     another error           a pause: usually one of the brokers does not know the new leader yet
 
@@ -56,7 +57,7 @@ from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
 from ..peers.addresses import peer_address
 from ..runtime.process import WallClock
-from . import aside, following
+from . import aside, following, last_batch
 from .fetch_sessions import INITIAL_EPOCH, MAX_INT32, NO_SESSION
 from .following import StaleCopy, UnsoundBatch
 from .manager import ReplicaManager
@@ -81,6 +82,7 @@ BURST_S = 1.0
 NO_DIVERGENCE = -1
 _NO_ERROR = int(ErrorCode.NONE)
 _OUT_OF_RANGE = int(ErrorCode.OFFSET_OUT_OF_RANGE)
+_MISMATCH = int(last_batch.MISMATCH)
 BrokerNotAvailable = error_class(ErrorCode.BROKER_NOT_AVAILABLE)
 STEP_OFFSETS = 500
 """Other tasks run between two partitions of a response, once this many records are appended."""
@@ -177,6 +179,7 @@ class RequestedPartition(NamedTuple):
     leader_epoch: int
     offset: int
     last_epoch: int
+    digest: bytes
     max_bytes: int
     is_throttled: bool
 
@@ -197,6 +200,7 @@ class RequestedPartition(NamedTuple):
             partition.leader_epoch,
             offset,
             partition.epochs.latest,
+            last_batch.digest_to_send(partition),
             max_bytes,
             is_throttled,
         )
@@ -222,6 +226,7 @@ class RequestedPartition(NamedTuple):
             last_fetched_epoch=self.last_epoch,
             log_start_offset=partition.log.log_start_offset,
             partition_max_bytes=self.max_bytes,
+            replica_directory_id=self.digest,
         )
 
 
@@ -499,16 +504,15 @@ def apply_response(
     diverging, start_offset = answer.diverging_epoch, answer.log_start_offset
     if answer.error_code == _OUT_OF_RANGE:
         return _return_to_range(partition, start_offset, files)
+    if answer.error_code == _MISMATCH:
+        last = next(partition.log.headers(partition.log.written_offset - 1))
+        _remove_diverging(partition, last.base_offset, files, must_keep=True)
+        return True
     if answer.error_code != _NO_ERROR:
         return False
     if diverging.epoch != NO_DIVERGENCE:
         offset = following.diverging_offset(partition, diverging.epoch, diverging.end_offset)
-        if not _prepare_truncation(partition, offset, files):
-            return True  # The next fetch gets the same response at once, and does the next step.
-        is_compacted = offset < partition.cleaned_offset
-        _truncate(partition, offset, files)
-        if is_compacted and partition.log.log_end_offset > partition.log.log_start_offset:
-            _copy_again(partition, "records that it lacks have replaced older ones here", files)
+        _remove_diverging(partition, offset, files)
         return True
     if following.skips_other_history(partition, start_offset):
         following.restart_at(partition, start_offset)
@@ -542,8 +546,7 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
         # The cluster has lost metadata, and may have used the present epoch before as well.
         epoch, end_offset = partition.leader_epoch - 1, own.log_end_offset
         offset = following.diverging_offset(partition, epoch, end_offset) if epoch >= 0 else 0
-        if _prepare_truncation(partition, offset, files):
-            _truncate(partition, offset, files)
+        _remove_diverging(partition, offset, files)
     elif is_empty and 0 <= leader_start_offset < own.log_end_offset:
         # The leader's log ends before ours begins.
         following.restart_at(partition, leader_start_offset)
@@ -552,18 +555,27 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
     return True
 
 
-def _prepare_truncation(partition: Partition, offset: int, files: Files) -> bool:
-    """Do one step of the work that precedes `_truncate`; return whether it is complete."""
+def _remove_diverging(
+    partition: Partition, offset: int, files: Files, *, must_keep: bool = False
+) -> None:
+    """Do one step to remove the records from `offset` on, which the leader does not have.
+
+    If more steps are needed, the next fetch gets the same response at once.
+    """
+    must_keep = must_keep or following.may_be_acknowledged(partition, offset)
     if not partition.storage.prepare_truncation(partition, offset):
-        return False
-    needs_copy = following.may_be_acknowledged(partition, offset)
-    return not needs_copy or aside.prepare_truncation(files, partition, offset)
+        return
+    if must_keep and not aside.prepare_truncation(files, partition, offset):
+        return
+    is_compacted = offset < partition.cleaned_offset
+    _truncate(partition, offset, files, must_keep=must_keep)
+    if is_compacted and partition.log.log_end_offset > partition.log.log_start_offset:
+        _copy_again(partition, "records that it lacks have replaced older ones here", files)
 
 
-def _truncate(partition: Partition, offset: int, files: Files) -> None:
-    """Remove the records from `offset` on, which the leader does not have."""
+def _truncate(partition: Partition, offset: int, files: Files, *, must_keep: bool) -> None:
     start_offset, end_offset = partition.log.log_start_offset, partition.log.log_end_offset
-    if following.may_be_acknowledged(partition, offset):
+    if must_keep:
         paths = aside.truncate_to(files, partition, offset)
         _warn_of_loss(partition, max(start_offset, partition.log.log_end_offset), end_offset, paths)
         return

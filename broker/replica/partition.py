@@ -203,6 +203,10 @@ class Partition:
         """False if that start is only the name of the first segment."""
         self.may_lead = True
         """False while the replica waits for the comparison of that start."""
+        self.leaving_earlier: tuple[int, ...] = ()
+        """The replicas that a reassignment was removing before this one could lead."""
+        self.follower_ranges: dict[int, range] = {}
+        """The offsets that each follower has, as its fetches show while the start is doubted."""
         self.staged: list[AppendResult] = []
         """The results that turn into errors if the next `write` fails."""
         self.is_suspended = False
@@ -212,6 +216,8 @@ class Partition:
         """The last leader epoch whose leader may have begun without some acknowledged records."""
         self.matched_epoch = NO_EPOCH
         """The last leader epoch in which a fetch has shown that the leader has all our records."""
+        self.disputes: tuple[tuple[int, int], ...] = ()
+        """(broker epoch, base offset) for each segment in which a follower had another batch."""
         self.unbroken_copy: tuple[int, int] = NO_EPOCH, 0
         """Leader epoch and time (ms) of the last fetch of a series that began with an empty log."""
         self._isr: tuple[int, ...] = ()
@@ -323,6 +329,10 @@ class Partition:
         self.leader_epoch = image.leader_epoch
         self.replicas = image.replicas
         self.adding = image.adding
+        if self.claimed_start is not None:
+            is_early = self.is_suspended or not self.may_lead
+            known = image.removing if is_early else self.leaving_earlier
+            self.leaving_earlier = tuple(each for each in known if each in image.removing)
         self._isr = image.isr
         self._partition_epoch = image.partition_epoch
 

@@ -10,6 +10,7 @@ import pytest
 
 from ..broker.node.test_damage import read_keys
 from .ledger import batches_from, stored
+from .test_late_replicas import cut_files
 from .test_tears import check_goes_on_at, crash, damage, elect_unclean, run
 
 MOVED = [
@@ -24,6 +25,9 @@ MOVED = [
     {5: "gone", 6: "lowered", 7: "zeros"},
     {6: "bit", 7: "lowered", 8: "lowered"},
     {3: "gone", 4: "lowered", 5: "lowered"},
+    {7: "gone", 8: "lowered", 9: "zeros"},
+    {6: "gone", 7: "lowered", 8: "gone", 9: "lowered"},
+    {8: "gone", 9: "lowered"},
 ]
 
 
@@ -55,12 +59,6 @@ def test_a_moved_batch_is_replaced(faults, when, policy):
     run(test, log_verify_interval_ms=2000)
 
 
-@pytest.mark.parametrize("when", ["running", "stopped"])
-def test_a_moved_batch_before_a_damaged_end_is_replaced(when):
-    """After a crash, the zeros would be an incomplete write, and the rest a valid log."""
-    test_a_moved_batch_is_replaced({7: "gone", 8: "lowered", 9: "zeros"}, when, "delete")
-
-
 @pytest.mark.parametrize("when", ["running", "stopped", "crashed"])
 def test_replicas_that_have_lost_every_other_batch_repair_each_other(when):
     async def test(nodes):
@@ -80,7 +78,11 @@ def test_a_moved_batch_does_not_displace_the_only_copy_of_another(other, when, s
         await nodes.fill([1, 2], segment_bytes="10000")
         batch = list(batches_from(stored(nodes.machine(1).disk)))[5]
         await damage_replicas(nodes, when, *[{5: "gone", 6: "lowered", 7: "zeros"}, other][::step])
-        assert any(batch in stored(nodes.machine(each).disk) for each in (1, 2))
+        logs = {stored(nodes.machine(each).disk) for each in (1, 2)}
+        if when == "crashed" and 6 in other:  # Each log ends with an only copy at offset 5.
+            assert len(logs) == 1
+            logs.update(*map(cut_files, nodes.machines))
+        assert any(batch in each for each in logs)
 
     run(test, log_verify_interval_ms=2000)
 

@@ -9,9 +9,14 @@ from random import Random
 import pytest
 
 from minikafka import AdminClient
+from minikafka.broker.handlers.shared import repair_fetch
 from minikafka.broker.log.manifest import MANIFEST
+from minikafka.broker.repair.copies import LEADER
+from minikafka.protocol.errors import ErrorCode
 
 from ..broker.node.test_damage import FIRST_LOG, read_keys
+from ..sim.cluster import DATA_DIR
+from ..sim.crash import Way
 from .ledger import batches_from, stored
 from .test_tears import ORDERS, check_goes_on_at, crash, run
 
@@ -25,6 +30,11 @@ async def restart_each(nodes, node_ids):
         await nodes.stop(each)
         await nodes.start(each)
         await asyncio.sleep(30)
+
+
+async def reassign(nodes, replicas):
+    async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
+        await admin.alter_partition_reassignments({ORDERS: replicas})
 
 
 async def start_without_first_segments(nodes):
@@ -67,9 +77,54 @@ def test_a_late_replica_restores_the_first_segment_of_the_others(restarted):
 def test_a_reassignment_ends_the_wait_for_a_replica_that_never_returns():
     async def test(nodes):
         await start_without_first_segments(nodes)
-        async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
-            await admin.alter_partition_reassignments({ORDERS: [1, 2]})
+        await reassign(nodes, [1, 2])
         assert (await nodes.producer.send_and_wait("orders", b"value")).offset == 10
+
+    run(test)
+
+
+@pytest.mark.parametrize("replicas", [[1, 2], [1, 2, 3]], ids=len)
+def test_a_follower_of_an_earlier_release_restores_the_first_segment(replicas, monkeypatch):
+    read = repair_fetch._read
+
+    def read_as_leader_only(topic_id, asked, context):
+        found = read(topic_id, asked, context)
+        answers = context.config.node_id == 1 or getattr(found, "standing", None) == LEADER
+        return found if answers else ErrorCode.NOT_LEADER_OR_FOLLOWER
+
+    async def test(nodes):
+        await nodes.fill(replicas, min_insync_replicas="1")
+        for each in replicas[1:]:
+            await nodes.stop(each)
+        await nodes.stop(1)
+        for path in FIRST_LOG, f"{DATA_DIR}/{MANIFEST}":
+            nodes.machine(1).disk.lose(path)
+        await nodes.start(1, 2)
+        await asyncio.sleep(60)
+        await check_goes_on_at(nodes, 10)
+
+    monkeypatch.setattr(repair_fetch, "_read", read_as_leader_only)
+    run(test)
+
+
+@pytest.mark.parametrize("returns", [True, False])
+def test_an_earlier_reassignment_gives_up_no_replica_unless_it_is_repeated(returns):
+    async def test(nodes):
+        await nodes.fill([1, 3], min_insync_replicas="2")
+        await nodes.stop(2)
+        await reassign(nodes, [1, 2])
+        for each in (1, 3):
+            nodes.machine(each).lose_power(Way.EVERYTHING)
+        nodes.machine(1).disk.lose(FIRST_LOG)
+        await nodes.start(1, 2)
+        await asyncio.sleep(60)
+        if returns:
+            await nodes.start(3)
+            await check_goes_on_at(nodes, 10)
+        else:
+            await reassign(nodes, None)
+            await reassign(nodes, [1, 2])
+            assert (await nodes.producer.send_and_wait("orders", b"value")).offset == 10
 
     run(test)
 

@@ -26,7 +26,7 @@ from ....protocol.api.fetch import (
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import NO_EPOCH
 from ...log.log import OffsetOutOfRange
-from ...replica import leading
+from ...replica import last_batch, leading
 from ...replica.fetch_sessions import INITIAL_EPOCH, NO_SESSION
 from ...replica.follower_sessions import FollowedPartition, FollowerSession
 from ...replica.manager import Unserved
@@ -115,9 +115,13 @@ class FollowerFetch:
                 return refusal(asked, partition.error_code)
         if asked.current_leader_epoch <= NO_EPOCH:
             return refusal(asked, ErrorCode.FENCED_LEADER_EPOCH)
+        offset, log = asked.fetch_offset, partition.log
+        replica_id, broker_epoch, _ = self._session.owner
+        if partition.claimed_start is not None:  # The follower would delete what is below it.
+            partition.follower_ranges[replica_id] = range(asked.log_start_offset, offset)
+            return refusal(asked, ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if error := partition.refuse_as_leader(asked.current_leader_epoch):
             return refusal(asked, error)
-        offset, log = asked.fetch_offset, partition.log
         try:
             if end := leading.diverging_end(partition, asked.last_fetched_epoch, offset):
                 return diverging(partition, *end)
@@ -125,7 +129,9 @@ class FollowerFetch:
             return failed_read(asked, partition, problem)
         if not log.log_start_offset <= offset <= log.written_offset:
             return refusal(asked, ErrorCode.OFFSET_OUT_OF_RANGE, log.log_start_offset)
-        replica_id, broker_epoch, _ = self._session.owner
+        digest = asked.replica_directory_id
+        if error := last_batch.refuse_digest(partition, broker_epoch, offset, digest):
+            return refusal(asked, error)
         if error := replicas.follower_fetched(partition, replica_id, broker_epoch, offset):
             return refusal(asked, error)
         followed.partition = partition

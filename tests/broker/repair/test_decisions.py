@@ -183,7 +183,7 @@ def test_where_a_log_may_be_cut(offset, unclean_epoch, isr, elr, expected):
     unloaded.confirmed = unloaded.confirmed._replace(high_watermark=2)
     image = SimpleNamespace(unclean_epoch=unclean_epoch, isr=isr, elr=elr)
     node_1 = SimpleNamespace(
-        _image=SimpleNamespace(topics={"orders": SimpleNamespace(partitions=[image])}),
+        _find_image=lambda _: image,
         _live=SimpleNamespace(config=SimpleNamespace(node_id=1)),
         _replicas=SimpleNamespace(faults=Faults()),
     )

@@ -43,7 +43,7 @@ async def node(monkeypatch):
     )
     node.store.index_aborted, node.reopen = mock.AsyncMock(), mock.AsyncMock()
     node.partition = mock.Mock(Partition, log=node.log, log_name=NAME, is_removed=False)
-    node.partition.had_checkpoint = True
+    node.partition.configure_mock(had_checkpoint=True, leaving_earlier=())
     parts = node.image, node.live, node.manager, node.store, None, node.reopen
     node.repairs = replicas.ReplicaRepairs(*parts)
     node.repairs._sources = lambda _: node.sources
@@ -97,11 +97,11 @@ async def test_a_loaded_replica_is_repaired_only_if_it_stays_whole(node, meanwhi
 
 @pytest.mark.parametrize("leads", [True, False])
 @pytest.mark.parametrize(
-    ("high_watermark", "refused", "helps"), [(1, [], True), (2, [], False), (2, [NAME], True)]
+    ("high_watermark", "refused", "helps"), [(1, [], True), (2, [], False), (2, [2], True)]
 )
 def test_a_leader_hands_over_only_if_that_helps(node, leads, high_watermark, refused, helps):
     node.partition.configure_mock(is_led_here=leads, high_watermark=high_watermark)
-    node.repairs._refused.update(refused)
+    node.repairs._refused[NAME] = set(refused)
     assert node.repairs._should_hand_over(node.partition) is (leads and helps)
 
 
@@ -148,6 +148,22 @@ async def test_how_long_a_log_start_waits_for_others(
     await node.repairs._compare_start(partition)
     node.move_start.assert_called_once_with(partition, agreed)
     assert partition.let_lead.call_count == node.manager.changed_role.call_count == 1 + leads_early
+
+
+@pytest.mark.parametrize(
+    ("offsets", "agreed"), [(range(2, 3), 2), (range(3), 0), (range(0), 1)], ids=str
+)
+async def test_an_old_follower_ends_the_wait_for_a_silent_one_only_if_it_has_records(
+    node, monkeypatch, offsets, agreed
+):
+    monkeypatch.setattr(replicas, "MAX_WAIT_S", 0)
+    monkeypatch.setattr(replicas, "move_start", node.move_start)
+    node.sources = [mock.AsyncMock(side_effect=[None, each]) for each in (None, starts_at(1))]
+    node.repairs._refused, partition = {NAME: {2}}, node.partition
+    partition.configure_mock(claimed_start=2, follower_ranges={2: offsets})
+    partition.start_agreed = lambda: partition.configure_mock(claimed_start=None)
+    await node.repairs._compare_start(partition)
+    node.move_start.assert_called_once_with(partition, agreed)
 
 
 def test_a_fetch_response_carries_all_fields():
