@@ -48,6 +48,7 @@ async def damage_replicas(nodes, when, *faults_of_nodes):
     ("when", "policy"), [("running", "delete"), ("stopped", "compact"), ("crashed", "delete")]
 )
 @pytest.mark.parametrize("faults", MOVED, ids=str)
+@pytest.mark.long_except("{3: 'zeros'*", "{7: 'gone'*", "{5:*-crashed-*", "*raised*-stopped-*")
 def test_a_moved_batch_is_replaced(faults, when, policy):
     async def test(nodes):
         await nodes.fill(
@@ -73,6 +74,7 @@ def test_replicas_that_have_lost_every_other_batch_repair_each_other(when):
 @pytest.mark.parametrize("when", ["running", "stopped", "crashed"])
 @pytest.mark.parametrize("other", [{4: "zeros"}, {6: "zeros"}], ids=str)
 @pytest.mark.parametrize("step", [1, -1])
+@pytest.mark.long_except("1-{4:*-running", "-1-*-crashed")
 def test_a_moved_batch_does_not_displace_the_only_copy_of_another(other, when, step):
     async def test(nodes):
         await nodes.fill([1, 2], segment_bytes="10000")
@@ -96,6 +98,7 @@ def test_a_moved_batch_does_not_displace_the_only_copy_of_another(other, when, s
     ],
     ids=str,
 )
+@pytest.mark.long_except("*-3-running", "*-6-crashed")
 def test_no_intact_batch_is_deleted_if_both_replicas_have_moved_ones(first, second, offset, when):
     async def test(nodes):
         await nodes.fill([1, 2])
@@ -125,6 +128,7 @@ def test_a_moved_batch_is_not_served_while_the_intact_replica_is_away():
 @pytest.mark.parametrize(
     "faults", [{8: "zeros"}, {8: "bit"}, {7: "gone", 8: "zeros"}, {7: "gone", 8: "raised"}], ids=str
 )
+@pytest.mark.long_except("{7:*")
 def test_a_last_batch_that_has_moved_past_the_end_is_not_repeated(faults):
     """Its log wins the election with an offset that nobody has, so an operator must step in."""
 

@@ -16,6 +16,7 @@ RENUMBERED = {6: "gone", 7: "lowered", 8: "lowered", 9: "lowered"}
 
 @pytest.mark.parametrize("restarted", [(), (1,)], ids=len)
 @pytest.mark.parametrize("policy", ["delete", "compact"])
+@pytest.mark.long_except("compact-0", "delete-1")
 def test_a_follower_replaces_its_moved_batches(policy, restarted):
     async def test(nodes):
         await nodes.fill(
@@ -47,6 +48,7 @@ def test_a_late_replica_keeps_the_batch_that_the_others_have_lost():
 
 
 @pytest.mark.parametrize("last", ["lowered", "zeros"])
+@pytest.mark.long_except("lowered")
 def test_a_leader_with_moved_batches_does_not_overrule_an_intact_follower(last):
     async def test(nodes):
         await nodes.fill([2, 1], segment_bytes="10000", min_insync_replicas="1")

@@ -48,6 +48,7 @@ async def start_without_first_segments(nodes):
 
 @pytest.mark.parametrize("restarted", [(), (1, 2)], ids=len)
 @pytest.mark.parametrize("faults", [{}, {9: "gone"}], ids=len)
+@pytest.mark.long_except("0-0", "1-2")
 def test_a_replica_that_is_no_longer_eligible_keeps_what_the_others_have_lost(faults, restarted):
     async def test(nodes):
         await nodes.fill([1, 2, 3], min_insync_replicas="2")
@@ -64,6 +65,7 @@ def test_a_replica_that_is_no_longer_eligible_keeps_what_the_others_have_lost(fa
 
 
 @pytest.mark.parametrize("restarted", [(), (1, 2)], ids=len)
+@pytest.mark.long_except("2")
 def test_a_late_replica_restores_the_first_segment_of_the_others(restarted):
     async def test(nodes):
         await start_without_first_segments(nodes)
@@ -132,6 +134,7 @@ def test_an_earlier_reassignment_gives_up_no_replica_unless_it_is_repeated(retur
 @pytest.mark.parametrize("restarted", [(), (1,)], ids=len)
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 @pytest.mark.parametrize("offset", [1, 4, 8])
+@pytest.mark.long_except("1-delete-0", "4-compact-1")
 def test_a_gap_before_the_first_checkpoint_is_not_taken_for_compaction(offset, policy, restarted):
     async def test(nodes):
         await nodes.fill([1, 2], cleanup_policy=policy, min_compaction_lag_ms="600000")
