@@ -77,6 +77,7 @@ def run(test, **options):
 @pytest.mark.parametrize("pause_s", [0, 30])
 @pytest.mark.parametrize("other", [{6: "bit"}, {7: "short"}, {8: "gone", 9: "gone"}], ids=str)
 @pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.long_except("*-{6:*-0", "zeros-*-30")
 def test_the_only_copy_of_a_batch_survives_damage_before_it(fault, other, pause_s):
     async def test(nodes):
         await nodes.fill([1, 2])
@@ -100,6 +101,7 @@ def test_the_only_copy_of_a_batch_survives_damage_before_it(fault, other, pause_
     ],
     ids=str,
 )
+@pytest.mark.long_except("*-7-*", "*-10-delete", "*zeros*-compact")
 def test_the_log_ends_at_the_first_batch_that_no_replica_has(first, second, end_offset, policy):
     async def test(nodes):
         await nodes.fill([1, 2], cleanup_policy=policy, min_compaction_lag_ms="600000")
@@ -187,6 +189,7 @@ def test_a_replica_without_room_keeps_the_batch_that_another_needs(replicas_wait
 @pytest.mark.parametrize("order", [(1, 2), (2, 1)], ids=str)
 @pytest.mark.parametrize("flush", ["os", "fsync"])
 @pytest.mark.parametrize("other", [{}, {7: "gone"}, {4: "zeros"}, {6: "bit"}], ids=str)
+@pytest.mark.long_except("*-os-(2, 1)-0", "{}-fsync-(1, 2)-30")
 def test_a_first_segment_that_no_checkpoint_knows_is_restored(other, flush, order, pause_s):
     async def test(nodes):
         await nodes.fill([1, 2], min_insync_replicas="2")
@@ -312,6 +315,7 @@ def lose_first_segment(disk, *others, batches):
 
 
 @pytest.mark.parametrize("seed", [*range(20), 1593, 5127, 6043])
+@pytest.mark.long_except("1593", "5127", "6043")
 def test_replicas_that_lose_random_sectors_keep_what_any_of_them_has(seed):
     random, flush = Random(seed), ("os", "fsync")[seed % 2]
     # An eligible replica trusts its flushes, and does not wait long for the others.
