@@ -2,7 +2,7 @@
 
     run                 variants    random examples
     make test-quick     fewer       a tenth
-    make test           some        a third
+    make test           some        a fifth
     --full, --long      all         all
 
 A test with the marker `long` is left out of the first two. `variants` and the marker `long_except`
@@ -21,7 +21,7 @@ from typing import Any, TypeVar
 import pytest
 
 QUICK_DIVISOR = 10
-DEFAULT_DIVISOR = 3
+DEFAULT_DIVISOR = 5
 _NEW_SEED = time.time_ns() % 1_000_000
 
 T = TypeVar("T")

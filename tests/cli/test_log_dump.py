@@ -359,6 +359,7 @@ def test_a_file_with_other_contents_is_damaged_at_position_0(
     )
 
 
+@pytest.mark.long_except("*0.log", "*.index", "*.snapshot", "recovery-*")
 @pytest.mark.parametrize(
     "name",
     [

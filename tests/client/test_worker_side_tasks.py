@@ -289,6 +289,12 @@ SHORT = [
 ]
 
 
+@pytest.mark.long_except(
+    "a_permission_is_missing-letter-exactly_once",
+    "the_side_topic_is_deleted-delay-consumer",
+    "only_its_codec_fits-letter-classic",
+    "a_proxy_has_no_broker-letter-share",
+)
 @pytest.mark.parametrize("row", effort.variants(CASES, *SHORT), ids="-".join)
 @with_deadline
 async def test_the_worker_goes_on_and_the_job_arrives_once(cluster, monkeypatch, row):

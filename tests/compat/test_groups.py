@@ -18,9 +18,7 @@ WAYS = [
 ]
 
 
-@pytest.mark.long_except(
-    "confluent-cooperative-sticky", "kafka-python-roundrobin", "aiokafka-roundrobin"
-)
+@pytest.mark.long_except("aiokafka-roundrobin", "confluent-cooperative-sticky")
 @pytest.mark.parametrize(("kind", "strategy"), WAYS)
 def test_two_members_of_a_kind_share_the_partitions(kind, strategy, shared_broker, anybody, topic):
     anybody.create_topic(topic, PARTITIONS)

@@ -48,7 +48,7 @@ async def damage_replicas(nodes, when, *faults_of_nodes):
     ("when", "policy"), [("running", "delete"), ("stopped", "compact"), ("crashed", "delete")]
 )
 @pytest.mark.parametrize("faults", MOVED, ids=str)
-@pytest.mark.long_except("{3: 'zeros'*", "{7: 'gone'*", "{5:*-crashed-*", "*raised*-stopped-*")
+@pytest.mark.long_except("{3: 'zeros'*-running-*", "{7: 'gone'*-crashed-*", "{4:*-stopped-*")
 def test_a_moved_batch_is_replaced(faults, when, policy):
     async def test(nodes):
         await nodes.fill(

@@ -85,6 +85,7 @@ def test_a_reassignment_ends_the_wait_for_a_replica_that_never_returns():
     run(test)
 
 
+@pytest.mark.long_except("3")
 @pytest.mark.parametrize("replicas", [[1, 2], [1, 2, 3]], ids=len)
 def test_a_follower_of_an_earlier_release_restores_the_first_segment(replicas, monkeypatch):
     read = repair_fetch._read

@@ -9,8 +9,6 @@ from .sweep import Run
 @pytest.mark.long_except(
     "quorum-*",
     "*.log:bit-value:leader:*",
-    "*.log:missing:*",
-    "*.log:older:*",
     "*.txnindex:*",
     "__transaction_state-0/*",
     "__cluster_metadata-0/*.log:*",

@@ -77,7 +77,7 @@ def run(test, **options):
 @pytest.mark.parametrize("pause_s", [0, 30])
 @pytest.mark.parametrize("other", [{6: "bit"}, {7: "short"}, {8: "gone", 9: "gone"}], ids=str)
 @pytest.mark.parametrize("fault", FAULTS)
-@pytest.mark.long_except("*-{6:*-0", "zeros-*-30")
+@pytest.mark.long_except("bit-{7:*-0", "gone-{6:*-0", "zeros-{8:*-30")
 def test_the_only_copy_of_a_batch_survives_damage_before_it(fault, other, pause_s):
     async def test(nodes):
         await nodes.fill([1, 2])
@@ -112,6 +112,7 @@ def test_the_log_ends_at_the_first_batch_that_no_replica_has(first, second, end_
     run(test)
 
 
+@pytest.mark.long_except("two*-delete", "a hole-compact")
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 @pytest.mark.parametrize(
     ("first", "second"),
@@ -189,7 +190,7 @@ def test_a_replica_without_room_keeps_the_batch_that_another_needs(replicas_wait
 @pytest.mark.parametrize("order", [(1, 2), (2, 1)], ids=str)
 @pytest.mark.parametrize("flush", ["os", "fsync"])
 @pytest.mark.parametrize("other", [{}, {7: "gone"}, {4: "zeros"}, {6: "bit"}], ids=str)
-@pytest.mark.long_except("*-os-(2, 1)-0", "{}-fsync-(1, 2)-30")
+@pytest.mark.long_except("{7:*-os-(2, 1)-0", "{}-fsync-(1, 2)-30")
 def test_a_first_segment_that_no_checkpoint_knows_is_restored(other, flush, order, pause_s):
     async def test(nodes):
         await nodes.fill([1, 2], min_insync_replicas="2")
@@ -278,6 +279,7 @@ def test_the_longest_log_tries_its_repair_before_it_hands_over(
     run(test)
 
 
+@pytest.mark.long_except("zeros")
 @pytest.mark.parametrize("fault", TEARS)
 def test_a_clean_shutdown_does_not_turn_a_tear_into_a_hole(fault):
     async def test(nodes):

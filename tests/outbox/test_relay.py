@@ -38,7 +38,12 @@ def without_database(app, *methods: str):
         yield
 
 
-@pytest.mark.long_except("*postgres*", "*sqlite*")
+@pytest.mark.long_except(
+    "django-sqlite",
+    "session-postgresql+psycopg",
+    "session-sqlite+aiosqlite",
+    "connection-postgresql+asyncpg",
+)
 def test_a_sender_sends_each_job_to_its_queue_after_the_commit(app, sent):
     other = app.new_queue()
     with app.transaction():

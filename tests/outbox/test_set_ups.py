@@ -49,8 +49,10 @@ def sweeping(app):
 
 @with_cases(*PLAIN, *OTHERS)
 @pytest.mark.long_except(
-    *("*psycopg_pool", "*psycopg-listeners", "*unique_statements", "*autocommit_false"),
-    *("*sqlite-binds", "*psycopg-tenant", "*-sqlite-static_pool", "*mariadb*read_uncommitted"),
+    "session-sqlite-static_pool",
+    "session-pgbouncer+asyncpg-unique_statements",
+    "django-mariadb+pymysql-read_uncommitted",
+    "session-postgresql+psycopg-tenant",
 )
 def test_the_relay_sends_what_is_committed_beside_an_open_transaction(
     app, sent, shared_broker, caplog

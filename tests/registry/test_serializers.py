@@ -27,6 +27,7 @@ def client(registry):
         yield opened
 
 
+@pytest.mark.long_except("id-AVRO", "guid-JSON", "id-PROTOBUF")
 @each_case
 @pytest.mark.parametrize("conf", [{}, IN_HEADER], ids=["id", "guid"])
 def test_confluent_kafka_reads_what_it_has_written(registry, client, case, conf):

@@ -85,7 +85,7 @@ def is_new(image: SimulatedDisk, *circumstances: object) -> bool:
 
 
 @pytest.mark.long_except(
-    "*-EIO-fsync", "write-ENOSPC-after*", "fsync-ENOSPC-os", "any-EIO-permanent-os"
+    "write-EIO-fsync", "fsync-EIO-fsync", "rename-EIO-fsync", "fsync-ENOSPC-os"
 )
 @pytest.mark.parametrize("flush", ["fsync", "os"])
 @pytest.mark.parametrize("fault", FAULTS, ids=name_of)

@@ -57,6 +57,7 @@ def test_jobs_run_and_are_deleted(any_queue: Queue, queues: Queues, shared_broke
     assert (topic["retention.ms"], topic["retention.bytes"]) == ("-1", "-1")
 
 
+@pytest.mark.long_except("share")
 def test_the_clock_makes_delays_and_retries_due(
     any_queue: Queue, queues: Queues, shared_broker: Broker
 ):

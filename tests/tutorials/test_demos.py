@@ -34,6 +34,7 @@ def run(broker: Broker, name: str, *arguments: str) -> str:
     return process.stdout
 
 
+@pytest.mark.long_except("producer.py")
 @pytest.mark.parametrize(
     "name", ["producer.py", "consumer_group.py", "worker_pool.py", "cluster_tree.py"]
 )

@@ -188,6 +188,7 @@ def test_a_copy_that_cannot_fit_is_not_begun(monkeypatch: pytest.MonkeyPatch) ->
     assert list(world.values(2).values()) == VALUES
 
 
+@pytest.mark.long_except("0-Way.KILLED", "3-Way.NOTHING")
 @pytest.mark.parametrize("way", [Way.NOTHING, Way.KILLED])
 @pytest.mark.parametrize("shared", [0, 3])
 def test_no_crash_destroys_a_record(shared: int, way: Way) -> None:
