@@ -29,6 +29,8 @@ INSTALLER := $(BIN)/pip install --disable-pip-version-check
 INSTALL := rm -rf build && $(INSTALLER) --quiet --editable
 NPM_INSTALL := npm install --silent --ignore-scripts
 PROGRAMS := .ci/programs
+APP_TESTS := tests/container/test_image.py tests/cli/test_lab.py \
+	$(addprefix tests/tutorials/,test_shop.py test_topic_shop.py test_invoices.py)
 LONG_RUN := $(BIN)/pytest --long -s -o faulthandler_timeout=0
 
 # The jars of Apache Kafka, for tests/kafka. They are outside the checkout, so that several checkouts
@@ -59,7 +61,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants mutants-draw hostile clients labs \
+.PHONY: help check format install run demo burst test test-apps test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants mutants-draw hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs mysql testcontainers pyodide mermaid
 
@@ -81,7 +83,10 @@ test-quick: $(VENV)/.dev ## run the fast tests, which start no process, in about
 	PYTHONHASHSEED=0 $(BIN)/pytest --quick --numprocesses $(JOBS) --dist loadfile $(ARGS)
 
 test: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run one test of each kind (pytest options: ARGS="-k fetch -x")
-	$(BIN)/pytest --numprocesses $(JOBS) --dist loadfile $(ARGS)
+	$(BIN)/pytest --numprocesses $(JOBS) --dist loadfile $(addprefix --ignore=,$(APP_TESTS)) $(ARGS)
+
+test-apps: $(VENV)/.dev programs testcontainers ## test the container image, `minikafka lab` and the example applications
+	$(BIN)/pytest --numprocesses $(JOBS) --dist loadfile $(APP_TESTS) $(ARGS)
 
 test-long: $(VENV)/.dev programs avro kafka kafkajs testcontainers pyodide ## run all variants and random examples (one folder: ARGS="tests/cli")
 	$(LONG_RUN) $(ARGS)
