@@ -213,8 +213,10 @@ def test_a_cut_network_separates_the_leader_and_heals():
             assert fault.fired
         with pytest.raises(ValueError, match=r"unknown node: 7; known: 1, 2, 3"):
             cluster.partition_network([7])
+        # The old leader answers with its shorter log until its lease ends.
+        records = cluster.wait_for_records("orders", 2)
         # Without idempotence, a record may be written twice while the leader changes.
-        assert set(values(cluster, "orders")) == {b"v", b"w"}
+        assert {each.value for each in records} == {b"v", b"w"}
 
 
 def test_a_fault_that_cannot_start_on_all_nodes_starts_on_none():
