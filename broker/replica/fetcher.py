@@ -546,7 +546,9 @@ def _return_to_range(partition: Partition, leader_start_offset: int, files: File
         # The cluster has lost metadata, and may have used the present epoch before as well.
         epoch, end_offset = partition.leader_epoch - 1, own.log_end_offset
         offset = following.diverging_offset(partition, epoch, end_offset) if epoch >= 0 else 0
-        _remove_diverging(partition, offset, files)
+        must_keep = following.may_be_acknowledged(partition, offset)
+        if _prepare_truncation(partition, offset, files, must_keep=must_keep):
+            _truncate(partition, offset, files, must_keep=must_keep)
     elif is_empty and 0 <= leader_start_offset < own.log_end_offset:
         # The leader's log ends before ours begins.
         following.restart_at(partition, leader_start_offset)
@@ -563,14 +565,21 @@ def _remove_diverging(
     If more steps are needed, the next fetch gets the same response at once.
     """
     must_keep = must_keep or following.may_be_acknowledged(partition, offset)
-    if not partition.storage.prepare_truncation(partition, offset):
-        return
-    if must_keep and not aside.prepare_truncation(files, partition, offset):
+    if not _prepare_truncation(partition, offset, files, must_keep=must_keep):
         return
     is_compacted = offset < partition.cleaned_offset
     _truncate(partition, offset, files, must_keep=must_keep)
     if is_compacted and partition.log.log_end_offset > partition.log.log_start_offset:
         _copy_again(partition, "records that it lacks have replaced older ones here", files)
+
+
+def _prepare_truncation(
+    partition: Partition, offset: int, files: Files, *, must_keep: bool
+) -> bool:
+    """Do one step of the work that precedes `_truncate`; return whether it is complete."""
+    if not partition.storage.prepare_truncation(partition, offset):
+        return False
+    return not must_keep or aside.prepare_truncation(files, partition, offset)
 
 
 def _truncate(partition: Partition, offset: int, files: Files, *, must_keep: bool) -> None:
