@@ -10,7 +10,8 @@ from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.log.files import StorageError
 from minikafka.broker.metadata.records import BrokerState, PartitionChanged
 from minikafka.broker.replica import appending, deleting, leading
-from minikafka.protocol.api.fetch import EpochEndOffset
+from minikafka.broker.replica.fetcher import apply_response
+from minikafka.protocol.api.fetch import EpochEndOffset, FetchResponsePartition
 from minikafka.protocol.errors import ErrorCode
 
 from ...sim.crash import Way
@@ -410,6 +411,23 @@ def test_a_follower_below_the_leaders_log_start_restarts_there(world: World) -> 
     world.crash(3)
     world.restart(3)
     assert world.values(3) == {3: b"d"}
+
+
+def test_a_compacted_follower_removes_only_the_epochs_that_the_cluster_lost(world: World) -> None:
+    replicate(world, b"a")
+    for leader in 2, 3:
+        world.elect(leader)
+        world.settled()
+        world.produce(leader, b"forgotten", acks=1)
+        world.fetch(*{1, 2, 3} - {leader}, rounds=3)
+    follower = world.partition(1)
+    follower.leader_epoch, follower.cleaned_offset = 1, 3
+    answer = FetchResponsePartition(
+        partition_index=0, error_code=ErrorCode.OFFSET_OUT_OF_RANGE, high_watermark=-1, records=b""
+    )
+    while apply_response(follower, answer, world.brokers[1].replicas.files, WALL_MS):
+        pass
+    assert world.values(1) == {0: b"a"}
 
 
 def test_a_log_start_within_a_batch_is_replicated(world: World) -> None:
