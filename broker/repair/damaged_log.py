@@ -86,12 +86,16 @@ class DamagedLog:
         """Return the response of another replica, or None."""
         answer = await source(offset, max_bytes) if source in self.sources else None
         if answer is None:
-            self.sources = [each for each in self.sources if each is not source]
-            self.has_silent_source = True
+            self.drop(source)
         elif answer.standing == LEADER:
             self.leader = source
         self._check()
         return answer
+
+    def drop(self, source: Source) -> None:
+        """Count a replica as absent for the rest of this attempt."""
+        self.sources = [each for each in self.sources if each is not source]
+        self.has_silent_source = True
 
     async def agrees_before(self, source: Source, offset: int, own_epoch: int) -> bool:
         """Return whether another log equals this one below `offset`, which ends in `own_epoch`."""

@@ -5,14 +5,19 @@
 
 No checksum covers a base offset, so the damage may have changed it too. But the batch may also be
 the only copy. So it stays in the log unless another replica proves that it has moved.
+
+The same batches can show that the other log has moved (`replica/last_batch.py`). It would put wrong
+records into the hole, so the repair does not use it.
 """
 
 from collections.abc import AsyncIterator
 
 from ...protocol.batch import HEADER_BYTES, BatchHeader
+from ...protocol.compression import CompressionType
 from ..log.files import CorruptLog
 from ..log.scan import Guess
 from ..log.segment import Segment
+from .copies import LOADED
 from .damaged_log import DamagedLog, Source, batches_in
 
 
@@ -28,6 +33,9 @@ async def judge_guesses(damaged: DamagedLog) -> None:
             continue
         damaged.judged[header] = guess
         path = log.segment_of(offset).path("log")
+        for source in damaged.sources if guess.verdict is not False else ():
+            if await _has_lost_a_batch(damaged, source, header, guess):
+                damaged.drop(source)
         guess.verdict = await _verdict(damaged, header, guess)
         if bool(guess.verdict) != was_believed:
             log.report(CorruptLog(path, 0, f"there is damage around offset {offset}"))
@@ -60,6 +68,30 @@ async def _verdict(damaged: DamagedLog, own: BatchHeader, guess: Guess) -> bool 
     return True if verdict is None and not damaged.has_silent_source else verdict
 
 
+async def _has_lost_a_batch(
+    damaged: DamagedLog, source: Source, own: BatchHeader, guess: Guess
+) -> bool:
+    """Return whether a follower's log looks valid, although its last batches have moved down."""
+    answer = await damaged.ask(source, own.base_offset, 1)
+    if answer is None or answer.standing != LOADED or own.next_offset < answer.high_watermark:
+        return False
+    found = batches_in(answer)
+    if found and not _displaces(found[0][1], own):
+        return False
+    holes = damaged.log.segment_of(own.base_offset).holes
+    if found and holes and holes[0].start_offset == own.next_offset < answer.log_end_offset:
+        # Without an earlier hole, our batch can only have moved down, and would come later there.
+        return not await _is_elsewhere(damaged, source, own, guess)
+    rest_bytes = guess.hole_bytes
+    async for theirs in _headers(damaged, source, guess.hole_offset):
+        rest_bytes -= theirs.size_bytes
+        if rest_bytes < 0 or theirs.base_offset >= own.base_offset:
+            break
+        if theirs._replace(base_offset=own.base_offset) == own:
+            return True  # It would fill the hole with the batch that follows the hole.
+    return False
+
+
 def _displaces(theirs: BatchHeader, own: BatchHeader) -> bool:
     """Return whether the leader that wrote our batch has written another one at its offset."""
     is_same_history = theirs.partition_leader_epoch == own.partition_leader_epoch
@@ -74,6 +106,9 @@ def _are_alike(theirs: BatchHeader, own: BatchHeader) -> bool:
     fields = ["last_offset_delta", "producer_id", "base_sequence"]
     if theirs.record_count == own.record_count > own.last_offset_delta:
         fields.append("max_timestamp")
+    is_compacted = theirs.is_changed_by_compaction or own.is_changed_by_compaction
+    if not is_compacted and own.compression != CompressionType.lz4:
+        fields.append("crc")
     return all(getattr(theirs, each) == getattr(own, each) for each in fields)
 
 

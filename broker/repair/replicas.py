@@ -378,10 +378,11 @@ class ReplicaRepairs:
         return set(image.removing if image else ()).difference(partition.leaving_earlier)
 
     def _other_replicas(self, name: TopicPartition) -> list[int]:
-        """Return the other replicas, beginning with those that are most likely to answer."""
+        """Return the other replicas, beginning with those that are alive, lead or are in sync."""
         if (image := self._find_image(name)) is None:
             return []
         others = [each for each in image.replicas if each != self._live.config.node_id]
+        others.sort(key=lambda each: each not in image.isr)
         others.sort(key=lambda each: (not self._image.is_alive(each), each != image.leader))
         return others
 

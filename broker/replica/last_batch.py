@@ -12,12 +12,14 @@ The digest is in `replica_directory_id`, a field that Kafka uses only for its me
 of release 0.5.0 or earlier ignores it.
 """
 
+from contextlib import suppress
 from struct import Struct
 
 from ...protocol.batch import read_header
 from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode
-from ...protocol.primitives import ZERO_UUID
+from ...protocol.primitives import ZERO_UUID, ProtocolError
+from ...protocol.rewrite import recompress
 from ..log.files import CorruptLog, StorageError
 from ..log.log import Log
 from .partition import Partition
@@ -31,7 +33,7 @@ def digest_to_send(partition: Partition) -> bytes:
     """Return the digest for the next fetch of a follower."""
     if partition.matched_epoch >= max(partition.doubted_epoch, 0):
         return NO_DIGEST
-    return _digest_at(partition.log, partition.log.written_offset - 1)
+    return _digest_at(partition.log, partition.log.written_offset - 1) or NO_DIGEST
 
 
 def refuse_digest(
@@ -40,11 +42,13 @@ def refuse_digest(
     """Return the leader's error for a follower that has another batch.
 
     It may be the leader's batch that has moved. So the follower waits until a repair has read that
-    segment, and has filled any holes in it.
+    segment, and has filled any holes in it. It also waits while the leader cannot read its batch.
     """
     log, offset = partition.log, fetch_offset - 1
-    if digest == NO_DIGEST or _digest_at(log, offset) in (digest, NO_DIGEST):
+    if digest == NO_DIGEST or (own := _digest_at(log, offset)) in (digest, NO_DIGEST):
         return ErrorCode.NONE
+    if own is None:
+        return ErrorCode.KAFKA_STORAGE_ERROR
     segment = log.segment_of(offset)
     if (dispute := (broker_epoch, segment.base_offset)) not in partition.disputes:
         partition.disputes += (dispute,)
@@ -53,15 +57,17 @@ def refuse_digest(
     return ErrorCode.KAFKA_STORAGE_ERROR if segment in log.suspects or segment.holes else MISMATCH
 
 
-def _digest_at(log: Log, offset: int) -> bytes:
-    """Return the digest of a batch; NO_DIGEST if it is deleted, compacted or unreadable."""
+def _digest_at(log: Log, offset: int) -> bytes | None:
+    """Return the digest of a batch: NO_DIGEST if it is deleted or compacted, None if unreadable."""
     try:
         part = log.read(offset, 1, log.written_offset) if offset >= log.log_start_offset else None
-        header = read_header(part.read()) if part else None
+        batch = memoryview(part.read() if part else b"")
     except (CorruptLog, StorageError):
-        return NO_DIGEST
+        return None
+    header = read_header(batch) if batch else None
     if header is None or header.base_offset > offset or header.is_changed_by_compaction:
         return NO_DIGEST
-    if header.compression == CompressionType.lz4:  # `log recompress` changes the checksum.
-        return _DIGEST.pack(header.base_offset, header.max_timestamp ^ header.base_sequence)
+    if header.compression == CompressionType.lz4:  # `log recompress` changes its checksum.
+        with suppress(ProtocolError):
+            header = read_header(recompress(batch, header, CompressionType.none))
     return _DIGEST.pack(header.base_offset, header.crc)

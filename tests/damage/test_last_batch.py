@@ -7,6 +7,7 @@ import asyncio
 
 import pytest
 
+from ..sim.crash import Way
 from .ledger import batches_from, stored
 from .test_late_replicas import cut_files, restart_each
 from .test_tears import check_goes_on_at, crash, damage, run
@@ -58,5 +59,24 @@ def test_a_leader_with_moved_batches_does_not_overrule_an_intact_follower(last):
         await nodes.start(1)
         await asyncio.sleep(60)
         assert stored(nodes.machine(1).disk) == intact
+
+    run(test)
+
+
+@pytest.mark.parametrize("is_late", [False, True], ids=["running", "late"])
+@pytest.mark.parametrize("hole", ["6", "7", "8", "678", "789"])
+@pytest.mark.long_except("8-running", "678-late", "789-late")
+def test_a_third_replica_repairs_a_damaged_leader_and_a_follower_with_moved_batches(hole, is_late):
+    async def test(nodes):
+        await nodes.fill([2, 1, 3], segment_bytes="10000", min_insync_replicas="1")
+        crash(nodes, RENUMBERED)
+        if is_late:
+            nodes.machine(3).lose_power(Way.EVERYTHING)
+        damage(nodes.machine(2).disk, dict.fromkeys(map(int, hole), "zeros"))
+        await nodes.start(1)
+        if is_late:
+            await asyncio.sleep(20)
+            await nodes.start(3)
+        await check_goes_on_at(nodes, 10, (1, 2, 3))
 
     run(test)
