@@ -13,7 +13,7 @@ from typing import TypeAlias
 from ...protocol.batch import MAGIC, BatchHeader, crc_matches, iterate_batches, read_header
 from ...protocol.control import Batches
 from ...protocol.primitives import ProtocolError
-from ..log.files import File, Files
+from ..log.files import CorruptLog, File, Files
 from ..log.log import Log
 from ..log.scan import Guess
 from ..log.segment import Batch, Segment
@@ -61,6 +61,8 @@ class DamagedLog:
     writing: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while segments are rewritten, so that a node needs room for one repair at a time."""
     has_silent_source: bool = False
+    has_dropped_source: bool = False
+    """Whether a replica is silent, or is of no use because its batches have moved."""
     judged: dict[BatchHeader, Guess] = field(default_factory=dict[BatchHeader, Guess])
     """The guesses about which this attempt has asked the other replicas."""
     leader: Source | None = None
@@ -86,6 +88,7 @@ class DamagedLog:
         """Return the response of another replica, or None."""
         answer = await source(offset, max_bytes) if source in self.sources else None
         if answer is None:
+            self.has_silent_source |= source in self.sources
             self.drop(source)
         elif answer.standing == LEADER:
             self.leader = source
@@ -93,9 +96,9 @@ class DamagedLog:
         return answer
 
     def drop(self, source: Source) -> None:
-        """Count a replica as absent for the rest of this attempt."""
+        """Stop asking a replica for the rest of this attempt."""
         self.sources = [each for each in self.sources if each is not source]
-        self.has_silent_source = True
+        self.has_dropped_source = True
 
     async def agrees_before(self, source: Source, offset: int, own_epoch: int) -> bool:
         """Return whether another log equals this one below `offset`, which ends in `own_epoch`."""
@@ -103,6 +106,17 @@ class DamagedLog:
             return True
         before = batches_in(await self.ask(source, offset - 1, 1))
         return bool(before) and before[0][1].partition_leader_epoch == own_epoch
+
+    async def agrees_at(self, source: Source, offset: int) -> bool:
+        """Return whether another log and this one have the same intact batch at `offset`."""
+        log = self.log
+        with suppress(CorruptLog):
+            is_stored = log.log_start_offset <= offset < log.written_offset
+            if is_stored and (part := log.read(offset, 1, log.written_offset)):
+                own = read_header(part.read())
+                theirs = batches_in(await self.ask(source, offset, 1))
+                return bool(theirs) and theirs[0][1] == own
+        return False
 
     async def own_batches(self, start_offset: int, end_offset: int) -> AsyncIterator[Batch]:
         """Yield the verified batches of a range without holes; raises CorruptLog."""

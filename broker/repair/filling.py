@@ -10,6 +10,9 @@ Replicas can have different records at an offset that was never committed. A bat
 The last three rules serve where the log has no table of epochs: in the metadata log at a start, and
 above the recovery point after a crash.
 
+Above its high watermark, a follower's batches may have moved (`replica/last_batch.py`). Unless they
+match the remains, or it also has our batch after the hole, they are the *last resort*.
+
 Compacted replicas differ. A batch of another replica could revive a key whose tombstone is gone
 here, so only the remains count where this log is compacted. If they do not suffice, or the other
 replica has compacted the range, the whole `compacted_part` comes from one replica.
@@ -44,6 +47,8 @@ class Filling:
         self._damaged = damaged
         self._segment = segment
         self._taken_checksums = array("I")
+        self._aligned_sources = set[Source]()
+        """The replicas that have our batch after the hole, at the same offset."""
         self._offset, self._position = hole.start_offset, hole.position
         self._epoch_before = damaged.own_epoch(hole.start_offset - 1)
         self._offset_after = damaged.next_intact_offset(hole.end_offset)
@@ -59,17 +64,18 @@ class Filling:
                 return [padding(offset, hole.end_offset, 0)]
             max_bytes = max(hole.end_position - self._position, 0) or MAX_BYTES
             asked_offset = max(offset, log.log_start_offset)
-            has_asked_leader = False
+            has_asked_leader, answers = False, dict[Source, Batches]()
             for source in damaged.sources:
                 if answer := await damaged.ask(source, asked_offset, max_bytes):
                     if found := await self._take(source, answer):
                         return found
+                    answers[source] = answer
                     if answer.first_offset > asked_offset:
                         resume_offset = min(resume_offset, answer.first_offset)
                     has_asked_leader |= answer.standing == LEADER and not has_hole_at(
                         answer, asked_offset
                     )
-            if not self.is_compacted and (found := self._take_own()):
+            if not self.is_compacted and (found := await self._take_last_resort(answers)):
                 return found
             damaged.unfilled[offset] = has_asked_leader
             self._offset, self._epoch_before, self.is_complete = resume_offset, NO_EPOCH, False
@@ -93,7 +99,21 @@ class Filling:
         may_end_with_gap = self.is_compacted and hole.end_offset < self._segment.next_offset
         return self._offset >= hole.end_offset or (is_restored and may_end_with_gap)
 
-    async def _take(self, source: Source, answer: Batches) -> list[Batch]:
+    async def _take_last_resort(self, answers: dict[Source, Batches]) -> list[Batch]:
+        """Return batches whose offsets nothing confirms, unless an absent replica may know better.
+
+        A move shortens a log, so the longest comes first. An unloaded log does not wait, because it
+        may have to cut its log at a hole that stays.
+        """
+        if self._damaged.unloaded is not None or not self._damaged.has_silent_source:
+            for source in sorted(answers, key=lambda each: -answers[each].log_end_offset):
+                if found := await self._take(source, answers[source], is_last_resort=True):
+                    return found
+        return self._take_own()
+
+    async def _take(
+        self, source: Source, answer: Batches, *, is_last_resort: bool = False
+    ) -> list[Batch]:
         """Return the batches at the start of a response that fit."""
         taken: list[Batch] = []
         ends_before_hole = answer.log_end_offset <= self._offset
@@ -105,6 +125,8 @@ class Filling:
             if not await self._fits(source, answer, (batch, header)):
                 if self.is_compacted:
                     continue  # Compaction may have removed this one here.
+                break
+            if not is_last_resort and await self._may_have_moved(source, answer, (batch, header)):
                 break
             epoch = header.partition_leader_epoch
             skips_deleted = header.base_offset > self._offset and not self.is_compacted
@@ -161,6 +183,18 @@ class Filling:
         is_committed = header.next_offset <= answer.high_watermark
         is_trusted = is_committed or await self._bridges_hole(source, answer, header)
         return is_trusted and await self._follows_our_record(source, epoch)
+
+    async def _may_have_moved(self, source: Source, answer: Batches, batch: Batch) -> bool:
+        """Return whether nothing confirms the offset of a batch that fits."""
+        damaged, header = self._damaged, batch[1]
+        is_settled = answer.standing == LEADER or header.next_offset <= answer.high_watermark
+        if is_settled or source in self._aligned_sources or not damaged.is_partition:
+            return False
+        if self._matches_remains(batch, header.partition_leader_epoch):
+            return False
+        if await damaged.agrees_at(source, self._offset_after):
+            self._aligned_sources.add(source)
+        return source not in self._aligned_sources
 
     def _is_within_hole(self, header: BatchHeader) -> bool:
         # The log start can be within a batch, so the first segment may have begun earlier.

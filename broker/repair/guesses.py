@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator
 
 from ...protocol.batch import HEADER_BYTES, BatchHeader
 from ...protocol.compression import CompressionType
+from ...protocol.control import Batches
 from ..log.files import CorruptLog
 from ..log.scan import Guess
 from ..log.segment import Segment
@@ -33,9 +34,6 @@ async def judge_guesses(damaged: DamagedLog) -> None:
             continue
         damaged.judged[header] = guess
         path = log.segment_of(offset).path("log")
-        for source in damaged.sources if guess.verdict is not False else ():
-            if await _has_lost_a_batch(damaged, source, header, guess):
-                damaged.drop(source)
         guess.verdict = await _verdict(damaged, header, guess)
         if bool(guess.verdict) != was_believed:
             log.report(CorruptLog(path, 0, f"there is damage around offset {offset}"))
@@ -55,25 +53,29 @@ async def _verdict(damaged: DamagedLog, own: BatchHeader, guess: Guess) -> bool 
     if verdict and guess.hole_offset == own.base_offset and guess.hole_bytes >= HEADER_BYTES:
         verdict = None  # A hole without offsets needs no source, but its bytes may be a batch.
     follows_hole = guess.hole_offset < own.base_offset or guess.hole_bytes
+    has_witness = False
     for source in damaged.sources:
-        found = batches_in(await damaged.ask(source, own.base_offset, 1))
+        answer = await damaged.ask(source, own.base_offset, 1)
+        found = batches_in(answer)
         if found and found[0][1] == own:
-            return True
-        if found and _displaces(found[0][1], own):
+            has_witness = True  # The remaining replicas may still have to be dropped.
+        elif answer and await _has_lost_a_batch(damaged, source, answer, own, guess):
+            damaged.drop(source)
+        elif found and _displaces(found[0][1], own):
             # It may be their batch that has moved, so a neighbour's word counts as much as theirs.
             if not guess.is_confirmed or await _is_elsewhere(damaged, source, own, guess):
                 verdict = False
         elif follows_hole and await _has_moved(damaged, source, own, guess):
             verdict = False
-    return True if verdict is None and not damaged.has_silent_source else verdict
+    return True if has_witness or (verdict is None and not damaged.has_dropped_source) else verdict
 
 
 async def _has_lost_a_batch(
-    damaged: DamagedLog, source: Source, own: BatchHeader, guess: Guess
+    damaged: DamagedLog, source: Source, answer: Batches, own: BatchHeader, guess: Guess
 ) -> bool:
     """Return whether a follower's log looks valid, although its last batches have moved down."""
-    answer = await damaged.ask(source, own.base_offset, 1)
-    if answer is None or answer.standing != LOADED or own.next_offset < answer.high_watermark:
+    is_recent = own.next_offset >= answer.high_watermark
+    if guess.verdict is False or answer.standing != LOADED or not is_recent:
         return False
     found = batches_in(answer)
     if found and not _displaces(found[0][1], own):

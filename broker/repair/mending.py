@@ -31,7 +31,7 @@ from .tears import note_needless_tears
 FIRST_PAUSE_S, MAX_PAUSE_S = 0.05, 2.0
 """The time between two attempts, which doubles."""
 FIRST_WARNING_S, WARNING_INTERVAL_S = 3.0, 60.0
-NO_SOURCE = "no other replica that answers has an intact copy"
+NO_SOURCE = "no other replica that answers has a reliable copy"
 LOG_CHANGED = "the log has changed during the repair"
 
 logger = logging.getLogger("minikafka.repair")

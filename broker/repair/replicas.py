@@ -8,7 +8,7 @@ the leader.
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Container, Coroutine
 from contextlib import suppress
 from functools import partial
 
@@ -168,10 +168,12 @@ class ReplicaRepairs:
         return partition.is_led_here and (is_uncommitted or is_refused)
 
     async def _mend_loaded(self, partition: Partition) -> str | None:
+        given_up = self._given_up_replicas(partition)
+        gone = {each for each in given_up if not self._image.is_alive(each)}
         damaged = DamagedLog(
             files=self._replicas.files,
             log=partition.log,
-            sources=self._sources(partition.log_name),
+            sources=self._sources(partition.log_name, without=gone),
             epoch_at=partition.epochs.epoch_at,
             compacted_offset=partition.compacted_offset,
             before_swap=partial(self._before_swap, partition.log_name, partition),
@@ -212,7 +214,7 @@ class ReplicaRepairs:
         obstacle, end_offset = await mend(damaged), unloaded.log.log_end_offset
         if damaged.is_removed():
             return None
-        may_wait = self._may_wait(name, unloaded, is_answered=not damaged.has_silent_source)
+        may_wait = self._may_wait(name, unloaded, is_answered=not damaged.has_dropped_source)
         offset = offset_to_cut(damaged)
         try:
             if (tear_offset := await tear_to_cut(damaged, may_wait=may_wait)) is not None:
@@ -378,17 +380,16 @@ class ReplicaRepairs:
         return set(image.removing if image else ()).difference(partition.leaving_earlier)
 
     def _other_replicas(self, name: TopicPartition) -> list[int]:
-        """Return the other replicas, beginning with those that are alive, lead or are in sync."""
+        """Return the other replicas, beginning with those that are alive, and with the leader."""
         if (image := self._find_image(name)) is None:
             return []
         others = [each for each in image.replicas if each != self._live.config.node_id]
-        others.sort(key=lambda each: each not in image.isr)
         others.sort(key=lambda each: (not self._image.is_alive(each), each != image.leader))
         return others
 
-    def _sources(self, name: TopicPartition) -> list[Source]:
-        topics, others = self._image.topics, self._other_replicas(name)
-        return [partial(self._fetch, each, topics[name[0]], name[1]) for each in others]
+    def _sources(self, name: TopicPartition, without: Container[int] = ()) -> list[Source]:
+        others = [each for each in self._other_replicas(name) if each not in without]
+        return [partial(self._fetch, each, self._image.topics[name[0]], name[1]) for each in others]
 
     async def _fetch(
         self, broker_id: int, topic: TopicImage, index: int, offset: int, max_bytes: int

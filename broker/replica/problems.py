@@ -23,7 +23,8 @@ def describe_damage(log: Log, obstacle: str = "the node has not repaired that ye
     """Return the holes of a partition's log, and what an operator can do about them."""
     return (
         f"partition {basename(log.directory)} is damaged: {log.describe_damage()}, and {obstacle}. "
-        "Start all other replicas. To give up records that none of them has, stop the node and see "
+        "Start all other replicas, and reassign the partition if one cannot return. "
+        "To give up records that none of them has, stop the node and see "
         f"`minikafka log repair --skip --dry-run {log.directory}`"
     )
 

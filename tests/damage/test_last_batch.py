@@ -7,9 +7,11 @@ import asyncio
 
 import pytest
 
+from minikafka import NewTopic
+
 from ..sim.crash import Way
 from .ledger import batches_from, stored
-from .test_late_replicas import cut_files, restart_each
+from .test_late_replicas import cut_files, reassign, restart_each
 from .test_tears import check_goes_on_at, crash, damage, run
 
 RENUMBERED = {6: "gone", 7: "lowered", 8: "lowered", 9: "lowered"}
@@ -64,8 +66,8 @@ def test_a_leader_with_moved_batches_does_not_overrule_an_intact_follower(last):
 
 
 @pytest.mark.parametrize("is_late", [False, True], ids=["running", "late"])
-@pytest.mark.parametrize("hole", ["6", "7", "8", "678", "789"])
-@pytest.mark.long_except("8-running", "678-late", "789-late")
+@pytest.mark.parametrize("hole", ["6", "7", "8", "678", "789", "6789"])
+@pytest.mark.long_except("8-running", "6789-late", "789-late")
 def test_a_third_replica_repairs_a_damaged_leader_and_a_follower_with_moved_batches(hole, is_late):
     async def test(nodes):
         await nodes.fill([2, 1, 3], segment_bytes="10000", min_insync_replicas="1")
@@ -78,5 +80,64 @@ def test_a_third_replica_repairs_a_damaged_leader_and_a_follower_with_moved_batc
             await asyncio.sleep(20)
             await nodes.start(3)
         await check_goes_on_at(nodes, 10, (1, 2, 3))
+
+    run(test)
+
+
+@pytest.mark.parametrize("hole", ["6", "8", "567", "678", "789"])
+@pytest.mark.long_except("678")
+def test_a_leader_that_has_lost_a_whole_segment_waits_for_the_intact_replica(hole):
+    async def test(nodes):
+        configs = {"min.insync.replicas": "1"}
+        topic = NewTopic("orders", configs=configs, replica_assignments={0: [2, 1, 3]})
+        await nodes.admin.create_topics([topic])
+        for offset in range(10):
+            if offset in (int(hole[0]), int(hole[-1]) + 1):
+                nodes.replica(2).log.roll()
+            await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % offset)
+        crash(nodes, RENUMBERED)
+        nodes.machine(3).lose_power(Way.EVERYTHING)
+        damage(nodes.machine(2).disk, dict.fromkeys(map(int, hole), "zeros"))
+        await nodes.start(1)
+        await asyncio.sleep(20)
+        await nodes.start(3)
+        await check_goes_on_at(nodes, 10, (1, 2, 3))
+
+    run(test)
+
+
+async def lose_the_third_replica(nodes, faults_of_leader, min_isr):
+    """Leave an intact follower that does not know which of its records are committed."""
+    await nodes.fill([2, 1, 3], segment_bytes="10000", min_insync_replicas=min_isr)
+    crash(nodes, {})
+    nodes.machine(3).lose_power(Way.EVERYTHING)
+    damage(nodes.machine(2).disk, faults_of_leader)
+    await nodes.start(1)
+
+
+@pytest.mark.parametrize("faults", [{9: "bit"}, {6: "zeros", 9: "bit"}], ids=len)
+@pytest.mark.long_except("2")
+def test_a_repair_does_not_wait_if_the_remains_or_the_next_batch_confirm_a_copy(faults):
+    async def test(nodes):
+        await lose_the_third_replica(nodes, faults, "2")
+        await check_goes_on_at(nodes, 10)
+
+    run(test)
+
+
+@pytest.mark.parametrize("min_isr", ["1", "2"])
+@pytest.mark.parametrize("remedy", ["reassign", "new disk"])
+@pytest.mark.long_except("reassign-2")
+def test_an_operator_can_end_the_wait_for_a_lost_replica(remedy, min_isr):
+    async def test(nodes):
+        await lose_the_third_replica(nodes, {8: "zeros", 9: "zeros"}, min_isr)
+        await asyncio.sleep(20)
+        assert nodes.replica(2).log.holes
+        if remedy == "reassign":
+            await reassign(nodes, [2, 1])
+        else:
+            nodes.machine(3).replace_disk()
+            await nodes.start(3)
+        await check_goes_on_at(nodes, 10)
 
     run(test)

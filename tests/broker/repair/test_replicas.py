@@ -46,7 +46,7 @@ async def node(monkeypatch):
     node.partition.configure_mock(had_checkpoint=True, leaving_earlier=())
     parts = node.image, node.live, node.manager, node.store, None, node.reopen
     node.repairs = replicas.ReplicaRepairs(*parts)
-    node.repairs._sources = lambda _: node.sources
+    node.repairs._sources = lambda _, without=(): node.sources
     return node
 
 
