@@ -4,6 +4,7 @@ damaged_log  what a repair knows about a log, and how it asks the other replicas
 copies       how a replica answers such a request
 mending      one attempt to repair a log: the steps, in order
 guesses      checks the offsets of the batches next to each hole
+alignment    checks the offsets of another replica against those batches
 comparing    checks the epochs of a log that could not be loaded
 filling      decides which batches of other replicas belong into a hole
 tears        decides when a log ends at a hole that may be an incomplete write

@@ -13,7 +13,7 @@ from typing import TypeAlias
 from ...protocol.batch import MAGIC, BatchHeader, crc_matches, iterate_batches, read_header
 from ...protocol.control import Batches
 from ...protocol.primitives import ProtocolError
-from ..log.files import CorruptLog, File, Files
+from ..log.files import File, Files
 from ..log.log import Log
 from ..log.scan import Guess
 from ..log.segment import Batch, Segment
@@ -106,17 +106,6 @@ class DamagedLog:
             return True
         before = batches_in(await self.ask(source, offset - 1, 1))
         return bool(before) and before[0][1].partition_leader_epoch == own_epoch
-
-    async def agrees_at(self, source: Source, offset: int) -> bool:
-        """Return whether another log and this one have the same intact batch at `offset`."""
-        log = self.log
-        with suppress(CorruptLog):
-            is_stored = log.log_start_offset <= offset < log.written_offset
-            if is_stored and (part := log.read(offset, 1, log.written_offset)):
-                own = read_header(part.read())
-                theirs = batches_in(await self.ask(source, offset, 1))
-                return bool(theirs) and theirs[0][1] == own
-        return False
 
     async def own_batches(self, start_offset: int, end_offset: int) -> AsyncIterator[Batch]:
         """Yield the verified batches of a range without holes; raises CorruptLog."""

@@ -10,8 +10,8 @@ Replicas can have different records at an offset that was never committed. A bat
 The last three rules serve where the log has no table of epochs: in the metadata log at a start, and
 above the recovery point after a crash.
 
-Above its high watermark, a follower's batches may have moved (`replica/last_batch.py`). Unless they
-match the remains, or it also has our batch after the hole, they are the *last resort*.
+The offsets of the other log may be wrong too. If neither the remains nor its `Alignment` settle
+that, a follower's batches above its high watermark are only the *last resort*.
 
 Compacted replicas differ. A batch of another replica could revive a key whose tombstone is gone
 here, so only the remains count where this log is compacted. If they do not suffice, or the other
@@ -31,6 +31,7 @@ from ..log.holes import SEARCH_BYTES, Hole, batches_within
 from ..log.salvage import is_skipped, padding
 from ..log.scan import scan
 from ..log.segment import Batch, Segment
+from .alignment import Alignment, find_alignment
 from .copies import LEADER, MAX_BYTES, has_hole_at
 from .damaged_log import DamagedLog, Postponed, Source, batches_in
 
@@ -47,8 +48,7 @@ class Filling:
         self._damaged = damaged
         self._segment = segment
         self._taken_checksums = array("I")
-        self._aligned_sources = set[Source]()
-        """The replicas that have our batch after the hole, at the same offset."""
+        self._alignments = dict[Source, Alignment]()
         self._offset, self._position = hole.start_offset, hole.position
         self._epoch_before = damaged.own_epoch(hole.start_offset - 1)
         self._offset_after = damaged.next_intact_offset(hole.end_offset)
@@ -126,7 +126,12 @@ class Filling:
                 if self.is_compacted:
                     continue  # Compaction may have removed this one here.
                 break
-            if not is_last_resort and await self._may_have_moved(source, answer, (batch, header)):
+            alignment = await self._alignment(source, answer, (batch, header))
+            if alignment is Alignment.SHIFTED:
+                self._note_mismatch(answer)
+                break
+            is_settled = answer.standing == LEADER or header.next_offset <= answer.high_watermark
+            if alignment is Alignment.UNKNOWN and not (is_settled or is_last_resort):
                 break
             epoch = header.partition_leader_epoch
             skips_deleted = header.base_offset > self._offset and not self.is_compacted
@@ -184,17 +189,15 @@ class Filling:
         is_trusted = is_committed or await self._bridges_hole(source, answer, header)
         return is_trusted and await self._follows_our_record(source, epoch)
 
-    async def _may_have_moved(self, source: Source, answer: Batches, batch: Batch) -> bool:
-        """Return whether nothing confirms the offset of a batch that fits."""
-        damaged, header = self._damaged, batch[1]
-        is_settled = answer.standing == LEADER or header.next_offset <= answer.high_watermark
-        if is_settled or source in self._aligned_sources or not damaged.is_partition:
-            return False
-        if self._matches_remains(batch, header.partition_leader_epoch):
-            return False
-        if await damaged.agrees_at(source, self._offset_after):
-            self._aligned_sources.add(source)
-        return source not in self._aligned_sources
+    async def _alignment(self, source: Source, answer: Batches, batch: Batch) -> Alignment:
+        """Return what is known about the offset of a batch that fits."""
+        damaged, known, epoch = self._damaged, self._alignments, batch[1].partition_leader_epoch
+        if not damaged.is_partition or self._matches_remains(batch, epoch):
+            return Alignment.ALIGNED
+        if source not in known:
+            end_offset = answer.log_end_offset
+            known[source] = await find_alignment(damaged, source, self._offset_after, end_offset)
+        return known[source]
 
     def _is_within_hole(self, header: BatchHeader) -> bool:
         # The log start can be within a batch, so the first segment may have begun earlier.

@@ -84,17 +84,22 @@ def test_a_third_replica_repairs_a_damaged_leader_and_a_follower_with_moved_batc
     run(test)
 
 
+async def fill_with_a_segment_for(nodes, hole):
+    """Write ten records. Only the leader begins segments at the two ends of the hole."""
+    configs = {"min.insync.replicas": "1"}
+    topic = NewTopic("orders", configs=configs, replica_assignments={0: [2, 1, 3]})
+    await nodes.admin.create_topics([topic])
+    for offset in range(10):
+        if offset in (int(hole[0]), int(hole[-1]) + 1):
+            nodes.replica(2).log.roll()
+        await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % offset)
+
+
 @pytest.mark.parametrize("hole", ["6", "8", "567", "678", "789"])
 @pytest.mark.long_except("678")
 def test_a_leader_that_has_lost_a_whole_segment_waits_for_the_intact_replica(hole):
     async def test(nodes):
-        configs = {"min.insync.replicas": "1"}
-        topic = NewTopic("orders", configs=configs, replica_assignments={0: [2, 1, 3]})
-        await nodes.admin.create_topics([topic])
-        for offset in range(10):
-            if offset in (int(hole[0]), int(hole[-1]) + 1):
-                nodes.replica(2).log.roll()
-            await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % offset)
+        await fill_with_a_segment_for(nodes, hole)
         crash(nodes, RENUMBERED)
         nodes.machine(3).lose_power(Way.EVERYTHING)
         damage(nodes.machine(2).disk, dict.fromkeys(map(int, hole), "zeros"))
@@ -102,6 +107,25 @@ def test_a_leader_that_has_lost_a_whole_segment_waits_for_the_intact_replica(hol
         await asyncio.sleep(20)
         await nodes.start(3)
         await check_goes_on_at(nodes, 10, (1, 2, 3))
+
+    run(test)
+
+
+@pytest.mark.parametrize("fault", ["bit", "zeros"])
+@pytest.mark.parametrize("hole", ["6", "8", "678"])
+@pytest.mark.long_except("678-bit")
+def test_an_unloaded_log_does_not_fill_a_hole_with_a_batch_that_it_has_later(hole, fault):
+    async def test(nodes):
+        await fill_with_a_segment_for(nodes, hole)
+        intact = set(batches_from(stored(nodes.machine(3).disk)))
+        crash(nodes, RENUMBERED, dict.fromkeys(map(int, hole), fault), {})
+        await nodes.start(1, 2)
+        await asyncio.sleep(20)
+        await nodes.start(3)
+        await nodes.until(lambda: len({stored(each.disk) for each in nodes.machines}) == 1)
+        batches = list(batches_from(stored(nodes.machine(3).disk)))
+        assert len({each[8:] for each in batches}) == len(batches)
+        assert intact <= {*batches, *cut_files(nodes.machine(3))}
 
     run(test)
 
