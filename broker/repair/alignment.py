@@ -12,9 +12,8 @@ offsets, so it comes after that of `guesses.py`.
 from contextlib import suppress
 from enum import Enum, auto
 
-from ...protocol.batch import BatchHeader
 from ..log.files import CorruptLog
-from .damaged_log import DamagedLog, Source, batches_in
+from .damaged_log import DamagedLog, Source, is_same_batch
 
 MAX_SHIFT = 10_000
 """The number of offsets after a hole that are compared."""
@@ -35,19 +34,14 @@ async def find_alignment(
     log = damaged.log
     if not log.log_start_offset <= offset_after < log.written_offset:
         return Alignment.UNKNOWN
-    after = await _header_at(damaged, source, offset_after)
-    within = await _header_at(damaged, source, min(offset_after, their_end_offset) - 1)
+    after = await damaged.ask_header(source, offset_after)
+    within = await damaged.ask_header(source, min(offset_after, their_end_offset) - 1)
     with suppress(CorruptLog):
         async for _, own in damaged.own_batches(offset_after, log.written_offset):
             if own == after:
                 return Alignment.ALIGNED
             if within is None or own.base_offset > offset_after + MAX_SHIFT:
                 break
-            if within != own and within._replace(base_offset=own.base_offset) == own:
+            if within != own and is_same_batch(within, own):
                 return Alignment.SHIFTED
     return Alignment.UNKNOWN
-
-
-async def _header_at(damaged: DamagedLog, source: Source, offset: int) -> BatchHeader | None:
-    found = batches_in(await damaged.ask(source, offset, 1))
-    return found[0][1] if found else None

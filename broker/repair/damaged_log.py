@@ -95,6 +95,11 @@ class DamagedLog:
         self._check()
         return answer
 
+    async def ask_header(self, source: Source, offset: int) -> BatchHeader | None:
+        """Return the header of the first batch that another replica gives for an offset."""
+        found = batches_in(await self.ask(source, offset, 1))
+        return found[0][1] if found else None
+
     def drop(self, source: Source) -> None:
         """Stop asking a replica for the rest of this attempt."""
         self.sources = [each for each in self.sources if each is not source]
@@ -104,8 +109,8 @@ class DamagedLog:
         """Return whether another log equals this one below `offset`, which ends in `own_epoch`."""
         if offset <= self.log.log_start_offset:
             return True
-        before = batches_in(await self.ask(source, offset - 1, 1))
-        return bool(before) and before[0][1].partition_leader_epoch == own_epoch
+        before = await self.ask_header(source, offset - 1)
+        return before is not None and before.partition_leader_epoch == own_epoch
 
     async def own_batches(self, start_offset: int, end_offset: int) -> AsyncIterator[Batch]:
         """Yield the verified batches of a range without holes; raises CorruptLog."""
@@ -179,3 +184,8 @@ def batches_in(answer: Batches | None) -> list[Batch]:
                 break
             found.append((batch, header))
     return found
+
+
+def is_same_batch(theirs: BatchHeader, own: BatchHeader) -> bool:
+    """Return whether two headers are equal apart from their base offsets."""
+    return theirs._replace(base_offset=own.base_offset) == own

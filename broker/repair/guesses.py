@@ -19,7 +19,7 @@ from ..log.files import CorruptLog
 from ..log.scan import Guess
 from ..log.segment import Segment
 from .copies import LOADED
-from .damaged_log import DamagedLog, Source, batches_in
+from .damaged_log import DamagedLog, Source, batches_in, is_same_batch
 
 
 async def judge_guesses(damaged: DamagedLog) -> None:
@@ -89,7 +89,7 @@ async def _has_lost_a_batch(
         rest_bytes -= theirs.size_bytes
         if rest_bytes < 0 or theirs.base_offset >= own.base_offset:
             break
-        if theirs._replace(base_offset=own.base_offset) == own:
+        if is_same_batch(theirs, own):
             return True  # It would fill the hole with the batch that follows the hole.
     return False
 
@@ -133,7 +133,7 @@ async def _has_moved(damaged: DamagedLog, source: Source, own: BatchHeader, gues
     async for theirs in _headers(damaged, source, guess.hole_offset):
         if rest_bytes < 0 and theirs.base_offset >= own.base_offset:
             break
-        if rest_bytes <= 0 and theirs._replace(base_offset=own.base_offset) == own:
+        if rest_bytes <= 0 and is_same_batch(theirs, own):
             return theirs != own
         rest_bytes -= theirs.size_bytes
     return False

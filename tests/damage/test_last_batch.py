@@ -67,7 +67,7 @@ def test_a_leader_with_moved_batches_does_not_overrule_an_intact_follower(last):
 
 @pytest.mark.parametrize("is_late", [False, True], ids=["running", "late"])
 @pytest.mark.parametrize("hole", ["6", "7", "8", "678", "789", "6789"])
-@pytest.mark.long_except("8-running", "6789-late", "789-late")
+@pytest.mark.long_except("8-running", "678-late", "789-late", "6789-late")
 def test_a_third_replica_repairs_a_damaged_leader_and_a_follower_with_moved_batches(hole, is_late):
     async def test(nodes):
         await nodes.fill([2, 1, 3], segment_bytes="10000", min_insync_replicas="1")
