@@ -319,7 +319,7 @@ class Producer(Client["_Running"]):
         if known is None:
             _check_topic(topic)
             self._lifetime.check_loop()
-            known = await running.network.topic(topic, self._max_block_ms)
+            known = await running.side_topics.wait_for(topic, self._max_block_ms)
             running = self._require_accepting()
         if self._serializes:
             key, value = self._serialize(key, value)
@@ -405,7 +405,7 @@ class Producer(Client["_Running"]):
         _check_topic(topic)
         running = self._require_accepting()
         running.network.metadata.use([topic], running.now_ms())
-        known = await running.network.topic(topic, self._max_block_ms)
+        known = await running.side_topics.wait_for(topic, self._max_block_ms)
         if partition is not None and not _has_partition(known, partition):
             await running.network.topic_with(topic, partition, self._max_block_ms)
         key, value = self._serialize(key, value)

@@ -30,6 +30,7 @@ from ...protocol.api.metadata import (
 )
 from ...protocol.errors import ErrorCode, KafkaError
 from ..lifecycle.tasks import BackgroundTask
+from ..network.metadata import TopicInfo
 from ..network.network import CONTROLLER, Network
 from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import query, retry
@@ -94,6 +95,7 @@ class SideTopics:
         self._network = network
         self._has_records_for = has_records_for
         self._topics: dict[str, SideTopic] = {}
+        self._awaited: list[str] = []
         self._restoring: BackgroundTask | None = None
 
     async def ensure(self, topic: SideTopic, timeout_ms: int) -> None:
@@ -103,6 +105,14 @@ class SideTopics:
         self._topics[topic.name] = topic
         await ensure_topic(self._network, topic, timeout_ms)
 
+    async def wait_for(self, name: str, timeout_ms: int) -> TopicInfo:
+        """Call `Network.topic` for a record that is not in the producer's buffer yet."""
+        self._awaited.append(name)
+        try:
+            return await self._network.topic(name, timeout_ms)
+        finally:
+            self._awaited.remove(name)
+
     def _network_changed(self) -> None:
         if self._restoring is not None and self._restoring.is_running:
             return
@@ -111,7 +121,7 @@ class SideTopics:
             for name, error in self._network.metadata.errors.items()
             if error is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
             and name in self._topics
-            and self._has_records_for(name)
+            and (name in self._awaited or self._has_records_for(name))
         ]
         if missing and not self._network.changed.is_closed:
             self._restoring = self._network.start_task(partial(self._restore, missing))

@@ -1,13 +1,16 @@
 """A cluster that comes back empty, or from a backup, has new jobs at offsets that were used."""
 
+import asyncio
 import shutil
 import signal
 from contextlib import closing
 
 import pytest
 
+from minikafka import AdminClient
+from minikafka.client.copies import CopyProducer, ensure_for
 from minikafka.tasks import Job, Queue
-from minikafka.tasks.sending import close_senders
+from minikafka.tasks.sending import close_senders, queue_topic
 from minikafka.testing import Broker
 
 from ..waiting import DEADLINE_S
@@ -79,3 +82,18 @@ def test_an_older_sender_is_not_taken_for_the_new_one_with_its_producer_id(broke
     for queue in old, new:
         close_senders(queue.cluster)
     assert [Job.parse(each.value) for each in broker.records(old.names.topic)] == jobs
+
+
+async def test_a_sender_creates_its_topic_again_if_it_has_missed_it_while_idle(broker):
+    servers = broker.bootstrap_servers
+    producer = CopyProducer("none", bootstrap_servers=servers)
+    async with producer, AdminClient(bootstrap_servers=servers) as admin:
+        await ensure_for(producer, queue_topic("mail", 1))
+        await producer.send_and_wait("mail", b"old")
+        await admin.delete_topics(["mail"])
+        network = producer._require_running().network
+        async with asyncio.timeout(DEADLINE_S):
+            while "mail" in network.metadata.topics:
+                network.request_refresh()
+                await asyncio.sleep(0.01)
+        assert (await producer.send_and_wait("mail", b"new")).offset == 0
