@@ -153,14 +153,20 @@ def _eligible_leaders(
 ) -> tuple[int, ...]:
     if len(after.isr) >= effective_min_isr(rules.min_insync_replicas, after.replicas):
         return ()
+    # The high watermark stands still from now on, so replicas that leave the ISR keep all
+    # acknowledged records. The exception is a broker whose crash may have cost it some (KIP-966).
     complete = {*before.isr, *before.elr} - {*after.isr, rules.unclean_broker}
     return _ordered(after.replicas, complete)
 
 
 def _elect(before: PartitionImage, after: PartitionImage, rules: PartitionRules) -> PartitionImage:
+    """Return the partition with its next leader; the module lists the candidates in order."""
     preferred, leader = after.replicas[0], before.leader
     able = [each for each in after.replicas if rules.may_lead(each)]
     in_sync = [each for each in able if each in after.isr]
+    # The normal case. A record is acknowledged only when the whole ISR has it, so any member can
+    # lead without a comparison of logs. Another replica may lack acknowledged records, and as
+    # leader it would make the others delete them (chapter 10).
     if rules.election is Election.PREFERRED and preferred in in_sync:
         return replace(after, leader=preferred, last_known_leader=NO_NODE)
     if leader in in_sync:
@@ -170,12 +176,16 @@ def _elect(before: PartitionImage, after: PartitionImage, rules: PartitionRules)
     eligible = [each for each in able if each in after.elr]
     may_wait = len(after.replicas) > 1 and rules.election is not Election.UNCLEAN
     for each in eligible:
+        # After a crash, a replica's disk may lack its last records. It first waits for the reports
+        # of the others, one of which may have a longer log.
         if not (may_wait and each in rules.crashed):
             others = _ordered(after.replicas, {*after.isr, *after.elr} - {each})
             return _with_sole_isr(after, each, others)
     longest = NO_NODE if eligible else _with_longest_log(after, able, rules)
     if longest in able:
         return _with_sole_isr(after, longest, ())
+    # No available replica is known to have all acknowledged records. The partition stays offline,
+    # because waiting loses nothing (chapter 10).
     last_known = before.last_known_leader if leader == NO_NODE else leader
     if last_known in after.replaced:
         last_known = NO_NODE
@@ -218,6 +228,8 @@ def _with_sole_isr(after: PartitionImage, leader: int, elr: tuple[int, ...]) -> 
 def _with_epochs(before: PartitionImage, after: PartitionImage) -> PartitionImage:
     if after == before:
         return after
+    # Each leader gets an epoch of its own. Followers and the controller use it to refuse a former
+    # leader that has not learned of the election (KIP-101, KIP-320; chapter 10).
     needs_leader_epoch = after.leader != before.leader or set(before.replicas) - set(after.replicas)
     return replace(
         after,

@@ -51,7 +51,7 @@ _NOT_LOGGED = (
     ErrorCode.KAFKA_STORAGE_ERROR,
     ErrorCode.CONCURRENT_TRANSACTIONS,
 )
-"""Errors for which no warning is logged. A change of the leader is normal, and so is the begin of a
+"""Errors for which no warning is logged. A change of the leader is normal, and so is the start of a
 transaction while the previous one ends. The replica manager logs errors of the disk."""
 
 log = logging.getLogger("minikafka.produce")
@@ -69,7 +69,11 @@ def handle(
 ) -> None:
     """Pass each batch to its partition, and respond when all are acknowledged.
 
-    `wait` already has results if the request continues after a question to the coordinator of its
+    Not every request comes here: one that differs from an earlier one only in its batch takes
+    `shared/produce_shortcut.py`. So put a check of the records into
+    `replica/batch_checks.py::refuse_batch`, which sees every batch.
+
+    `wait` already has results if the request continues after a request to the coordinator of its
     transaction, see `shared/produce_transaction.py`.
     """
     if wait is None:
@@ -138,6 +142,11 @@ def _refuse_request(request: ProduceRequest) -> AppendResult | None:
 def _refuse_partition(
     version: int, request: ProduceRequest, data: ProduceRequestPartition, partition: Partition
 ) -> AppendResult | None:
+    """Return an error for a batch that this request may not contain.
+
+    Repeated requests bypass this function. A check of the records belongs in
+    `replica/batch_checks.py::refuse_batch`.
+    """
     if partition.topic in INTERNAL_TOPICS:
         message = f"clients cannot write to the internal topic {partition.topic!r}"
         return AppendResult(ErrorCode.INVALID_TOPIC_EXCEPTION, message)

@@ -172,6 +172,9 @@ class Leader:
             self._last_fetch_ms[sender.node_id] = now_ms
             if self._is_handing_over(now_ms):
                 return [SendResponse(handle, RaftFetchResponse(self._epoch, self._me, NO_NODE))]
+        # The offset alone does not show that the sender has our records: it may have others, from
+        # an earlier leader. Equal epoch and offset mean equal logs up to there, so only then does
+        # the fetch count as a copy (Raft, section 5.3).
         if not self._log.contains(end):
             return [SendResponse(handle, self._response(diverging=self._log.end_of(end.epoch)))]
         self._record_progress(sender, end.offset, now_ms)
@@ -215,6 +218,8 @@ class Leader:
     def resign(self, response: RaftFetchResponse) -> list[Effect]:
         """Respond to all waiting fetches with `response`, and report all proposals as ended."""
         delayed = [SendResponse(each.handle, response) for each in self._delayed.values()]
+        # Records that are in the log may still be committed by the next leader, so their callers
+        # must not take them for refused.
         unknown = [ProposalResult(handle, ProposalOutcome.UNKNOWN) for handle, _ in self._pending]
         refused = [ProposalResult(handle, ProposalOutcome.NOT_LEADER) for handle, _ in self._queued]
         return [*delayed, *unknown, *refused]
@@ -240,6 +245,8 @@ class Leader:
         if not self._match_offsets:
             return None
         times = sorted(self._last_fetch_ms.values(), reverse=True)
+        # A leader that is cut off from the majority cannot commit, and the others may have elected
+        # a new one. If it stayed, the brokers that still reach it would wait for ever (KIP-595).
         return times[self._followers_needed - 1] + self._timeouts.check_quorum_ms
 
     def _advance_high_watermark(self) -> list[Effect]:
@@ -249,6 +256,8 @@ class Leader:
         leader. It is safe only when a later record of this epoch is on a majority too (figure 8 of
         the Raft paper).
         """
+        # With three voters, the second longest log ends where a majority has every record. Each
+        # later majority includes one of these voters, so no election loses them (chapter 9).
         offsets = sorted([self._log.end.offset, *self._match_offsets.values()], reverse=True)
         offset = offsets[self._followers_needed]
         if offset <= self._first_offset:

@@ -272,6 +272,8 @@ class Raft:
         return end.offset > 0 or self._may_create_cluster
 
     def _save_vote(self, vote: Vote, then: Continuation) -> list[Effect]:
+        # A vote counts only once it is on disk. A node that forgot it in a crash could vote twice
+        # in one epoch, and the epoch could have two leaders (Raft, figure 2).
         def saved(now_ms: int) -> list[Effect]:
             self.vote = vote
             return then(now_ms)
@@ -306,6 +308,8 @@ class Raft:
         self, handle: Any, message: Request | Response, now_ms: int
     ) -> list[Effect]:
         """Handle a request or response; adopt a higher epoch first, unless an observer sent it."""
+        # A higher epoch means that there has been an election since. A leader that went on in its
+        # old epoch would contradict the new one (Raft, section 5.1).
         if message.epoch > self.epoch and message.sender.node_id in self.voters:
 
             def saved(now_ms: int) -> list[Effect]:
@@ -326,6 +330,8 @@ class Raft:
     def _schedule_election(self, now_ms: int) -> None:
         is_follower = self.state is State.FOLLOWER
         least_ms = self._timeouts.fetch_ms if is_follower else self._timeouts.election_ms
+        # With equal timeouts, all voters would become candidates at the same moment, and split the
+        # votes again and again (Raft, section 5.2).
         wait_ms = least_ms + self._random.randrange(least_ms)
         self._election_at_ms = now_ms + wait_ms if self.is_voter else None
 
@@ -354,15 +360,24 @@ class Raft:
 
     def _handle_vote_request(self, handle: Any, request: VoteRequest, now_ms: int) -> list[Effect]:
         """Grant or refuse a vote, or say whether it would be granted."""
+        # Every committed record is on a majority, and a candidate needs the votes of a majority.
+        # So if each voter refuses a log that is behind its own, the winner has every committed
+        # record. Logs compare by their last epoch first, because a longer log of an older epoch may
+        # end with records that were never committed (Raft, section 5.4.1; chapter 9).
+        is_up_to_date = request.end >= self.log.end
         is_granted = (
             request.epoch == self.epoch
             and {self.me.node_id, request.sender.node_id} <= self.voters.keys()
             and self._may_lead_with(request.end)
-            and request.end >= self.log.end
+            and is_up_to_date
         )
         if request.is_pre_vote:
+            # The leader works, so the sender has only lost its own connection. An election would
+            # interrupt the cluster for nothing (KIP-996).
             is_granted = is_granted and not self.has_leader(now_ms)
         else:
+            # Each voter has one vote in an epoch. Two majorities share a voter, so an epoch has at
+            # most one leader (Raft, section 5.2; chapter 9).
             is_free = self.leader_id == NO_NODE and self.vote.candidate in (None, request.sender)
             is_granted = is_granted and is_free
         content = VoteResponse(self.epoch, self.me, self.leader_id, request.is_pre_vote, is_granted)
@@ -386,10 +401,14 @@ class Raft:
 
     def _handle_vote_response(self, response: VoteResponse, now_ms: int) -> list[Effect]:
         asked = State.PROSPECTIVE if response.is_pre_vote else State.CANDIDATE
+        # A late response belongs to an earlier election, and a pre-vote promises nothing. Counting
+        # either could make a leader without the votes of a majority.
         if response.epoch != self.epoch or self.state is not asked:
             return []
         if response.leader_id not in (NO_NODE, self.me.node_id):
             self._next_fetch_target = response.leader_id
+        # A voter with a new disk has forgotten its votes and its records. If it counted, a
+        # candidate that lacks committed records could win (KIP-853).
         if response.is_granted and self.has_vote(response.sender):
             self._votes_received.add(response.sender.node_id)
         return self._handle_majority(now_ms) if len(self._votes_received) >= self._majority else []
@@ -472,6 +491,7 @@ class Raft:
         return [ask]
 
     def _handle_fetch_response(self, response: RaftFetchResponse, now_ms: int) -> list[Effect]:
+        # A leader of an earlier epoch has been replaced, and its records must not enter the log.
         if response.epoch != self.epoch:
             self._next_fetch_target = NO_NODE
             return []
@@ -485,6 +505,8 @@ class Raft:
                 "does not support"
             )
         if response.diverging is not None:
+            # The leader has every committed record. So what it lacks was never committed, and can
+            # be removed (Raft, section 5.3).
             offset = self.log.truncation_offset(response.diverging)
             return [Truncate(offset, self._writes.begin_write(partial(self._truncated, offset)))]
         if not self.log.can_append(response.batches, self.epoch):

@@ -56,21 +56,26 @@ def append(
     refused = refuse_batch(batch, header, partition.config, now_ms)
     if refused is not None:
         return refused
+    # A batch that arrives after its transaction has ended would open one that no coordinator knows.
+    # That would never get a marker, and read_committed consumers would stop there (KIP-890; chapter
+    # 12).
     if header.attributes & TRANSACTIONAL_BIT and not partition.producers.is_admitted(header):
         message = f"producer {header.producer_id} has no open transaction with {partition}"
         return AppendResult(ErrorCode.INVALID_TXN_STATE, message)
     if header.producer_id >= 0:
-        verdict = partition.producers.check(header, is_new=_knows_all_producers(partition))
-        if isinstance(verdict, SentBatch):
-            return _duplicate(partition, verdict)
-        if verdict:
+        # A producer that gets no response sends its batch again. If we have that batch, it gets
+        # the offsets of the original, and nothing is stored twice (KIP-98; chapter 5).
+        outcome = partition.producers.check(header, is_new=_knows_all_producers(partition))
+        if isinstance(outcome, SentBatch):
+            return _duplicate(partition, outcome)
+        if outcome:
             message = (
                 f"{partition}: producer {header.producer_id} with epoch {header.producer_epoch} "
-                f"sent sequence {header.base_sequence}: {verdict.message}"
+                f"sent sequence {header.base_sequence}: {outcome.message}"
             )
             if header.is_transactional and partition.producers.follows_rejected(header):
-                verdict = ErrorCode.NOT_ENOUGH_REPLICAS  # Otherwise librdkafka would abort.
-            return AppendResult(verdict, message)
+                outcome = ErrorCode.NOT_ENOUGH_REPLICAS  # Otherwise librdkafka would abort.
+            return AppendResult(outcome, message)
     if partition.codec is not None and partition.codec != header.compression:
         return _stage_recompressed(partition, batch, header, partition.codec, now_ms)
     if header.compression == CompressionType.lz4 and has_linked_blocks(batch[HEADER_BYTES:]):
@@ -133,6 +138,8 @@ def append_marker(
 def _refuse_append(partition: Partition, acks: int) -> ErrorCode:
     if not partition.is_leader:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    # With too few replicas in sync, the batch could not be acknowledged. Refusing it before the
+    # write tells the producer for certain that it is not stored (chapter 8).
     return partition.refuse_few(after_append=False) if acks == ALL_ACKS else ErrorCode.NONE
 
 
@@ -143,6 +150,8 @@ def _stage(
     result.base_offset = base_offset
     result.next_offset = base_offset + header.last_offset_delta + 1
     result.leader_epoch = partition.leader_epoch
+    # The epoch names the leader that chose this offset. Followers need it to find where their logs
+    # differ after an election (KIP-101). The checksum covers neither field, so it stays valid.
     assign_offset(batch, base_offset, partition.leader_epoch)
     if partition.is_stamped:
         stamp_log_append_time(batch, now_ms)
@@ -182,6 +191,7 @@ def _duplicate(partition: Partition, original: SentBatch) -> AppendResult:
     """Return the result for a batch that repeats `original`: the offsets of that batch."""
     result = AppendResult()
     result.base_offset = original.base_offset
+    # The original may not be replicated yet, so the duplicate waits for the high watermark too.
     result.next_offset = original.last_offset + 1
     result.leader_epoch = partition.leader_epoch
     if partition.is_stamped:

@@ -23,7 +23,7 @@ controller's responses:
     success                         it stays proposed until the metadata contains it
     another epoch, not the leader   newer metadata exists: it stays proposed until that arrives
     another error, or none          it is sent again, and stays proposed, as it may have been
-    applied
+                                    applied
 
 In Kafka a successful response commits the new ISR at once. But an ISR is safe to use only together
 with all earlier decisions: with a smaller ISR and an outdated min.insync.replicas, a leader could
@@ -112,6 +112,9 @@ class Follower:
         if offset >= leader_end_offset:
             self.caught_up_ms = now_ms
         elif offset >= self._leader_end_offset:
+            # Under a steady load, the leader's end has moved again by the time of each fetch.
+            # Without this case, a healthy follower would never count as caught up, and would leave
+            # the ISR.
             self.caught_up_ms = max(self.caught_up_ms, self._fetched_ms)
         if offset != self.log_end_offset:
             self.advanced_ms = now_ms
@@ -129,6 +132,8 @@ class Follower:
 
     def is_caught_up(self, leader_end_offset: int, max_lag_ms: int, now_ms: int) -> bool:
         """Whether the follower has all records, or had them within the last `max_lag_ms`."""
+        # Lag is measured in time, not in records. A limit on records would remove every follower at
+        # each burst of writes (chapter 8).
         return self.log_end_offset == leader_end_offset or now_ms - self.caught_up_ms <= max_lag_ms
 
 
@@ -184,6 +189,8 @@ class InSync:
         A follower that has just registered may know this before the leader does; it tries again.
         """
         follower, broker = self.followers.get(replica_id), self._brokers.get(replica_id)
+        # A late fetch from an earlier run of the broker says nothing about its present disk, which
+        # may be empty. It must not count as a copy of any record (KIP-903).
         if follower is None or broker is None or broker_epoch != broker.epoch:
             return ErrorCode.NOT_LEADER_OR_FOLLOWER
         follower.fetched(broker_epoch, offset, leader_end_offset, now_ms)
@@ -198,8 +205,14 @@ class InSync:
         now_ms: int,
     ) -> int:
         """Return the partition's new high watermark; `flushed_offset` is the leader's."""
+        # A replica that leaves an ISR which is then too small stays eligible as leader. That is
+        # only safe if it has all acknowledged records, so nothing more is acknowledged until the
+        # ISR has grown again (KIP-966; chapter 10).
         if len(self.isr) < self.effective_min_isr(min_insync_replicas):
             return high_watermark
+        # The next leader can be any member of the ISR, so a record is safe only when all of them
+        # have it (chapter 8). A proposed member counts too: the controller may have accepted it
+        # already, and could elect it before we learn of that (KIP-497).
         end_offset = flushed_offset
         maximal_isr = self.maximal_isr
         for replica_id, follower in self.followers.items():
@@ -208,6 +221,8 @@ class InSync:
                 or self._is_about_to_join(replica_id, follower, leader_end_offset, now_ms)
             ):
                 end_offset = follower.log_end_offset
+        # Consumers may have read up to the old value, so it never moves back. A follower that has
+        # not fetched in this epoch has the end offset UNKNOWN, and holds it in place.
         return max(high_watermark, end_offset)
 
     def have_all_reached(self, offset: int) -> bool:
@@ -225,6 +240,9 @@ class InSync:
         follower = self.followers[replica_id]
         if self.proposal is not None or replica_id in self.isr:
             return False
+        # A member of the ISR may be elected, so it needs every acknowledged record. These end at
+        # the high watermark. But a new leader's high watermark may lag behind its predecessor's,
+        # which can be as high as the start of this epoch (KAFKA-7128).
         if follower.log_end_offset < max(high_watermark, self._epoch_start):
             return False
         if not self._may_join(replica_id, follower):
@@ -236,6 +254,9 @@ class InSync:
         """Propose to remove followers that are not caught up; True if there is a new proposal."""
         if self.proposal is not None:
             return False
+        # A dead follower in the ISR would stop the high watermark for ever. The leader only
+        # proposes its removal, and keeps waiting for it until the controller has agreed. Otherwise
+        # the controller could elect a replica that lacks acknowledged records (chapter 10).
         kept = tuple(
             replica_id
             for replica_id in self.isr
@@ -256,6 +277,8 @@ class InSync:
         """Apply the controller's response to `proposal`; return True if it must be sent again."""
         if proposal is not self.proposal or error in _DECIDED:
             return False
+        # Only a definite refusal withdraws the proposal. After a timeout, the controller may have
+        # applied it, so its members must stay in the maximal ISR.
         if error in _REFUSED:
             self.proposal = None
             return False

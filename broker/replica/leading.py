@@ -32,6 +32,10 @@ def diverging_end(
     epoch, end_offset = partition.epochs.end_offset_for(last_fetched_epoch, log.written_offset)
     if epoch == NO_EPOCH:
         raise OffsetOutOfRange(fetch_offset, log.log_start_offset, log.log_end_offset)
+    # One leader writes all records of an epoch. So two logs that have the same epoch at the same
+    # offset are equal up to there, and it is enough to look up the reader's last record (KIP-101;
+    # chapter 10). We lack that record if we never had its epoch (KIP-279), or if the epoch ends
+    # earlier here. Comparing lengths would miss both cases once our log has grown.
     is_diverging = epoch < last_fetched_epoch or end_offset < fetch_offset
     return (epoch, end_offset) if is_diverging else None
 
@@ -50,6 +54,8 @@ def follower_fetched(
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     error = in_sync.fetched(replica_id, broker_epoch, fetch_offset, end_offset, now_ms)
     if not error:
+        # The follower lacks acknowledged records, for example because its disk has lost them. In
+        # the ISR it could be elected, and the other replicas would delete their copies.
         if fetch_offset < partition.high_watermark:
             in_sync.propose_removal(replica_id)
         else:

@@ -199,14 +199,20 @@ class Producers:
         epoch = header.producer_epoch
         if known is None:
             sequence, producer = header.base_sequence, (header.producer_id, epoch)
+            # Without an entry, there is no sequence to compare with. If the entry may have been
+            # lost, for example with the producer's last records, the producer must be able to go
+            # on. But a batch must not overtake an earlier one that is known to be missing.
             is_early = sequence > 0 if is_new else self._find_earlier(sequence, producer)
             return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER if is_early else ErrorCode.NONE
+        # A newer instance has replaced this producer. If the old one could still write, both would
+        # store the same work (fencing, KIP-98; chapter 12).
         if epoch < known.epoch:
             return ErrorCode.INVALID_PRODUCER_EPOCH
         if _open_transaction(known) != NO_TRANSACTION and not header.is_transactional:
             return ErrorCode.INVALID_TXN_STATE
         if epoch == known.epoch:
             return _check_sequence(known, header)
+        # Sequences restart in each epoch. Any other start means that the first batch is missing.
         if header.base_sequence == 0:
             return ErrorCode.NONE
         return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
@@ -238,6 +244,8 @@ class Producers:
             is_late = _open_transaction(known) != NO_TRANSACTION
         if is_late:
             return ErrorCode.INVALID_PRODUCER_EPOCH
+        # A former coordinator may still send the marker of an old transaction, which would end the
+        # producer's current one with the wrong outcome.
         state = known.transaction
         if state is not None and marker.coordinator_epoch < state.coordinator_epoch:
             return ErrorCode.TRANSACTION_COORDINATOR_FENCED
@@ -461,10 +469,13 @@ def _restore(producers: dict[int, Producer], producer_id: int, before: Producer 
 
 def _check_sequence(known: Producer, header: BatchHeader) -> SentBatch | ErrorCode:
     first, last = header.base_sequence, header.last_sequence
+    # The producer may have five batches in flight, so a retry can repeat any of the last five.
     for batch in known.batches:
         if batch.first_sequence == first and batch.last_sequence == last:
             return batch
     last_sequence = known.batches[-1].last_sequence if known.batches else NO_SEQUENCE
+    # A gap means that an earlier batch was lost on its way, and will be sent again. Storing this
+    # one first would change the order of the records (KIP-98; chapter 5).
     if first == (last_sequence + 1) & MAX_SEQUENCE:
         return ErrorCode.NONE
     return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER

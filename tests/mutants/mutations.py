@@ -517,7 +517,7 @@ MUTATIONS = (
     _mutation(
         "raft: a shorter log is elected",
         "broker/raft/raft.py",
-        "            and request.end >= self.log.end\n",
+        "            and is_up_to_date\n",
         "",
         RAFT,
     ),
@@ -643,12 +643,11 @@ MUTATIONS = (
         "        maximal_isr = self.proposal.isr if self.proposal else self.isr\n",
         IN_SYNC,
     ),
-    _mutation(
+    Mutation(
         "ISR change taken back though it may be done",
         "broker/replica/in_sync.py",
-        " or error in _DECIDED:\n            return False\n        if error in _REFUSED:",
-        ":\n            return False\n        if error in _REFUSED | _DECIDED:",
-        IN_SYNC,
+        ((" or error in _DECIDED:", ":"), ("error in _REFUSED:", "error in _REFUSED | _DECIDED:")),
+        (IN_SYNC,),
     ),
     _mutation(
         "ISR expansion without the start of the leader epoch",

@@ -264,6 +264,8 @@ class ClassicGroup:
         if not self._awaiting_sync:
             self._sync_deadline_ms = None
         self._renew_session(member, now_ms)
+        # Members sync in any order. One that comes after the leader gets its partitions at once,
+        # and one that comes before it waits.
         if self.state is State.STABLE:
             return [self._synced(member, sync.handle)]
         effects = self._answer_replaced(member)
@@ -280,6 +282,8 @@ class ClassicGroup:
         member = self.roster.members[identity.member_id]
         member.is_disconnected = False
         self._renew_session(member, now_ms)
+        # The broker cannot call a client, so the response to a heartbeat is how a member learns
+        # that it must give up its partitions and join again (chapter 7).
         is_preparing = self.state is State.PREPARING
         return ErrorCode.REBALANCE_IN_PROGRESS if is_preparing else ErrorCode.NONE
 
@@ -320,6 +324,8 @@ class ClassicGroup:
         del commits  # The broker does not know which partitions a member has.
         if self.state is State.DEAD:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
+        # A tool or a consumer that assigns its own partitions may commit only while the group is
+        # empty. Otherwise it would overwrite the position of a member that is reading.
         is_outsider = identity.generation < 0 and not identity.member_id
         if is_outsider and identity.instance_id is None:
             is_empty = self.state is State.EMPTY
@@ -330,6 +336,8 @@ class ClassicGroup:
         if error:
             return error
         self._renew_session(self.roster.members[identity.member_id], now_ms)
+        # While a rebalance is being prepared, members still own their partitions, and commit before
+        # they give them up. Once the new generation exists, no member knows its partitions yet.
         is_completing = self.state is State.COMPLETING
         return ErrorCode.REBALANCE_IN_PROGRESS if is_completing else ErrorCode.NONE
 
@@ -529,6 +537,8 @@ class ClassicGroup:
         member_id = self._new_id(join.client_id)
         if not join.needs_id_first:
             return self._add(join, member_id, now_ms)
+        # A first join may wait for minutes. If the client timed out and tried again without an id,
+        # each try would add a member. So it gets its id first, and joins with that (KIP-394).
         self._pending[member_id] = now_ms + join.session_timeout_ms
         return [Joined(join.handle, ErrorCode.MEMBER_ID_REQUIRED, member_id)]
 
@@ -603,6 +613,7 @@ class ClassicGroup:
         if self.state is State.PREPARING:
             return self._complete_join_if_all(now_ms)
         effects: list[Effect] = []
+        # The assignment that members are waiting for was made for the old set of members.
         if self.state is State.COMPLETING:
             for member in self.roster.members.values():
                 member.assignment = b""
@@ -612,6 +623,8 @@ class ClassicGroup:
         is_first = self.state is State.EMPTY
         self.state = State.PREPARING
         if is_first:
+            # Consumers often start together. Waiting a moment for the others saves a rebalance for
+            # each of them (KIP-134).
             delay_ms = self._limits.initial_rebalance_delay_ms
             self._initial_wait = _InitialWait(max(self.roster.rebalance_timeout_ms() - delay_ms, 0))
             self._join_deadline_ms = now_ms + delay_ms
@@ -622,6 +635,8 @@ class ClassicGroup:
     def _complete_join_if_all(self, now_ms: int) -> list[Effect]:
         if self.state is not State.PREPARING or self._initial_wait is not None or self._pending:
             return []
+        # A member that has not joined again may still be working on its partitions. If these were
+        # assigned now, two members would process the same records (chapter 7).
         if any(member.joining is None for member in self.roster.members.values()):
             return []
         return self._complete_join(now_ms)
@@ -640,6 +655,9 @@ class ClassicGroup:
 
     def _complete_join(self, now_ms: int) -> list[Effect]:
         """Start the next generation with the members that joined, and with late static members."""
+        # One stuck member must not block the group for ever, so it is removed after the rebalance
+        # timeout (KIP-62). A static member stays until its session expires, because it may only be
+        # restarting (KIP-345).
         overdue = [
             member.member_id
             for member in self.roster.members.values()
@@ -664,6 +682,7 @@ class ClassicGroup:
         self.roster.protocol_name = self.roster.vote()
         self.state = State.COMPLETING
         self._awaiting_sync = set(self.roster.members)
+        # Without a deadline, a leader that sends heartbeats but no assignment blocks all members.
         self._sync_deadline_ms = now_ms + self.roster.rebalance_timeout_ms()
         for member in joined:
             handle, member.joining, member.is_new = member.joining, None, False
@@ -720,6 +739,8 @@ class ClassicGroup:
                 return []  # A rebalance has already answered the waiting members.
             return self._assignment_saved(assignments, error, now_ms)
 
+        # Members get their partitions only when the assignment is in the log. Otherwise a new
+        # coordinator could load the previous generation, and accept commits of former owners.
         return Save(self.roster.saved(self.generation, assignments), then)
 
     def _assignment_saved(
@@ -757,6 +778,8 @@ class ClassicGroup:
         error = self.roster.check(identity.member_id, identity.instance_id)
         if error:
             return error
+        # A member that has missed a rebalance may think that it owns partitions which another one
+        # has now. Its commit would move the new owner's position (chapter 7).
         if identity.generation != self.generation:
             return ErrorCode.ILLEGAL_GENERATION
         return ErrorCode.NONE
