@@ -20,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
@@ -72,43 +73,50 @@ class Outcome(NamedTuple):
     said: str
 
 
-def run(mutation: Mutation) -> Outcome:
-    """Make the mistake in a copy of the code, and run the tests that should find it.
+def run_tests(
+    mutations: Sequence[Mutation], arguments: Sequence[str], environment: Mapping[str, str] = {}
+) -> subprocess.CompletedProcess[str]:
+    """Make the changes in a copy of the code, and run pytest there with these arguments.
 
     The copy has the cached bytecode of all other modules. With `--assert=plain`, pytest uses it;
     otherwise, it would compile every module again, which takes longer than most tests.
     """
-    started = time.perf_counter()
+    changed = {Path(each.path).parts[0] for each in mutations}
     with tempfile.TemporaryDirectory(prefix="mutant-") as parent:
         copy = Path(parent) / PACKAGE
         copy.mkdir()
         for name in (*COPIED, "tests"):
             source = ROOT / name
-            if name == mutation.path:
-                shutil.copy(source, copy / name)
-            elif mutation.path.startswith(f"{name}/"):
+            if name not in changed:
+                (copy / name).symlink_to(source)
+            elif source.is_dir():
                 shutil.copytree(source, copy / name)
             else:
-                (copy / name).symlink_to(source)
-        path = copy / mutation.path
-        path.write_text(mutation.apply(path.read_text()))
-        done = subprocess.run(
-            [*PYTEST, *PLUGINS, "--full", *mutation.tests],
+                shutil.copy(source, copy / name)
+        for mutation in mutations:
+            path = copy / mutation.path
+            path.write_text(mutation.apply(path.read_text()))
+        return subprocess.run(
+            [*PYTEST, *PLUGINS, "--full", *arguments],
             cwd=copy,
-            env=os.environ
-            | ({} if mutation.name == CONTROL else PATIENCE)
-            | {
-                "PYTHONPATH": parent,
-                "MINIKAFKA_CRASH_STATES": str(STATES),
-                "MINIKAFKA_SIM_SEEDS": str(SIMULATION_SEEDS),
-                "MINIKAFKA_QUEUE_SEEDS": str(SIMULATION_SEEDS),
-                "MINIKAFKA_SIM_SECONDS": str(DEADLINE_S // 2),
-            },
+            env={**os.environ, **environment, "PYTHONPATH": parent},
             capture_output=True,
             text=True,
             timeout=DEADLINE_S,
             check=False,
         )
+
+
+def run(mutation: Mutation) -> Outcome:
+    """Make one mistake, and run the tests that should find it."""
+    started = time.perf_counter()
+    environment = ({} if mutation.name == CONTROL else PATIENCE) | {
+        "MINIKAFKA_CRASH_STATES": str(STATES),
+        "MINIKAFKA_SIM_SEEDS": str(SIMULATION_SEEDS),
+        "MINIKAFKA_QUEUE_SEEDS": str(SIMULATION_SEEDS),
+        "MINIKAFKA_SIM_SECONDS": str(DEADLINE_S // 2),
+    }
+    done = run_tests([mutation], mutation.tests, environment)
     verdict = VERDICTS.get(done.returncode, "BROKEN")
     return Outcome(mutation, verdict, time.perf_counter() - started, done.stdout + done.stderr)
 
