@@ -1755,6 +1755,59 @@ MUTATIONS = (
         f"{ENDINGS}::test_a_hook_runs_although_its_worker_dies_right_after_the_letter",
     ),
     _mutation(
+        "receipts: the backlog has no bound",
+        "tasks/worker/receipt_writer.py",
+        "self._drop_beyond(MAX_BACKLOG_BYTES)",
+        "pass",
+        f"{ENDINGS}::test_a_worker_drops_the_oldest_receipts_that_it_cannot_write",
+    ),
+    _mutation(
+        "receipts: a worker that stops drops its backlog",
+        "tasks/worker/receipt_writer.py",
+        "while self._batches:",
+        "while False:",
+        f"{ENDINGS}::test_a_worker_that_stops_writes_the_receipts_that_have_failed",
+    ),
+    Mutation(
+        "hooks: the mark is written before the job",
+        "tasks/worker/hook_sender.py",
+        (
+            ("await all_of(write(self._queue.topic,", "unsent = (write(self._queue.topic,"),
+            ("(job.id)) for job in jobs)", "(job.id)) for job in jobs); await all_of(unsent)"),
+        ),
+        (f"{ENDINGS}::test_a_hook_runs_although_its_worker_dies_right_after_the_mark",),
+    ),
+    _mutation(
+        "hooks: those of a task and of its queue get the same job id",
+        "tasks/hooks.py",
+        "ascii((hook, dead.id,",
+        "ascii((dead.id,",
+        "tests/tasks/test_hooks.py::test_a_worker_that_catches_up_calls_the_hooks_of_task_and_queue",
+    ),
+    _mutation(
+        "events: a relay relies on what it has sent under an earlier lease",
+        "tasks/outbox/event_relay.py",
+        "self._undeleted.clear()",
+        "pass",
+        "tests/outbox/test_events.py"
+        "::test_a_relay_sends_an_undeleted_event_again_after_another_relay_has_had_the_lease",
+    ),
+    _mutation(
+        "operators: a rewrite of the channel deletes its first copy",
+        "tasks/worker/compaction.py",
+        "channel.offsets.stop}",
+        "channel.offsets.stop + 1}",
+        "tests/client/queue_admin/test_operating.py"
+        "::test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite",
+    ),
+    _mutation(
+        "operators: a worker starts jobs although it has never read the channel",
+        "tasks/worker/channel_watch.py",
+        "return self._has_read",
+        "return True",
+        f"{OPERATORS}::test_without_a_leader_of_the_channel_only_a_worker_that_has_read_it_goes_on",
+    ),
+    _mutation(
         "hooks: a hook that fails is not retried",
         "tasks/queue.py",
         "_replace(max_attempts=attempts)",

@@ -20,7 +20,7 @@ from minikafka.client.network import network
 from minikafka.django_backend.models import OutboxJob
 from minikafka.tasks import Queue
 from minikafka.tasks.outbox import backlog as backlogs
-from minikafka.tasks.outbox import database, held_back, lease
+from minikafka.tasks.outbox import database, event_relay, held_back, lease
 from minikafka.tasks.outbox.event import MAX_EVENT_BYTES, Event
 from minikafka.tasks.outbox.event_sender import EventSender
 from minikafka.tasks.outbox.event_store import EventStore
@@ -232,6 +232,21 @@ def test_an_event_that_cannot_be_deleted_is_sent_once(app, relay, shared_broker,
     drain(relay)
     assert [int(each.value) for each in shared_broker.records(app.topic)] == [0, 1, 2]
     assert app.rows() == []
+
+
+@on_sqlite
+def test_a_relay_sends_an_undeleted_event_again_after_another_relay_has_had_the_lease(
+    app, relay, shared_broker, monkeypatch
+):
+    app.commit_events(0)
+    app.commit_events(1)
+    with app.without_deletes(True):
+        drain(relay)
+    monkeypatch.setattr(event_relay, "BATCH_ROWS", 1)
+    with mock.patch.object(lease, "LEASE_S", 0), closing(app.service.new_relay()) as other:
+        assert other.sweep()
+    drain(relay)
+    assert [int(each.value) for each in shared_broker.records(app.topic)] == [0, 1, 0, 1]
 
 
 @on_sqlite

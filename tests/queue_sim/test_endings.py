@@ -56,6 +56,43 @@ def test_jobs_go_on_while_receipts_fail_and_get_them_afterwards(share, monkeypat
     play(story, share)
 
 
+def test_a_worker_that_stops_writes_the_receipts_that_have_failed(monkeypatch):
+    monkeypatch.setattr(receipt_writer, "MAX_PATIENCE_S", 1)
+
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        worker.loses_writes = True
+        await SenderProgram(world).send(world.job())
+        await world.until(lambda: not world.stored(world.names.topic))
+        earlier = len(worker.hanging)
+        await world.until(lambda: len(worker.hanging) > earlier)  # The next write fails too.
+        worker.loses_writes = False
+        worker.stop()
+        await world.until(lambda: not world.workers)
+
+    play(story)
+
+
+def test_a_worker_drops_the_oldest_receipts_that_it_cannot_write(monkeypatch):
+    monkeypatch.setattr(receipt_writer, "MAX_PATIENCE_S", 1)
+    monkeypatch.setattr(receipt_writer, "MAX_BACKLOG_BYTES", 500)
+
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        worker.loses_writes = True
+        for _ in range(6):
+            await SenderProgram(world).send(newest := world.job())
+            await world.until(lambda: not world.stored(world.names.topic))
+        worker.loses_writes = False
+        await asyncio.sleep(5)
+        _, *backlog = world.values(world.names.receipt_topic)
+        assert sum(map(len, backlog)) <= receipt_writer.MAX_BACKLOG_BYTES
+        for job in world.jobs:
+            job.may_be_deleted = job is not newest
+
+    play(story)
+
+
 @pytest.mark.parametrize("deletes_letters", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_hook_runs_although_its_worker_dies_right_after_the_letter(deletes_letters):
     async def story(world: QueueWorld) -> None:
@@ -73,6 +110,25 @@ def test_a_hook_runs_although_its_worker_dies_right_after_the_letter(deletes_let
         await world.until(lambda: worker.hanging)
         worker.kill()
         assert not job.hook_calls
+        job.kind = Kind.GOOD  # So its next delivery writes no second letter.
+        await world.finish_jobs()
+        job.kind = Kind.REJECTED
+
+    play(story)
+
+
+def test_a_hook_runs_although_its_worker_dies_right_after_the_mark():
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        checkpoints = world.values(world.names.hook_topic)
+
+        def has_mark() -> bool:
+            return world.values(world.names.hook_topic) != checkpoints
+
+        worker.on_request = lambda _: setattr(worker, "loses_writes", has_mark())
+        SenderProgram(world).send(job := world.job(Kind.REJECTED))
+        await world.until(has_mark)
+        worker.kill()
         job.kind = Kind.GOOD  # So its next delivery writes no second letter.
         await world.finish_jobs()
         job.kind = Kind.REJECTED

@@ -92,6 +92,21 @@ async def test_a_letter_of_the_broker_calls_the_hook_and_old_letters_do_not(
     assert thread != threading.get_ident(), "a plain hook must not block the event loop"
 
 
+async def test_a_worker_that_catches_up_calls_the_hooks_of_task_and_queue(queue, monkeypatch):
+    monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
+    task, calls = queue.task(end), []
+    task.on_dead(lambda job, error: calls.append("task"))
+    queue.on_dead(lambda job, error: calls.append("queue"))
+    async with asyncio.timeout(DEADLINE_S):
+        async with QueueWorker(queue):
+            pass  # The hooks apply from now on.
+        await task.aenqueue("good")
+        await reject_one(queue)
+        async with QueueWorker(queue) as worker:
+            await worker.run(until=lambda statistics: statistics.done == 2)
+    assert sorted(calls) == ["queue", "task"]
+
+
 async def test_a_hook_runs_although_an_old_worker_has_given_its_job_up(name, queues, monkeypatch):
     monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
     new, old, calls = Queue(name), Queue(name, max_attempts=1), []
