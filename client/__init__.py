@@ -10,9 +10,8 @@ reading                                      reads a known range of offsets
 node_events                                  merges the recent events of all nodes by time
 
 blocking/                                    the same classes with blocking methods
-queue_admin/                                 shows and changes queues, for commands and the web UI
 work/                                        the parts of the worker, and its dead letters
-queues/                                      the names and formats of queues
+queues/                                      only a module name that stored pickles use
 delay/                                       delayed jobs
 produce/, consume/, share/, administration/  the parts of the other classes
 group/                                       membership in a consumer group, and its coordinator

@@ -16,6 +16,7 @@ topic_names           which names a topic may have
 topic_partition       the name of a partition
 restored_epochs       how far leader epochs jump after a restore
 dead_letters          the headers and the topic config of a share group's dead letters
+envelope              the value of a job's record, by which dead letters are selected too
 patterns              regular expressions in requests, matched in linear time
 control               messages of the control plane
 control_frame         their encoding in msgpack

@@ -2,6 +2,8 @@
 
 HEADER_PREFIX = "__dlq.errors."
 """Begins the name of each header that describes the record and its failure."""
+RESENT_HEADER = "dead-letter.resent"
+"""Marks a record that was resent from a dead letter, and so starts its attempts again."""
 TOPIC_PREFIX = "dlq."
 """By default, brokers write dead letters only to topics whose names begin with this."""
 TOPIC_ENABLED = "errors.deadletterqueue.group.enable"

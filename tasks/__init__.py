@@ -26,6 +26,9 @@ schedule    which of its ticks are due
 lifespan    opens and closes what tasks need
 blocked_loop warns of an async task that blocks
 kit_brokers tells the brokers of the test kit from real ones
+channel     reads and writes the instructions of operators
+formats/    the names of a queue's topics, and the formats of their records
+admin/      shows and changes queues, for commands and the web UI
 worker/     runs jobs, and sends ticks
 outbox/     sends the jobs that a database transaction has committed
 sqlalchemy/ the outbox for SQLAlchemy

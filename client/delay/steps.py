@@ -39,7 +39,7 @@ STEP_COUNT: Final = 20
 PARKED: Final = STEP_COUNT
 """The partition for records that cannot go to their topic. No worker reads or deletes them."""
 CHANNEL: Final = PARKED + 1
-"""The partition for the instructions of operators (see work/channel); older topics may lack it."""
+"""The partition for the instructions of operators (tasks/channel); older topics may lack it."""
 PARTITION_COUNT: Final = CHANNEL + 1
 MAX_DELAY_DAYS: Final = 366
 MAX_SKEW_MS: Final = 1000

@@ -1,9 +1,4 @@
-"""What applications, workers, commands and the web UI all know about queues.
+"""A module name that stored pickles use; the code is in `tasks/formats/`.
 
-names         the topics and the group of a task queue
-envelope      the format of a job, and its parser
-attempts      the headers of a job that has run before
-instructions  the pauses, cancellations and retries that operators have asked for
-receipts      how finished jobs have ended
-ticks         how far each schedule has come
+names  the names of a queue
 """

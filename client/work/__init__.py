@@ -5,6 +5,7 @@ shares/           the source of records in a share group
 dead_letters/     writes, reads and resends dead letters
 
 dispatcher        starts handlers, and decides about retries, pauses and dead letters
+policy            the decisions that a task queue can change
 queue             which record runs next
 handler           the user's function, and the ways in which it fails
 calls             one call of it, in a context of its own, up to the end of what it returns
@@ -13,7 +14,6 @@ pauses            the backoff, and the probes of a paused worker
 retries           the retry policy, and retries that wait in memory
 delayed_retries   the limits of those that wait in the cluster (see tasks/worker)
 forwarder         moves the delayed jobs that are due to their topics
-channel           reads and writes the instructions of a queue's operators
 moves             keeps a moved job from starting before the forwarder has committed
 service           the defaults of a worker that runs as a service
 progress          how far a group of either kind has come

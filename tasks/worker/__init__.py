@@ -1,6 +1,7 @@
 """The worker of a queue: what it adds to the client's `Worker`.
 
 queue_worker     QueueWorker, which puts the parts together
+job_policy       what a queue changes in the decisions of a worker
 job_source       fetches jobs from all partitions, and takes short ones ahead
 job_queue        how many jobs it takes ahead, and which it gives back
 gate             lets a job that may kill its worker run alone in the process

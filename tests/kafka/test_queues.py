@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..client.queue_admin.test_admin import (  # noqa: F401
+from ..tasks.admin.test_admin import (  # noqa: F401
     admin,
     shop,
     test_a_purge_names_the_other_groups_of_the_topic,
@@ -12,14 +12,14 @@ from ..client.queue_admin.test_admin import (  # noqa: F401
     test_a_transaction_marker_is_no_job,
     test_a_worker_with_a_long_job_and_dead_letters,
 )
-from ..client.queue_admin.test_operating import (  # noqa: F401
+from ..tasks.admin.test_operating import (  # noqa: F401
     mail,
     test_a_compaction_and_a_purge_keep_pause_and_cancellations,
     test_a_pause_holds_jobs_and_a_cancelled_one_never_runs,
     test_a_task_that_pauses_its_worker_gives_the_reason,
     test_only_the_named_retry_or_dead_job_runs,
 )
-from ..client.work.test_retry_now import (  # noqa: F401
+from ..tasks.admin.test_retry_now import (  # noqa: F401
     test_a_retry_behind_many_planned_jobs_is_counted,
     test_retries_run_now_and_once_while_other_jobs_keep_their_times,
 )

@@ -1478,8 +1478,8 @@ MUTATIONS = (
     ),
     _mutation(
         "calls: postponed jobs fill the window",
-        "client/work/forwarder.py",
-        "job = await self._moves.route(record, job, now_ms)",
+        "tasks/worker/job_policy.py",
+        "return await self.windows.route(record, job, now_ms)",
         "pass",
         f"{CALLS}::test_postponed_jobs_leave_room_in_the_window[1-0.25]",
     ),
@@ -1865,16 +1865,16 @@ MUTATIONS = (
     ),
     _mutation(
         "operators: a cancellation expires before its job",
-        "client/queues/instructions.py",
+        "tasks/formats/instructions.py",
         "if job_id in stored:",
         "if False:",
         f"{OPERATORS}::test_a_compaction_keeps_only_what_still_applies",
     ),
     _mutation(
         "retry now: planned jobs run too",
-        "client/queues/instructions.py",
+        "tasks/formats/instructions.py",
         "self.hurries(record) and is_retry(record)",
         "self.hurries(record)",
-        "tests/client/work/test_retry_now.py",
+        "tests/tasks/admin/test_retry_now.py",
     ),
 )

@@ -18,9 +18,9 @@ from minikafka.tasks.worker.queue_worker import for_child
 from minikafka.tasks.worker.scheduler import Scheduler
 from minikafka.testing import Queues
 
-from ..client.queue_admin import test_admin
-from ..client.queue_admin.test_admin import now_ms
 from ..waiting import DEADLINE_MS, until
+from .admin import test_admin
+from .admin.test_admin import now_ms
 
 HOUR = 3_600_000
 admin, servers = test_admin.admin, test_admin.servers

@@ -44,7 +44,6 @@ TESTS = (
     "tests/client/test_permissions.py",
     "tests/client/work",
     "tests/client/delay",
-    "tests/client/queue_admin",
     "tests/cli/work",
     "tests/cli/admin/test_acl_roles.py",
     "tests/broker/repair",

@@ -9,12 +9,12 @@ from hypothesis import strategies as st
 
 from minikafka import ConsumerRecord
 from minikafka.client.delay.steps import delay_topic_of
-from minikafka.client.queue_admin.search import JobQuery, Search
-from minikafka.client.queues import attempts
-from minikafka.client.queues.envelope import call_in
-from minikafka.client.queues.receipts import receipt_line
 from minikafka.client.work.dead_letters.letter import Failure, copies_of
+from minikafka.protocol.envelope import call_in
 from minikafka.tasks import Job, Queue
+from minikafka.tasks.admin.search import JobQuery, Search
+from minikafka.tasks.formats import attempts
+from minikafka.tasks.formats.receipts import receipt_line
 
 MAIL = "minikafka-queue.mail"
 DELAY = delay_topic_of(MAIL)

@@ -6,16 +6,16 @@ from datetime import timedelta
 
 import pytest
 
-from minikafka.client.queue_admin import admin as admin_module
-from minikafka.client.queue_admin.search import JobQuery, Search
-from minikafka.client.queues.attempts import ATTEMPT_HEADER
-from minikafka.client.queues.names import TASK_PREFIX
 from minikafka.tasks import Postpone, Queue, QueueWorker, Reject, Retry, current_attempt
+from minikafka.tasks.admin import admin as admin_module
+from minikafka.tasks.admin.search import JobQuery, Search
+from minikafka.tasks.formats.attempts import ATTEMPT_HEADER
+from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.tasks.sending import close_senders
 
 from ...waiting import until
-from ..queue_admin import test_admin
-from ..queue_admin.test_admin import Shop, envelope
+from . import test_admin
+from .test_admin import Shop, envelope
 
 admin, servers = test_admin.admin, test_admin.servers
 WAIT_S = 7000

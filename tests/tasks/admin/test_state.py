@@ -5,9 +5,9 @@ import pytest
 from minikafka import ConsumerRecord, TopicPartition
 from minikafka.client.admin import GroupMember
 from minikafka.client.administration.positions import Position
-from minikafka.client.queue_admin import state as queues
-from minikafka.client.queue_admin.state import DeadCount, JobSummary, Part, QueueGroup
-from minikafka.client.queues.names import TASK_PREFIX
+from minikafka.tasks.admin import state as queues
+from minikafka.tasks.admin.state import DeadCount, JobSummary, Part, QueueGroup
+from minikafka.tasks.formats.names import TASK_PREFIX
 
 HEAD = b'{"version": 1, "id": "a", '
 MAIL = TASK_PREFIX + "mail"

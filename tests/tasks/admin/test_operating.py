@@ -5,18 +5,18 @@ from random import Random
 
 import pytest
 
-from minikafka.client.queue_admin import operating
-from minikafka.client.queue_admin.search import JobQuery, Search
-from minikafka.client.queues.names import TASK_PREFIX
 from minikafka.tasks import Pause, Queue, Reject, Retry
+from minikafka.tasks.admin import operating
+from minikafka.tasks.admin.search import JobQuery, Search
+from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.service.metrics import page
 from minikafka.tasks.worker.compaction import Compaction
 
 from ...waiting import until
-from ..work.test_retry_now import WAIT_S, working
 from . import test_admin
 from .test_admin import Shop, now_ms
+from .test_retry_now import WAIT_S, working
 
 admin, servers = test_admin.admin, test_admin.servers
 

@@ -20,11 +20,11 @@ from minikafka import (
     TopicPartition,
     Worker,
 )
-from minikafka.client.queue_admin import admin as queues
-from minikafka.client.queue_admin.admin import QueueAdmin
-from minikafka.client.queue_admin.state import NEW_LETTER_MS, QueueState
-from minikafka.client.queues.names import TASK_PREFIX
 from minikafka.client.work.clock import REAL_CLOCK
+from minikafka.tasks.admin import admin as queues
+from minikafka.tasks.admin.admin import QueueAdmin
+from minikafka.tasks.admin.state import NEW_LETTER_MS, QueueState
+from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.transport.connector import PLAINTEXT
 
 from ...agreement import create_topics

@@ -1,0 +1,10 @@
+"""What applications, workers, commands and the web UI all know about queues.
+
+names         the topics and the group of a task queue
+attempts      the headers of a job that has run before
+instructions  the pauses, cancellations and retries that operators have asked for
+receipts      how finished jobs have ended
+ticks         how far each schedule has come
+
+The format of a job itself is in `protocol/envelope.py`.
+"""
