@@ -19,7 +19,7 @@ PARTITION_WORK = 4
 """To decide on a partition takes as long as this many entries of `runtime.steps`."""
 T = TypeVar("T")
 Steps: TypeAlias = Generator[int, None, T]
-"""The `Work` of `runtime.steps`, which pure modules cannot import."""
+"""The same as in `runtime.steps`, which pure modules cannot import."""
 
 
 @dataclass(frozen=True, slots=True)

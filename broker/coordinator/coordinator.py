@@ -20,7 +20,7 @@ from ...protocol.primitives import ProtocolError
 from ..log.files import CorruptLog, StorageError
 from ..peers.leaders import partition_of
 from ..replica.partition import Partition
-from ..runtime.steps import Work
+from ..runtime.steps import Steps
 from .node_parts import NodeParts
 from .shard import Shard
 
@@ -90,7 +90,7 @@ class Coordinator(ABC, Generic[ShardT]):
             timer.cancel()
         self._timers.clear()
 
-    def forget_deleted_topics(self) -> Work[None]:
+    def forget_deleted_topics(self) -> Steps[None]:
         """Delete the state that belongs to topics that no longer exist, if there can be any.
 
         The node applies no further metadata until this work is done.
@@ -102,7 +102,7 @@ class Coordinator(ABC, Generic[ShardT]):
         """Create the shard for a partition's current leader epoch."""
 
     @abstractmethod
-    def _loaded(self, shard: ShardT) -> Work[None]:
+    def _loaded(self, shard: ShardT) -> Steps[None]:
         """Continue what the loaded state contains, such as timeouts; requests come afterwards."""
 
     @abstractmethod
@@ -118,7 +118,7 @@ class Coordinator(ABC, Generic[ShardT]):
         self._run_later(work)
         work()
 
-    def _sweep(self, work_in: Callable[[ShardT], Work[None]]) -> None:
+    def _sweep(self, work_in: Callable[[ShardT], Steps[None]]) -> None:
         """Start work in each current shard, unless that of the last call is still running."""
         last = self._sweeps.get(work_in)
         if last is None or last.done():

@@ -32,7 +32,7 @@ from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from ..runtime.process import WallClock
-from ..runtime.steps import ENTRIES_PER_STEP, Work
+from ..runtime.steps import ENTRIES_PER_STEP, Steps
 from .table import NO_PRODUCER_ID, Table
 
 READ_BYTES = 32 << 10
@@ -102,7 +102,7 @@ class Shard(ABC):
         """Whether the state is loaded, up to date, and may be changed here."""
         return self.is_loaded and not self.is_outdated and self.partition.is_leader
 
-    def load(self) -> Work[None]:
+    def load(self) -> Steps[None]:
         """Replay the log up to the high watermark; call `wait_for_high_watermark` first.
 
         Between the steps, the log may grow by the markers of transactions that end. Raises
@@ -150,7 +150,7 @@ class Shard(ABC):
         # call then has nothing left to do.
         self._replicas.settle_soon()
 
-    def sweep(self, keys: Iterable[T], visit: Callable[[T], Iterable[Write]]) -> Work[None]:
+    def sweep(self, keys: Iterable[T], visit: Callable[[T], Iterable[Write]]) -> Steps[None]:
         """Append what `visit` returns for each of these keys, which may be gone by its turn.
 
         The work ends early if the shard may no longer be changed; its successor does it again.
@@ -207,7 +207,7 @@ class Shard(ABC):
             finally:
                 self._replicas.cancel(number)
 
-    def _replay_batch(self, batch: Buffer) -> Work[None]:
+    def _replay_batch(self, batch: Buffer) -> Steps[None]:
         header = read_header(batch)
         self._replayed_offset = header.next_offset
         if header.is_control:
@@ -254,7 +254,7 @@ class CompactedShard(Shard):
         """Keep or discard the records of a transaction."""
         self._table.end_transaction(producer_id, is_commit=is_commit)
 
-    def load(self) -> Work[None]:
+    def load(self) -> Steps[None]:
         """Restore the newest records, and then replay what the log has got in the meantime."""
         restored_offset = None
         while restored_offset != self._replayed_offset:

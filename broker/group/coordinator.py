@@ -18,7 +18,7 @@ from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
-from ..runtime.steps import Work, release
+from ..runtime.steps import Steps, release
 from .classic.service import ClassicGroups
 from .offset_manager import OffsetManager
 from .records import GROUP_TYPES, ModernKey
@@ -108,7 +108,7 @@ class GroupCoordinator(Coordinator[GroupShard]):
         is_saved = not isinstance(groups, ErrorCode) and not any(each.writes for each in groups)
         return is_saved and all(each.is_idle for each in self._modern.values())
 
-    def forget_deleted_topics(self) -> Work[None]:
+    def forget_deleted_topics(self) -> Steps[None]:
         """Delete the offsets that groups have committed for topics that no longer exist."""
         for shard in list(self._shards.values()):
             if shard.is_loaded:
@@ -120,7 +120,7 @@ class GroupCoordinator(Coordinator[GroupShard]):
         """Start to delete expired committed offsets, and groups without members and offsets."""
         self._sweep(self._expire_in)
 
-    def _expire_in(self, shard: GroupShard) -> Work[None]:
+    def _expire_in(self, shard: GroupShard) -> Steps[None]:
         return self.offsets.expire(shard, self._expiration_clock.before_ms(self._retention_ms))
 
     def _new_shard(self, partition: Partition) -> GroupShard:
@@ -135,7 +135,7 @@ class GroupCoordinator(Coordinator[GroupShard]):
         groups = self.share if GROUP_TYPES[key.record_type] == "share" else self.consumer
         groups.restore(state, key, value)
 
-    def _loaded(self, shard: GroupShard) -> Work[None]:
+    def _loaded(self, shard: GroupShard) -> Steps[None]:
         yield from self.offsets.forget_deleted_topics(shard)
         for is_empty in True, False:  # Sessions start last, just before heartbeats are accepted.
             for state in list(shard.groups.values()):

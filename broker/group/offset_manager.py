@@ -11,7 +11,7 @@ from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import Done, Write
 from ..log.topic_partition import TopicPartition
-from ..runtime.steps import Work
+from ..runtime.steps import Steps
 from . import records
 from .kind import Identity, loggable
 from .offsets import Change
@@ -116,7 +116,7 @@ class OffsetManager:
         shard.deleted_topics |= shard.topics.difference(self._topics)
         shard.topics -= shard.deleted_topics
 
-    def forget_deleted_topics(self, shard: GroupShard) -> Work[None]:
+    def forget_deleted_topics(self, shard: GroupShard) -> Steps[None]:
         """Delete the offsets that groups have committed for deleted topics.
 
         Otherwise, consumers of a new topic with the same name would start from these offsets.
@@ -133,7 +133,7 @@ class OffsetManager:
             shard.deleted_topics = set()
             yield from shard.sweep(shard.groups, visit)
 
-    def expire(self, shard: GroupShard, before_ms: int) -> Work[None]:
+    def expire(self, shard: GroupShard, before_ms: int) -> Steps[None]:
         """Delete offsets that are unused since `before_ms`, and groups that have nothing left."""
         return shard.sweep(shard.groups, lambda group_id: self._expire(shard, group_id, before_ms))
 

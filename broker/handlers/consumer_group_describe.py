@@ -21,13 +21,13 @@ from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
-from ..runtime.steps import Work
+from ..runtime.steps import Steps
 from .shared.consumer_groups import refuse_unless_enabled
 
 
 def handle(
     exchange: Exchange, request: ConsumerGroupDescribeRequest, context: Context
-) -> Work[ConsumerGroupDescribeResponse]:
+) -> Steps[ConsumerGroupDescribeResponse]:
     """Return the state and the members of each requested group."""
     access = exchange.session.access
     answers: list[ConsumerGroupDescribeResponseGroup] = []

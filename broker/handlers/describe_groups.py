@@ -15,14 +15,14 @@ from ..group.kind import MemberDescription
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import GROUP
-from ..runtime.steps import Work
+from ..runtime.steps import Steps
 
 FIRST_VERSION_WITH_NOT_FOUND = 6
 
 
 def handle(
     exchange: Exchange, request: DescribeGroupsRequest, context: Context
-) -> Work[DescribeGroupsResponse]:
+) -> Steps[DescribeGroupsResponse]:
     """Return the state and the members of each requested group."""
     answers: list[DescribeGroupsResponseGroup] = []
     for group_id in request.groups:

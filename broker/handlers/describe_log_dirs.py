@@ -15,12 +15,12 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..runtime.steps import Work
+from ..runtime.steps import Steps
 
 
 def handle(
     exchange: Exchange, request: DescribeLogDirsRequest, context: Context
-) -> Work[DescribeLogDirsResponse]:
+) -> Steps[DescribeLogDirsResponse]:
     """Return the size of each requested partition; those without a replica here are omitted."""
     del exchange
     directory = DescribeLogDirsResult(
@@ -37,7 +37,7 @@ def handle(
 
 def _topics(
     request: DescribeLogDirsRequest, replicas: ReplicaManager
-) -> Work[list[DescribeLogDirsTopic]]:
+) -> Steps[list[DescribeLogDirsTopic]]:
     if request.topics is None:
         wanted = replicas.partitions.keys()
     else:

@@ -18,13 +18,13 @@ from ..replica.partition import Partition
 from ..replica.producers import NO_SEQUENCE, TransactionState
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..runtime.steps import Work, collect
+from ..runtime.steps import Steps, collect
 from .shared.topics import look_up
 
 
 def handle(
     exchange: Exchange, request: DescribeProducersRequest, context: Context
-) -> Work[DescribeProducersResponse]:
+) -> Steps[DescribeProducersResponse]:
     """Return the producers of each requested partition, in the order of the request.
 
     A partition that is repeated gets one result.
@@ -45,7 +45,7 @@ def handle(
 
 def _describe_partition(
     index: int, partition: Partition | Unserved, reason: str | None
-) -> Work[PartitionResponse]:
+) -> Steps[PartitionResponse]:
     answer = PartitionResponse(
         partition_index=index, error_code=ErrorCode.NONE, active_producers=[]
     )
@@ -59,7 +59,7 @@ def _describe_partition(
     return answer
 
 
-def _producers(partition: Partition) -> Work[list[ProducerState]]:
+def _producers(partition: Partition) -> Steps[list[ProducerState]]:
     return collect(
         ProducerState(
             producer_id=producer_id,

@@ -11,13 +11,13 @@ from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
-from ..runtime.steps import Work, collect
+from ..runtime.steps import Steps, collect
 from ..transaction.transaction import TransactionMetadata, indexes_by_topic
 
 
 def handle(
     exchange: Exchange, request: DescribeTransactionsRequest, context: Context
-) -> Work[DescribeTransactionsResponse]:
+) -> Steps[DescribeTransactionsResponse]:
     """Return the state of each transactional id, or an error."""
     access = exchange.session.access
     states = (_describe(each, access, context) for each in request.transactional_ids)

@@ -24,7 +24,7 @@ from ..peers.leaders import coordinator_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.topic_creation import create_topic
-from ..runtime.steps import Work, collect, finish
+from ..runtime.steps import Steps, collect, finish
 from .shared.topics import alive_endpoint
 
 FIRST_VERSION_WITH_KEYS = 4
@@ -35,7 +35,7 @@ NO_SUCH_KIND = "coordinators are supported only for groups, transactions and sha
 
 def handle(
     exchange: Exchange, request: FindCoordinatorRequest, context: Context
-) -> Work[FindCoordinatorResponse] | Coroutine[Any, Any, FindCoordinatorResponse] | None:
+) -> Steps[FindCoordinatorResponse] | Coroutine[Any, Any, FindCoordinatorResponse] | None:
     """Return the coordinator of each key.
 
     The response is immediate, unless the internal topic has to be created first. Returns None and
@@ -60,7 +60,7 @@ async def _create_and_answer(
 
 def _answer(
     exchange: Exchange, request: FindCoordinatorRequest, context: Context
-) -> Work[FindCoordinatorResponse]:
+) -> Steps[FindCoordinatorResponse]:
     if exchange.version >= FIRST_VERSION_WITH_KEYS:
         found = yield from collect(
             _find(key, request.key_type, exchange, context) for key in request.coordinator_keys

@@ -11,14 +11,14 @@ from ...protocol.errors import ErrorCode
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..runtime.steps import Work, collect
+from ..runtime.steps import Steps, collect
 
 FIRST_VERSION_WITH_TYPES = 1
 
 
 def handle(
     exchange: Exchange, request: ListConfigResourcesRequest, context: Context
-) -> Work[ListConfigResourcesResponse]:
+) -> Steps[ListConfigResourcesResponse]:
     """Return the names of all resources of the requested types; an unknown type is an error."""
     wanted = set(request.resource_types or ConfigResourceType)
     if exchange.version < FIRST_VERSION_WITH_TYPES:

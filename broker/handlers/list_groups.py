@@ -10,7 +10,7 @@ from ..group.shard import GroupState
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import CLUSTER, DESCRIBE, GROUP
-from ..runtime.steps import Work, finish
+from ..runtime.steps import Steps, finish
 
 
 async def handle(
@@ -29,7 +29,7 @@ async def handle(
 
 def _list(
     groups: list[GroupState], request: ListGroupsRequest
-) -> Work[list[ListGroupsResponseGroup]]:
+) -> Steps[list[ListGroupsResponseGroup]]:
     states = {text.lower() for text in request.states_filter}
     types = {text.lower() for text in request.types_filter}
     listed: list[ListGroupsResponseGroup] = []

@@ -29,7 +29,7 @@ from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.forwarding import controller_of
 from ..requests.permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
-from ..runtime.steps import Work, finish
+from ..runtime.steps import Steps, finish
 from .shared.topics import alive_endpoints, auto_create, find_topic, leader_of
 
 ALL_TOPICS_BY_EMPTY_LIST = 0
@@ -43,7 +43,7 @@ Found = TopicImage | MetadataResponseTopic
 
 def handle(
     exchange: Exchange, request: MetadataRequest, context: Context
-) -> Work[MetadataResponse] | Coroutine[Any, Any, MetadataResponse] | None:
+) -> Steps[MetadataResponse] | Coroutine[Any, Any, MetadataResponse] | None:
     """Return brokers, topics and leaders, at once unless they are many or must be created first.
 
     Returns None and closes the connection if the request names too many topics, or if the client
@@ -111,7 +111,7 @@ async def _create_and_describe(
 
 def _describe(
     exchange: Exchange, request: MetadataRequest, context: Context, found: Sequence[Found]
-) -> Work[MetadataResponse]:
+) -> Steps[MetadataResponse]:
     image, access = context.controller.image, exchange.session.access
     topics: list[MetadataResponseTopic] = []
     for topic in found:
@@ -174,7 +174,7 @@ def _refuse_missing(name: str, creates: bool, access: Access) -> ErrorCode:
 
 def _describe_topic(
     topic: TopicImage, request: MetadataRequest, access: Access, context: Context
-) -> Work[MetadataResponseTopic]:
+) -> Steps[MetadataResponseTopic]:
     partitions: list[MetadataResponsePartition] = []
     for index in sorted(topic.partitions):
         partitions.append(_describe_partition(topic.name, topic.partitions[index], context))

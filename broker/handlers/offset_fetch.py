@@ -29,7 +29,7 @@ from ..metadata.image import Image, TopicImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
-from ..runtime.steps import Work
+from ..runtime.steps import Steps
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_GROUPS = 8
@@ -70,7 +70,7 @@ class GroupOffsets(NamedTuple):
 
 def handle(
     exchange: Exchange, request: OffsetFetchRequest, context: Context
-) -> Work[OffsetFetchResponse]:
+) -> Steps[OffsetFetchResponse]:
     """Return the committed offsets of each group, from memory: it has only replicated offsets."""
     access = exchange.session.access
     if exchange.version >= FIRST_VERSION_WITH_GROUPS:

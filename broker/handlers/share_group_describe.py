@@ -19,13 +19,13 @@ from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
-from ..runtime.steps import Work
+from ..runtime.steps import Steps
 from .shared.share_groups import share_groups_for
 
 
 def handle(
     exchange: Exchange, request: ShareGroupDescribeRequest, context: Context
-) -> Work[ShareGroupDescribeResponse]:
+) -> Steps[ShareGroupDescribeResponse]:
     """Return the state and the members of each requested group."""
     access = exchange.session.access
     answers: list[ShareGroupDescribeResponseGroup] = []

@@ -17,7 +17,7 @@ from collections.abc import Callable, Coroutine
 from types import GeneratorType
 from typing import Any, cast
 
-from ..runtime.steps import Work, begin
+from ..runtime.steps import Steps, begin
 from .context import Context
 from .exchange import Exchange, Handle, Route
 
@@ -47,7 +47,7 @@ class Dispatcher:
         if response is None:
             return
         if isinstance(response, GeneratorType):
-            response = begin(cast(Work[Any], response))
+            response = begin(cast(Steps[Any], response))
         if isinstance(response, Coroutine):
             exchange.answer_later(cast(Coroutine[Any, Any, Any], response))
         else:

@@ -234,7 +234,7 @@ class Exchange:
 
 Handle = Callable[[Exchange, Any, Any], Any]
 """A request handler: gets the exchange, the request and the `Context`. It returns the response, a
-coroutine or `Work` that returns it, or None if it calls `exchange.answer` later."""
+coroutine or `Steps` that returns it, or None if it calls `exchange.answer` later."""
 
 
 @dataclass(frozen=True, slots=True)

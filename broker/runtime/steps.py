@@ -1,6 +1,6 @@
 """Runs long work in short steps, between which the event loop serves other clients.
 
-    def expire(groups) -> Work[None]:
+    def expire(groups) -> Steps[None]:
         for group in list(groups):      a copy, because anything may change at a `yield`
             ...
             yield 1                     the number of entries that it has handled
@@ -20,17 +20,17 @@ STEPS_PER_TURN = 8
 """A task keeps its turn for some steps, because to pass it on costs an iteration of the loop."""
 
 T = TypeVar("T")
-Work: TypeAlias = Generator[int, None, T]
+Steps: TypeAlias = Generator[int, None, T]
 
 
-def take_step(work: Work[Any]) -> None:
+def take_step(work: Steps[Any]) -> None:
     """Do one step; raises StopIteration, with the result, at the end of the work."""
     entries = 0
     while entries < ENTRIES_PER_STEP:
         entries += next(work)
 
 
-async def finish(work: Work[T]) -> T:
+async def finish(work: Steps[T]) -> T:
     """Do one step in each iteration of the event loop, and return the result."""
     try:
         while True:
@@ -40,7 +40,7 @@ async def finish(work: Work[T]) -> T:
         return end.value
 
 
-def begin(work: Work[T]) -> T | Coroutine[Any, Any, T]:
+def begin(work: Steps[T]) -> T | Coroutine[Any, Any, T]:
     """Do the first step; return the result, or a coroutine that does the other steps."""
     try:
         take_step(work)
@@ -49,7 +49,7 @@ def begin(work: Work[T]) -> T | Coroutine[Any, Any, T]:
     return finish(work)
 
 
-def collect(items: Iterable[T], keep: Callable[[T], bool] | None = None) -> Work[list[T]]:
+def collect(items: Iterable[T], keep: Callable[[T], bool] | None = None) -> Steps[list[T]]:
     """Return the items of a lazy iterable as a list, or only those that `keep` accepts."""
     found: list[T] = []
     for item in items:
@@ -59,7 +59,7 @@ def collect(items: Iterable[T], keep: Callable[[T], bool] | None = None) -> Work
     return found
 
 
-def release(entries: dict[Any, Any]) -> Work[None]:
+def release(entries: dict[Any, Any]) -> Steps[None]:
     """Empty a dict that is no longer used: even to free many objects takes long."""
     while entries:
         entries.popitem()
@@ -78,7 +78,7 @@ class Background:
         """Whether all work of `start` is done."""
         return not self._tasks
 
-    def start(self, work: Work[None]) -> asyncio.Task[None] | None:
+    def start(self, work: Steps[None]) -> asyncio.Task[None] | None:
         """Do the first step now if no work waits, and return the task for the rest, if any."""
         if self.is_idle:
             try:
@@ -90,7 +90,7 @@ class Background:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def finish(self, work: Work[None]) -> None:
+    async def finish(self, work: Steps[None]) -> None:
         """Do each step in its turn. No other task runs between the last one and the return."""
         with suppress(StopIteration):
             while True:

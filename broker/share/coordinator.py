@@ -21,7 +21,7 @@ from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import CompactedShard, Write
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
-from ..runtime.steps import Work, release
+from ..runtime.steps import Steps, release
 from . import records
 from .records import Stored
 from .state import SharePartitionKey, ShareState, ShareSummary, StateBatch
@@ -137,7 +137,7 @@ class ShareCoordinator(Coordinator[ShareShard]):
         """Return whether `loaded_states` will have further states soon."""
         return isinstance(self._listed_shards(), ErrorCode)
 
-    def forget_deleted_topics(self) -> Work[None]:
+    def forget_deleted_topics(self) -> Steps[None]:
         """Start to delete the states of deleted topics. A new topic has another id: none waits."""
         self._clean_up()
         yield from ()
@@ -173,7 +173,7 @@ class ShareCoordinator(Coordinator[ShareShard]):
     def _new_shard(self, partition: Partition) -> ShareShard:
         return ShareShard(partition, self._parts)
 
-    def _loaded(self, shard: ShareShard) -> Work[None]:
+    def _loaded(self, shard: ShareShard) -> Steps[None]:
         def visit(key: SharePartitionKey) -> list[Write]:
             is_obsolete = key.topic_id not in self._parts.image.topic_names and key in shard.states
             return (

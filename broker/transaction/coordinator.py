@@ -33,7 +33,7 @@ from ..coordinator.shard import Done
 from ..coordinator.table import NO_PRODUCER_ID
 from ..log.topic_partition import TopicPartition
 from ..replica.partition import Partition
-from ..runtime.steps import ENTRIES_PER_STEP, Work, release
+from ..runtime.steps import ENTRIES_PER_STEP, Steps, release
 from .markers import MarkerWriter
 from .shard import IdState, TransactionShard, log_failure
 from .transaction import ProducerEpoch, TransactionMetadata, TransactionStateMachine
@@ -186,7 +186,7 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         """Abort the transactions that have exceeded their timeout, and fence their producers."""
         self._sweep(self._abort_timed_out_in)
 
-    def _abort_timed_out_in(self, shard: TransactionShard) -> Work[None]:
+    def _abort_timed_out_in(self, shard: TransactionShard) -> Steps[None]:
         for state in list(shard.active.values()):
             if shard.is_resigned or not shard.is_current:
                 return
@@ -205,7 +205,7 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         """Delete the transactional ids that have not been used for a long time."""
         self._sweep(self._remove_expired_in)
 
-    def _remove_expired_in(self, shard: TransactionShard) -> Work[None]:
+    def _remove_expired_in(self, shard: TransactionShard) -> Steps[None]:
         before_ms = self._expiration_clock.before_ms(self._config.transactional_id_expiration_ms)
         return shard.sweep(shard.ids, partial(shard.expire, before_ms=before_ms))
 
@@ -305,7 +305,7 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
     def _new_shard(self, partition: Partition) -> TransactionShard:
         return TransactionShard(partition, self._replicas, self._clock, self._loop)
 
-    def _loaded(self, shard: TransactionShard) -> Work[None]:
+    def _loaded(self, shard: TransactionShard) -> Steps[None]:
         for state in list(shard.active.values()):
             saved = state.machine.saved
             if saved is not None and saved.is_ending:

@@ -20,7 +20,7 @@ from ...protocol.api.leave_group import LeaveGroupRequest
 from ...protocol.api.sync_group import SyncGroupRequest
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.schema import schema_of
-from ..lifecycle.tasks import BackgroundTask, Work, task_error
+from ..lifecycle.tasks import BackgroundTask, TaskFunction, task_error
 from ..network.network import CONNECT_MS, Lane, Network, Wakeup
 from ..network.reactions import Reaction
 from .classic_member import ClassicMember
@@ -216,7 +216,7 @@ class MembershipDriver(Generic[M]):
         if effects := self.member.metadata_changed(network.metadata.topics, network.now_ms()):
             self.perform(effects)
 
-    def _begin(self, work: Work) -> None:
+    def _begin(self, work: TaskFunction) -> None:
         self._tasks = [task for task in self._tasks if task.is_running]
         self._tasks.append(self._network.start_task(work, self._ended))
 

@@ -16,7 +16,7 @@ RESTART_S: Final = 0.05
 MAX_RESTART_S: Final = 2.0
 """The pause doubles up to this, for a program that cancels tasks in a loop with a sleep."""
 
-Work = Callable[[], Coroutine[Any, Any, None]]
+TaskFunction = Callable[[], Coroutine[Any, Any, None]]
 OnEnd = Callable[["asyncio.Task[None]"], object]
 
 
@@ -24,7 +24,7 @@ class BackgroundTask:
     """Runs `work` until it returns or raises, or until `stop` is called."""
 
     def __init__(
-        self, loop: asyncio.AbstractEventLoop, work: Work, on_end: OnEnd | None = None
+        self, loop: asyncio.AbstractEventLoop, work: TaskFunction, on_end: OnEnd | None = None
     ) -> None:
         """Start the work; unless it is stopped, `on_end` gets the finished asyncio task."""
         self._loop = loop

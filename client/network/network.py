@@ -50,7 +50,7 @@ from ...transport.errors import (
     WrongSecurityProtocol,
 )
 from ..errors import ClientNotRunning, last_error
-from ..lifecycle.tasks import BackgroundTask, OnEnd, Work, require_loop
+from ..lifecycle.tasks import BackgroundTask, OnEnd, TaskFunction, require_loop
 from .metadata import FIRST_VERSION_OF_EPOCHS, Metadata, TopicInfo, without_epochs
 from .reactions import METADATA
 from .retry_log import RetryLog
@@ -153,7 +153,7 @@ class Network:
             raise
         self.start_task(self._keep_fresh)
 
-    def start_task(self, work: Work, on_end: OnEnd | None = None) -> BackgroundTask:
+    def start_task(self, work: TaskFunction, on_end: OnEnd | None = None) -> BackgroundTask:
         """Start a background task, which `close` stops at the latest."""
         task = BackgroundTask(self.loop, work, on_end)
         self._tasks = [each for each in self._tasks if not each.has_ended]

@@ -6,7 +6,7 @@ dead_letters/     writes, reads and resends dead letters
 
 dispatcher        starts handlers, and decides about retries, pauses and dead letters
 policy            the decisions that a task queue can change
-queue             which record runs next
+in_flight         which record runs next
 handler           the user's function, and the ways in which it fails
 calls             one call of it, in a context of its own, up to the end of what it returns
 failure_report    a failure as text, without its frames

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Generic, Literal
 
-from .queue import W, Work, WorkQueue
+from .in_flight import InFlight, W, Work
 
 Hold = Literal["operator", "cluster"]
 """An operator has paused the worker's queue, or the worker cannot find out whether one has."""
@@ -50,10 +50,10 @@ class _Schedule:
 class Pauses(Generic[W]):
     """Whether a worker is paused, by its program, with its queue, or by an outage."""
 
-    def __init__(self, queue: WorkQueue[W], backoff: Backoff) -> None:
+    def __init__(self, records: InFlight[W], backoff: Backoff) -> None:
         """Start without a pause."""
         self.is_paused = False
-        self._queue = queue
+        self._records = records
         self._backoff = backoff
         self.is_requested = False
         """Whether the program has paused the worker, or its queue holds it."""
@@ -106,10 +106,10 @@ class Pauses(Generic[W]):
         self._probes = {work: at_s for work, at_s in self._probes.items() if work.is_running}
         if any(now_s < at_s + PROBE_S for at_s in self._probes.values()):
             return None
-        has_untried = self._queue.prefer(_is_untried)
+        has_untried = self._records.prefer(_is_untried)
         if now_s < (self._untried if has_untried else self._any).at_s:
             return None
-        work = self._queue.take()
+        work = self._records.take()
         if work is not None:
             self._probes[work] = now_s
         return work
@@ -137,9 +137,9 @@ class Pauses(Generic[W]):
             after_s = self._backoff.delay_s(work.pauses)
         work.pauses += 1
         if after_s is None:
-            self._queue.postpone(work)
+            self._records.postpone(work)
         else:
-            self._queue.back_off(work, now_s + after_s)
+            self._records.back_off(work, now_s + after_s)
         return after_s
 
     def call_failed(self, work: W, now_s: float) -> float | None:

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple, Protocol
 
 from .handler import Decision
+from .in_flight import Work
 from .pauses import Backoff
-from .queue import Work
 
 
 class Tries(NamedTuple):

@@ -42,7 +42,7 @@ from .calls import (
     worker_context,
 )
 from .handler import ATTEMPT, CannotStartHandler, Handler, is_generator, may_be_async
-from .queue import Work
+from .in_flight import Work
 from .real_time import monotonic_s
 
 

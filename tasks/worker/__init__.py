@@ -3,12 +3,12 @@
 queue_worker     QueueWorker, which puts the parts together
 job_policy       what a queue changes in the decisions of a worker
 job_source       fetches jobs from all partitions, and takes short ones ahead
-job_queue        how many jobs it takes ahead, and which it gives back
-gate             lets a job that may kill its worker run alone in the process
+jobs_in_flight   how many jobs it takes ahead, and which it gives back
+quarantine       lets a job that may kill its worker run alone in the process
 windows          keeps retries from filling the window behind a long job
 delayed_retries  retries that wait in the cluster, as delayed jobs
 channel_watch    follows the pauses, cancellations and retries of operators
-compaction       deletes those that no longer apply
+channel_rewrite  deletes those that no longer apply
 scheduler        sends the ticks of schedules
 hook_sender      sends the jobs that call hooks; hook_log has the format of its progress
 receipt_writer   writes the receipts of finished jobs

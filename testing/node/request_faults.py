@@ -21,7 +21,7 @@ from ...broker.requests.context import Context
 from ...broker.requests.error_response import ERRORS_OF_ALL, error_response
 from ...broker.requests.exchange import Exchange
 from ...broker.requests.routes import APIS
-from ...broker.runtime.steps import Work
+from ...broker.runtime.steps import Steps
 from ...broker.share.request import Request as ShareRequest
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse
@@ -275,7 +275,7 @@ def _fail_topics(request: Request, error: ErrorCode) -> MetadataResponse | None:
     message = replace(request.message, allow_auto_topic_creation=False)
     response = request.exchange.route.handle(request.exchange, message, request.context)
     if isinstance(response, GeneratorType):
-        response = run_through(cast(Work[object], response))
+        response = run_through(cast(Steps[object], response))
     if not isinstance(response, MetadataResponse) or not response.topics:
         return None
     for topic in response.topics:

@@ -1449,10 +1449,10 @@ MUTATIONS = (
         f"{CALLS}::test_an_old_worker_uses_no_attempt[True]",
     ),
     _mutation(
-        "calls: each queue of a process has its own gate",
+        "calls: each queue of a process has its own quarantine",
         "tasks/worker/queue_worker.py",
-        "= current_gate(),",
-        "= type(current_gate())(),",
+        "= current_quarantine(),",
+        "= type(current_quarantine())(),",
         f"{CALLS}::test_a_killer_buries_no_job_of_another_queue[0.2-1]",
     ),
     _mutation(
@@ -1471,7 +1471,7 @@ MUTATIONS = (
     ),
     _mutation(
         "calls: a suspect is given back for ever",
-        "tasks/worker/job_queue.py",
+        "tasks/worker/jobs_in_flight.py",
         "if suspected_s >= PATIENCE_S:",
         "if False:",
         f"{CALLS}::test_a_suspect_runs_although_long_jobs_keep_coming[2-9]",
@@ -1690,10 +1690,10 @@ MUTATIONS = (
     ),
     _mutation(
         "worker: a job that kills its worker takes the later ones along",
-        "client/work/shares/queue.py",
+        "client/work/shares/in_flight.py",
         "suspects if is_backwards else reversed(suspects)",
         "reversed(suspects)",
-        "tests/client/work/shares/test_queue.py",
+        "tests/client/work/shares/test_in_flight.py",
     ),
     _mutation(
         "sending: only the first part of a long list is stored",
@@ -1868,7 +1868,7 @@ MUTATIONS = (
         "tasks/formats/instructions.py",
         "if job_id in stored:",
         "if False:",
-        f"{OPERATORS}::test_a_compaction_keeps_only_what_still_applies",
+        f"{OPERATORS}::test_a_rewrite_keeps_only_what_still_applies",
     ),
     _mutation(
         "retry now: planned jobs run too",

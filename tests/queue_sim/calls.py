@@ -7,7 +7,7 @@
 5. Planned restarts and stops start no running job a second time (twice).
 """
 
-from minikafka.tasks.worker.job_queue import DRAIN_S, PATIENCE_S
+from minikafka.tasks.worker.jobs_in_flight import DRAIN_S, PATIENCE_S
 
 from .history import JobHistory, Kind
 from .stage import Stage

@@ -14,9 +14,9 @@ from unittest.mock import patch
 
 from minikafka.client.consumer import Consumer
 from minikafka.client.producer import Producer
-from minikafka.client.work.queue import Work
+from minikafka.client.work.in_flight import Work
 from minikafka.client.work.real_time import monotonic_s
-from minikafka.tasks.worker.gate import Gate
+from minikafka.tasks.worker.quarantine import Quarantine
 
 from ..sim.loop import SimulatedLoop
 from ..sim.machine import EPOCH_MS
@@ -27,7 +27,7 @@ from ..sim.process import PROCESS
 def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
     """Within a `with` block, clocks follow `loop`, and all that is random follows `seed`."""
     source, set_seed = random.Random(f"environment {seed}"), random.Random.seed
-    gates = defaultdict(Gate)
+    quarantines = defaultdict(Quarantine)
 
     def wall_clock() -> float:
         return EPOCH_MS / 1000 + loop.now_s
@@ -43,7 +43,10 @@ def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
         ),
         patch("minikafka.tasks.job._ids_of", lambda process_id: source),
         # All simulated processes have the same event loop.
-        patch("minikafka.tasks.worker.queue_worker.current_gate", lambda: gates[PROCESS.get()]),
+        patch(
+            "minikafka.tasks.worker.queue_worker.current_quarantine",
+            lambda: quarantines[PROCESS.get()],
+        ),
         patch("minikafka.tasks.lifespan._open", {}),  # Killed workers leave theirs open.
         patch("os.urandom", source.randbytes),
         patch("random._urandom", source.randbytes),

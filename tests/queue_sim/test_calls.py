@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from minikafka.tasks.worker import delayed_retries, job_queue
+from minikafka.tasks.worker import delayed_retries, jobs_in_flight
 
 from . import episodes
 from .history import FIRST_SUSPECT_DELIVERY, Kind
@@ -75,7 +75,7 @@ def test_a_delayed_killer_has_no_more_calls_than_another():
 )
 def test_a_suspect_runs_although_long_jobs_keep_coming(monkeypatch, drain_s, delivery):
     for name, value in {"LONG_S": 0.5, "PATIENCE_S": 2, "DRAIN_S": drain_s}.items():
-        monkeypatch.setattr(job_queue, name, value)
+        monkeypatch.setattr(jobs_in_flight, name, value)
 
     async def story(world: QueueWorld) -> None:
         sender, suspect = SenderProgram(world), world.job(duration_s=3)

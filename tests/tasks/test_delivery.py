@@ -11,7 +11,7 @@ from minikafka.protocol.api.share_fetch import ShareFetchResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient
 from minikafka.tasks import Queue, QueueWorker
-from minikafka.tasks.worker import job_queue
+from minikafka.tasks.worker import jobs_in_flight
 from minikafka.testing import Cluster
 
 from ..waiting import until
@@ -54,9 +54,9 @@ def test_no_job_waits_for_a_busy_stopping_or_killed_worker(servers, name, tmp_pa
 async def test_jobs_that_were_taken_ahead_leave_a_busy_worker(
     name, queues, monkeypatch, can_release
 ):
-    monkeypatch.setattr(job_queue, "AHEAD_S", 1000)
+    monkeypatch.setattr(jobs_in_flight, "AHEAD_S", 1000)
     if not can_release:
-        monkeypatch.setattr(job_queue.JobQueue, "try_to_release", lambda *_: False)
+        monkeypatch.setattr(jobs_in_flight.JobsInFlight, "try_to_release", lambda *_: False)
     queue, seen, held, release = Queue(name, partitions=1), [], [], asyncio.Event()
 
     @queue.task

@@ -32,7 +32,7 @@ def test_locks_are_checked_often_only_where_a_leader_can_move(queue, brokers):
 @pytest.mark.parametrize("suspect", [None, "of another queue"])
 def test_a_suspect_does_not_wait_for_the_fetch_of_an_idle_queue(queue, suspect):
     source = QueueWorker(queue)._source
-    source.feed, source.gate.suspect = mock.Mock(), suspect
+    source.feed, source.quarantine.suspect = mock.Mock(), suspect
     source.give_back()
     assert source.feed.interrupt.called is bool(suspect)
 

@@ -34,7 +34,7 @@ from typing import Any, Final, NamedTuple
 
 from ....protocol.topic_partition import TopicPartition
 from ...record import ConsumerRecord, ProducerRecord
-from ..queue import Work, WorkQueue
+from ..in_flight import InFlight, Work
 from .finished import NO_TOPIC_ID, Finished, ReadRecords, union
 
 MAX_UNCOMMITTED: Final = 10_000
@@ -137,7 +137,7 @@ class Output(NamedTuple):
     """If so, `records` are the forms of the letter, and only the first is written."""
 
 
-class WorkLedger(WorkQueue[OffsetWork]):
+class WorkLedger(InFlight[OffsetWork]):
     """The records in work of a worker that reads partitions."""
 
     def __init__(

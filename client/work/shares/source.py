@@ -5,8 +5,8 @@
                 └──┘ renew, after a third of the lock's time: also in a backoff or a pause
 
 The worker writes dead letters itself (dead_letters/writing). It releases records only when it
-stops, and none that is spent (shares/queue). So the broker's limit of deliveries is reached only if
-the worker dies while it writes such a dead letter; for this case, see shares/group.
+stops, and none that is spent (shares/in_flight). So the broker's limit of deliveries is reached
+only if the worker dies while it writes such a dead letter; for this case, see shares/group.
 
 If a lock is lost, as after a new leader, the record comes again, perhaps to another worker. Only
 the worker of a queue can claim it (see protocol/claims).
@@ -41,7 +41,7 @@ from ..stalls import StallLog
 from ..supervisor import SideTask
 from . import backlog
 from .group import DEFAULT_WINDOW, WINDOW, default_dead_letter_topic, prepare_group
-from .queue import ShareQueue, ShareWork
+from .in_flight import SharesInFlight, ShareWork
 
 RENEW_AFTER: Final = 1 / 3
 """The part of a lock's time after which it is renewed, so that one renewal may fail."""
@@ -53,7 +53,7 @@ for one slot as for all, and without this wait, short calls end up in two halves
 class ShareSource:
     """The records that a share group locks for a `ShareConsumer`."""
 
-    QUEUE: ClassVar[type[ShareQueue]] = ShareQueue
+    IN_FLIGHT: ClassVar[type[SharesInFlight]] = SharesInFlight
 
     def __init__(
         self, consumer: ShareConsumer, settings: WorkSettings, retries: RetryPolicy
@@ -77,11 +77,11 @@ class ShareSource:
         self.feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
         self._consumer = consumer
         self._settings = settings
-        self._queue = self.QUEUE(
+        self._records = self.IN_FLIGHT(
             slots_of(settings.concurrency), settings.max_in_flight, self._accept
         )
         self.dispatcher: Dispatcher[ShareWork] = Dispatcher(
-            settings, self.feed, self._queue, retries, self._queue.survived
+            settings, self.feed, self._records, retries, self._records.survived
         )
         self._timer: asyncio.TimerHandle | None = None
         self._backlog = backlog.Backlog()
@@ -110,8 +110,8 @@ class ShareSource:
         """Close the consumer, which releases the records that are left."""
         if self._timer is not None:
             self._timer.cancel()
-        self._queue.lose(self._queue.locked)
-        self._queue.forget_unaccepted()
+        self._records.lose(self._records.locked)
+        self._records.forget_unaccepted()
         self.dispatcher.count_in_flight()
         async with self.dispatcher.waits.until(_loop_time_s() + LAST_COMMIT_S):
             await self._consumer.close()
@@ -121,10 +121,10 @@ class ShareSource:
         if self._is_retiring:
             self._is_retiring = False
             self.feed.retire(False)
-        while self._queue.running and await self.dispatcher.news.wait(self._linger_until_ms):
+        while self._records.running and await self.dispatcher.news.wait(self._linger_until_ms):
             pass
         if wanted := self._wanted():
-            if self._queue.in_flight or not self.dispatcher.waits_only_for_records:
+            if self._records.in_flight or not self.dispatcher.waits_only_for_records:
                 self._end_quiet()
             else:
                 self._quiet.note(monotonic_s(), is_busy=False)
@@ -159,7 +159,7 @@ class ShareSource:
                     await self._wait_for_news()
                     self._admit(await self.feed.take_fetched())  # Those that it has claimed.
         finally:  # also if `run` is cancelled while it waits
-            if left := len(self._queue.locked):
+            if left := len(self._records.locked):
                 text = "records that may be handled again: %d did not finish in %s s (%s)"
                 log.warning(text, left, timeout_s, "stop_timeout_s")
             has_ended = False
@@ -171,7 +171,7 @@ class ShareSource:
 
     async def _prepare(self) -> None:
         letters = cast(LetterWriter, self.dispatcher.letters)
-        self._queue.last_delivery, self._window, letters.brokers_topic = await prepare_group(
+        self._records.last_delivery, self._window, letters.brokers_topic = await prepare_group(
             self.feed,
             self._consumer.group_id,
             self._dead_letter_topic,
@@ -206,14 +206,14 @@ class ShareSource:
 
     def _wanted(self) -> int:
         pauses = self.dispatcher.pauses
-        return 0 if pauses.is_requested else self._queue.wanted(is_outage=pauses.is_paused)
+        return 0 if pauses.is_requested else self._records.wanted(is_outage=pauses.is_paused)
 
     def _admit(self, records: Iterable[ShareRecord]) -> None:
         if records := list(records):
             self._linger_until_ms = int(_loop_time_s() * 1000) + LINGER_MS
             self._end_quiet()
         self._backlog.take(records)
-        for work in self._queue.admit(map(self._work_of, records)):
+        for work in self._records.admit(map(self._work_of, records)):
             problem = cast(Exception, work.problem)
             self.dispatcher.give_up(work, problem)
             drop_frames(problem)
@@ -227,7 +227,7 @@ class ShareSource:
 
     def _work_of(self, record: ShareRecord) -> ShareWork:
         work = self._new_work(record)
-        if work.deliveries >= self._queue.last_delivery:
+        if work.deliveries >= self._records.last_delivery:
             earlier = work.deliveries - 1
             text = f"no worker has finished it in {earlier} deliveries: they crashed or stopped"
             work.failures, work.problem = earlier - 1, TooManyDeliveries(text)
@@ -246,8 +246,8 @@ class ShareSource:
     def _confirmed(self, work: ShareWork, error: KafkaError | None) -> None:
         """Continue in any case: the consumer logs a failure, and the record comes again."""
         if error is not None:
-            self._queue.not_accepted(work)
-        self._queue.confirmed()
+            self._records.not_accepted(work)
+        self._records.confirmed()
         if not self._has_confirmations:
             self._has_confirmations = True
             asyncio.get_running_loop().call_soon(self._after_confirmations)
@@ -260,16 +260,16 @@ class ShareSource:
     def _release_waiting(self) -> bool:
         """Let other workers have the records that do not run; return whether any are left."""
         self.dispatcher.empty_runner()
-        waiting = [work for work in self._queue.locked if not work.is_running]
-        self._queue.lose(waiting)
+        waiting = [work for work in self._records.locked if not work.is_running]
+        self._records.lose(waiting)
         self.dispatcher.count_in_flight()
         for work in waiting:
             self._consumer.acknowledge(work.delivery, "release")
-        return self._queue.in_flight > 0
+        return self._records.in_flight > 0
 
     def _keep_locks(self, last_s: float) -> None:
         """Renew locks, and drop the records whose locks are lost; repeats until `close`."""
-        consumer, queue, now_s = self._consumer, self._queue, monotonic_s()
+        consumer, records, now_s = self._consumer, self._records, monotonic_s()
         loop = asyncio.get_running_loop()
         self._timer = loop.call_later(self._turn_ms / 1000, self._keep_locks, now_s)
         lock_s = (consumer.lock_timeout_ms or 0) / 1000
@@ -279,16 +279,16 @@ class ShareSource:
                 f"(--processes), or raise the group config share.record.lock.duration.ms",
                 now_s - last_s,
             )
-        if lost := [work for work in queue.locked if not consumer.holds(work.delivery)]:
+        if lost := [work for work in records.locked if not consumer.holds(work.delivery)]:
             text = "records that may be handled again: %d have lost their locks (one is %s)"
             log.warning(text, len(lost), lost[0])
-            queue.lose(lost)
+            records.lose(lost)
             for work in lost:
                 if work.is_running:
                     self.feed.claim(work.delivery)
-        oldest_s = min((work.locked_s for work in queue.locked), default=now_s)
+        oldest_s = min((work.locked_s for work in records.locked), default=now_s)
         if oldest_s <= now_s - self._renew_after_s(lock_s):
-            for work in queue.locked:  # All at once, because they share a request.
+            for work in records.locked:  # All at once, because they share a request.
                 work.locked_s = now_s
                 consumer.acknowledge(work.delivery, "renew")
 
@@ -319,21 +319,21 @@ class ShareSource:
                 "purged, raise the topic's retention.ms or retention.bytes",
                 *(*name, count),
             )
-        self._backlog.take(work.delivery for work in self._queue.locked)
+        self._backlog.take(work.delivery for work in self._records.locked)
 
     def _warn_about_stalls(self, progress: dict[TopicPartition, backlog.ShareOffsets]) -> None:
-        queue = self._queue
-        retrying = queue.postponed()
+        records = self._records
+        retrying = records.postponed()
         for work in retrying:
             name = TopicPartition(*work.record[:2])
-            if len(retrying) >= queue.max_in_flight:
-                limit = f"max_in_flight={queue.max_in_flight} (--max-in-flight)"
+            if len(retrying) >= records.max_in_flight:
+                limit = f"max_in_flight={records.max_in_flight} (--max-in-flight)"
             elif name in progress and progress[name].is_stalled_by(work.record, self._window):
                 limit = f"the group config {WINDOW}={self._window}"
             else:
                 continue
             self._stalls.note(name, len(retrying), limit, monotonic_s())
-        for work in queue.running:
+        for work in records.running:
             found = progress.get(TopicPartition(*work.record[:2]))
             if found is not None and found.is_stalled_by(work.record, self._window):
                 self._stalls.note_running(str(work), f"{WINDOW}={self._window}", monotonic_s())

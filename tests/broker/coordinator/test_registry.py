@@ -15,7 +15,7 @@ from minikafka.broker.coordinator.registry import (
 from minikafka.broker.coordinator.shard import Shard
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.requests.coordinators import Coordinators, OnUse
-from minikafka.broker.runtime.steps import Work
+from minikafka.broker.runtime.steps import Steps
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
@@ -61,7 +61,7 @@ class CounterCoordinator(Coordinator[CounterShard]):
         shard.counters = {}
         return shard
 
-    def _loaded(self, shard: CounterShard) -> Work[None]:
+    def _loaded(self, shard: CounterShard) -> Steps[None]:
         yield from ()
 
     def _resigned(self, shard: CounterShard) -> None:

@@ -26,7 +26,7 @@ from minikafka import (
 )
 from minikafka.client.work.failure_report import report_of
 from minikafka.client.work.handler import HandlerTimeout, outputs_of
-from minikafka.client.work.queue import Work
+from minikafka.client.work.in_flight import Work
 from minikafka.client.work.runners import make_runner
 from minikafka.tests.client.worker_handlers import (
     TENANT,

@@ -28,7 +28,7 @@ from minikafka.client.work.handler import (
     is_async,
 )
 from minikafka.client.work.handler_process import HandlerProcess, require_picklable
-from minikafka.client.work.queue import Work
+from minikafka.client.work.in_flight import Work
 from minikafka.client.work.runners import make_runner
 from minikafka.tests.client.worker_handlers import (
     NeverArrives,

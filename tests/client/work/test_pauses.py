@@ -3,9 +3,9 @@
 from itertools import count
 
 from minikafka import ConsumerRecord, TopicPartition
+from minikafka.client.work.in_flight import Work
 from minikafka.client.work.partitions.ledger import WorkLedger
 from minikafka.client.work.pauses import PROBE_S, Backoff, Pauses
-from minikafka.client.work.queue import Work
 
 
 class Story:

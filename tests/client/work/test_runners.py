@@ -18,7 +18,7 @@ from minikafka import (
     Threads,
 )
 from minikafka.client.work.handler import CannotStartHandler, Handler, HandlerTimeout
-from minikafka.client.work.queue import Work
+from minikafka.client.work.in_flight import Work
 from minikafka.client.work.runners import TURN_S, TaskRunner, ThreadRunner, make_runner, slots_of
 
 from ...waiting import DEADLINE_S, until

@@ -11,7 +11,7 @@ from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.service.metrics import page
-from minikafka.tasks.worker.compaction import Compaction
+from minikafka.tasks.worker.channel_rewrite import ChannelRewrite
 
 from ...waiting import until
 from . import test_admin
@@ -101,7 +101,7 @@ async def test_a_task_that_pauses_its_worker_gives_the_reason(mail):
 async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin):
     await mail.queue.acancel((await mail.task.aenqueue("ann")).id)
     await operating.pause(admin, state := await mail.state(), now_ms(), None)
-    await Compaction(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
     await admin.purge(await admin.plan_purge(state, ["delayed"]))
     state = await mail.state()
     assert (state.is_paused, state.oldest_jobs) == (True, ())

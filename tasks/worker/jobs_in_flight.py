@@ -9,16 +9,16 @@ to be long, those behind them must not wait beside an idle worker:
     in a later one                             as a copy, which uses none but loses its place
 
 A job that kills its worker costs all jobs in that process a delivery. So in the second half of its
-deliveries, a job is a suspect, and runs alone (see gate). Its worker waits for the running jobs,
-unless one of them may be the killer, or would leave the other slots idle for long. Then it gives
-the suspect back. That has an end:
+deliveries, a job is a suspect, and runs alone (see quarantine). Its worker waits for the running
+jobs, unless one of them may be the killer, or would leave the other slots idle for long. Then it
+gives the suspect back. That has an end:
 
     PATIENCE_S after it was first given back   the worker waits for any running jobs
     after it has waited for DRAIN_S            the suspect starts beside those that still run
 
 Only the last call of a suspect never waits for a possible killer, whose crash would bury it.
 
-If a copy cannot be written, the job stays, and the rules of `ShareQueue` apply to it.
+If a copy cannot be written, the job stays, and the rules of `SharesInFlight` apply to it.
 """
 
 from collections import deque
@@ -26,8 +26,8 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import chain
 from typing import Final
 
-from ...client.work.queue import Work
-from ...client.work.shares.queue import ShareQueue, ShareWork
+from ...client.work.in_flight import Work
+from ...client.work.shares.in_flight import SharesInFlight, ShareWork
 
 AHEAD_S: Final = 0.05
 MAX_AHEAD: Final = 200
@@ -41,11 +41,11 @@ PATIENCE_S: Final = 15.0
 DRAIN_S: Final = 60.0
 
 
-class JobQueue(ShareQueue):
+class JobsInFlight(SharesInFlight):
     """The jobs in work of a queue's worker."""
 
     def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:
-        """The arguments are those of `ShareQueue`."""
+        """The arguments are those of `SharesInFlight`."""
         super().__init__(slots, max_in_flight, accept)
         self._recent: deque[tuple[float, int]] = deque(maxlen=MAX_AHEAD)
         """The start and the size in bytes of the last jobs that their first delivery finished."""

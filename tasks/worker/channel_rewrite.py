@@ -2,7 +2,7 @@
 
     read the channel ──> find the cancelled jobs ──> write what still applies ──> delete the rest
 
-A crash in between, or two workers that compact at once, only leave copies that change nothing; for
+A crash in between, or two workers that rewrite at once, only leave copies that change nothing; for
 these rules see tasks/formats/instructions.
 """
 
@@ -30,8 +30,8 @@ REST_S: Final = 3600.0
 """The least time between two runs in one worker, since a run that cannot delete adds records."""
 
 
-class Compaction:
-    """Decides when one worker compacts the channel, and does so."""
+class ChannelRewrite:
+    """Decides when one worker rewrites the channel, and does so."""
 
     def __init__(self, topic: str, cluster: QueueCluster, random: Random) -> None:
         """`topic` is that of the jobs."""
@@ -62,7 +62,7 @@ class Compaction:
         starts = [firsts[step].offset for step in places[:STEP_COUNT]]
         places += (await see_topic(network, self._topic)).epochs
         stored = await self._find(known.cancelled, places) if known.cancelled else ()
-        copies = known.compacted(stored, starts, self._cluster.now_ms())
+        copies = known.rewritten(stored, starts, self._cluster.now_ms())
         await send_instructions(self._cluster.options, self._topic, copies)
         await seen.delete_below({channel.name: channel.offsets.stop})
 

@@ -3,14 +3,14 @@
 import pytest
 
 from minikafka.client.record import ShareRecord
-from minikafka.client.work.shares.queue import ShareWork
-from minikafka.tasks.worker.job_queue import (
+from minikafka.client.work.shares.in_flight import ShareWork
+from minikafka.tasks.worker.jobs_in_flight import (
     DRAIN_S,
     HOLD_S,
     MAX_AHEAD,
     MAX_REPEATED,
     PATIENCE_S,
-    JobQueue,
+    JobsInFlight,
 )
 
 NOW_S = 100.0
@@ -22,13 +22,13 @@ def job(offset: int, deliveries: int = 1, value: bytes = b"") -> ShareWork:
 
 
 @pytest.fixture
-def queue() -> JobQueue:
-    queue = JobQueue(2, 1000, lambda work: None)
+def queue() -> JobsInFlight:
+    queue = JobsInFlight(2, 1000, lambda work: None)
     queue.last_delivery = 10
     return queue
 
 
-def finish(queue: JobQueue, count: int, **options) -> None:
+def finish(queue: JobsInFlight, count: int, **options) -> None:
     queue.admit(job(offset, **options) for offset in range(count))
     while work := queue.take():
         work.began_s = NOW_S

@@ -23,7 +23,7 @@ from itertools import chain
 from typing import Final
 
 from ...record import ShareRecord
-from ..queue import Work, WorkQueue
+from ..in_flight import InFlight, Work
 
 SUSPECT_DELIVERIES: Final = 2
 MAX_PROBE_RECORDS: Final = 10
@@ -43,7 +43,7 @@ class ShareWork(Work):
         self.delivery = record
         """The record from the latest delivery, as bytes; it has to be acknowledged with this."""
         self.earlier_deliveries = earlier_deliveries
-        """Those of the records of which this one is a copy; see job_queue."""
+        """Those of the records of which this one is a copy; see jobs_in_flight."""
         self.problem: Exception | None = None
         """Why the record is given up without a call."""
         self.locked_s = now_s
@@ -59,7 +59,7 @@ class ShareWork(Work):
         return self.delivery
 
 
-class ShareQueue(WorkQueue[ShareWork]):
+class SharesInFlight(InFlight[ShareWork]):
     """The records in work of a worker in a share group."""
 
     def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:

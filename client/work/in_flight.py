@@ -5,7 +5,7 @@
       └── due ── backing off  <──retry
 
 At most `slots` records run at the same time. A subclass admits the records, and knows what it means
-that one is done: partitions/ledger for partitions, shares/queue for a share group.
+that one is done: partitions/ledger for partitions, shares/in_flight for a share group.
 """
 
 from abc import ABC, abstractmethod
@@ -76,7 +76,7 @@ class Work:
 W = TypeVar("W", bound=Work)
 
 
-class WorkQueue(ABC, Generic[W]):
+class InFlight(ABC, Generic[W]):
     """The records in work of one worker. Times are in seconds of any monotonic clock."""
 
     def __init__(self, slots: int, max_in_flight: int) -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from minikafka.client.record import ShareRecord
-from minikafka.client.work.shares.queue import MAX_PROBE_RECORDS, ShareQueue, ShareWork
+from minikafka.client.work.shares.in_flight import MAX_PROBE_RECORDS, SharesInFlight, ShareWork
 
 
 def delivered(offset: int, count: int = 1, topic_id: bytes = b"id") -> ShareWork:
@@ -11,9 +11,9 @@ def delivered(offset: int, count: int = 1, topic_id: bytes = b"id") -> ShareWork
     return ShareWork(record, 0.0)
 
 
-def new_queue(slots: int, max_in_flight: int = 100) -> tuple[ShareQueue, list[ShareWork]]:
+def new_queue(slots: int, max_in_flight: int = 100) -> tuple[SharesInFlight, list[ShareWork]]:
     accepted: list[ShareWork] = []
-    queue = ShareQueue(slots, max_in_flight, accepted.append)
+    queue = SharesInFlight(slots, max_in_flight, accepted.append)
     queue.last_delivery = 5
     return queue, accepted
 

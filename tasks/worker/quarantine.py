@@ -1,12 +1,13 @@
 """Lets a job that is suspected of killing workers run alone in its process.
 
 A crash costs every job that the process holds a delivery, whatever its queue. So all queues in
-one event loop share a gate:
+one event loop share a quarantine:
 
-    open ──a queue keeps a suspect──> closed ──all others have ended──> the suspect runs ──> open
+    off ──a queue keeps a suspect──> on ──all other jobs have ended──> the suspect runs ──> off
 
-While it is closed, no queue fetches or starts a job, and each gives back those that wait. job_queue
-decides when a queue keeps its suspect. An open gate has no timer, and costs a job nothing.
+While it is on, no queue fetches or starts a job, and each gives back those that wait.
+jobs_in_flight decides when a queue keeps its suspect. While it is off, it has no timer, and costs
+a job nothing.
 """
 
 import asyncio
@@ -15,10 +16,10 @@ from typing import Any, Final, Protocol
 from weakref import WeakKeyDictionary
 
 from ...client.work.dispatcher import Dispatcher
-from ...client.work.queue import Work
+from ...client.work.in_flight import Work
 from ...client.work.real_time import monotonic_s
-from ...client.work.shares.queue import ShareWork
-from .job_queue import JobQueue
+from ...client.work.shares.in_flight import ShareWork
+from .jobs_in_flight import JobsInFlight
 
 CHECK_EVERY_S: Final = 0.05
 HEAD_START_S: Final = 0.04
@@ -29,7 +30,7 @@ class Member(Protocol):
     """The source of a queue with a share group; others have no suspects, and only have to wait."""
 
     dispatcher: Dispatcher[ShareWork]
-    jobs: JobQueue
+    jobs: JobsInFlight
 
     @property
     def is_settled(self) -> bool:
@@ -45,13 +46,13 @@ class Member(Protocol):
         ...
 
 
-class Gate:
+class Quarantine:
     """The workers of one process."""
 
     def __init__(self) -> None:
-        """Start open, without workers."""
+        """Start without workers."""
         self.suspect: ShareWork | None = None
-        """The job for which the gate is closed."""
+        """The job that is to run alone."""
         self.is_watching = False
         """Whether the arrival of any job needs an `update`."""
         self._holder: Member | None = None
@@ -74,23 +75,23 @@ class Gate:
         self._held_until_s, self.is_watching = monotonic_s() + HEAD_START_S, True
 
     def update(self) -> None:
-        """Open or close the gate, and start what may start; repeats while there are suspects."""
+        """Begin or end a quarantine, and start what may start; repeats while there are suspects."""
         members, now_s = list(filter(None, self._workers.values())), monotonic_s()
         self._holder, self.suspect = self._choose(members)
-        is_closed = self.suspect is not None or now_s < self._held_until_s
+        is_on = self.suspect is not None or now_s < self._held_until_s
         for member in members:
             member.jobs.is_drain_over = False
             member.give_back()
         allowed = self._allowed(now_s)
         for dispatcher in self._workers:
-            dispatcher.is_held = is_closed and dispatcher is not allowed
+            dispatcher.is_held = is_on and dispatcher is not allowed
             if dispatcher.is_held:
                 dispatcher.empty_runner()
             dispatcher.dispatch()
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self.is_watching = is_closed or any(each.jobs.has_suspects for each in members)
+        self.is_watching = is_on or any(each.jobs.has_suspects for each in members)
         if self.is_watching and self._workers:
             self._timer = asyncio.get_running_loop().call_later(CHECK_EVERY_S, self.update)
 
@@ -114,9 +115,9 @@ class Gate:
         return holder.dispatcher if is_alone or holder.jobs.is_drain_over else None
 
 
-_gates: Final = WeakKeyDictionary[object, Gate]()
+_quarantines: Final = WeakKeyDictionary[object, Quarantine]()
 
 
-def current_gate() -> Gate:
-    """Return the gate of the running event loop."""
-    return _gates.setdefault(asyncio.get_running_loop(), Gate())
+def current_quarantine() -> Quarantine:
+    """Return the quarantine of the running event loop."""
+    return _quarantines.setdefault(asyncio.get_running_loop(), Quarantine())
