@@ -111,7 +111,7 @@ async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin
 async def test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite(mail, admin):
     await mail.task.aenqueue("ann")
     await operating.pause(admin, await mail.state(), now_ms(), None)
-    await Compaction(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
     assert (await mail.state()).is_paused
 
 
