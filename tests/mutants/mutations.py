@@ -1794,7 +1794,7 @@ MUTATIONS = (
     ),
     _mutation(
         "operators: a rewrite of the channel deletes its first copy",
-        "tasks/worker/compaction.py",
+        "tasks/worker/channel_rewrite.py",
         "channel.offsets.stop}",
         "channel.offsets.stop + 1}",
         "tests/client/queue_admin/test_operating.py"
