@@ -1797,7 +1797,7 @@ MUTATIONS = (
         "tasks/worker/channel_rewrite.py",
         "channel.offsets.stop}",
         "channel.offsets.stop + 1}",
-        "tests/client/queue_admin/test_operating.py"
+        "tests/tasks/admin/test_operating.py"
         "::test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite",
     ),
     _mutation(
