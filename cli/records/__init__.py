@@ -4,6 +4,7 @@ produce         writes records
 consume         reads them
 bench           measures throughput and latency
 input_lines     the lines of a file or of the standard input
+packed_input    recognizes compressed files and archives, which have no lines
 record_format   records as text
 decoded         records of Schema Registry serializers as JSON
 encoded         the schemas with which `produce` writes such records

@@ -24,6 +24,7 @@ from ...transport.text_encoding import (
     is_part_of_mark,
 )
 from ..failure import Failure
+from .packed_input import packed_format
 
 READ_BYTES: Final = 128 << 10
 MAX_LINE_BYTES: Final = 16 << 20
@@ -37,8 +38,8 @@ async def byte_lines(
 ) -> AsyncIterator[bytes]:
     """Read lines from a file descriptor, without their line ends.
 
-    Raises Failure for a line longer than `max_bytes`, for one that the terminal has cut, or for
-    text that cannot be decoded.
+    Raises Failure for a line longer than `max_bytes`, for one that the terminal has cut, and for
+    input that is compressed or cannot be decoded.
     """
     chunks = _chunks(descriptor)
     rest = bytearray()
@@ -99,6 +100,11 @@ async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
         start += chunk
         if not is_part_of_mark(start):
             break
+    if packed := packed_format(start):
+        raise Failure(
+            f"the input is {packed.name}, not text: unpack it ({packed.unpack} | minikafka "
+            "produce ...), or write its bytes as they are with --raw"
+        )
     encoding = encoding_of(start)
     if encoding in (UTF_8, UTF_8_WITH_MARK):
         yield start.removeprefix(codecs.BOM_UTF8)

@@ -1,15 +1,23 @@
 """Reading lines of bytes from pipes and files."""
 
 import asyncio
+import bz2
+import gzip
+import io
+import lzma
 import os
+import shutil
 import sys
+from functools import partial
 from pathlib import Path
 
+import fastavro
 import pytest
 
 from minikafka.cli import command
 from minikafka.cli.failure import Failure
 from minikafka.cli.records.input_lines import READ_BYTES, byte_lines
+from minikafka.protocol.compression import CompressionType, compress
 
 
 async def _read(path: Path, **options) -> list[bytes]:
@@ -151,3 +159,49 @@ async def test_a_line_that_the_terminal_has_cut_is_refused():
     finally:
         os.close(keyboard)
         os.close(terminal)
+
+
+TEXT = b"".join(b'{"id": %d}\n' % number for number in range(2000))
+
+
+def _archive(kind: str, tmp_path: Path) -> bytes:
+    (tmp_path / "orders.jsonl").write_bytes(TEXT)
+    made = shutil.make_archive(str(tmp_path / "orders"), kind, tmp_path, "orders.jsonl")
+    return Path(made).read_bytes()
+
+
+def _avro_container() -> bytes:
+    file = io.BytesIO()
+    fastavro.writer(file, "int", range(2000))
+    return file.getvalue()
+
+
+PACKERS = {
+    "gzip -dc": lambda _: gzip.compress(TEXT),
+    "bzip2 -dc": lambda _: bz2.compress(TEXT),
+    "xz -dc": lambda _: lzma.compress(TEXT),
+    "zstd -dc": lambda _: compress(CompressionType.zstd, TEXT),
+    "lz4 -dc": lambda _: compress(CompressionType.lz4, TEXT),
+    "unzip": partial(_archive, "zip"),
+    "tar": partial(_archive, "tar"),
+    "fastavro": lambda _: _avro_container(),
+    "duckdb": lambda _: b"PAR1\x15\x04\x15\n\x15PAR1",
+    "7z": lambda _: b"7z\xbc\xaf\x27\x1c\x00\x04\n",
+}
+
+
+@pytest.mark.parametrize("unpack", PACKERS)
+async def test_a_packed_file_is_refused_before_its_first_line(tmp_path: Path, unpack: str) -> None:
+    path, packed = tmp_path / "input", PACKERS[unpack](tmp_path)
+    path.write_bytes(packed)
+    with path.open("rb") as file, pytest.raises(Failure, match=unpack):
+        await anext(byte_lines(file.fileno()))
+    assert b"\n".join(await _read(path, is_raw=True)) == packed.removesuffix(b"\n")
+
+
+@pytest.mark.parametrize(
+    "line", [b"PAR1 is a gene", b"BZh9", b"PK", b"Obj", b"m" * 257 + b"ustard"]
+)
+async def test_text_that_resembles_a_signature_is_read(tmp_path: Path, line: bytes) -> None:
+    (tmp_path / "input").write_bytes(line + b"\n")
+    assert await _read(tmp_path / "input") == [line]
