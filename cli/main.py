@@ -20,39 +20,55 @@ import click
 
 from .failure import DONE, INTERRUPTED, Failure
 
-COMMANDS: Final = {
-    "serve": "node.serve",
-    "cluster": "node.cluster",
-    "run": "node.run",
-    "demo": "demo.demo",
-    "topic": "admin.topic",
-    "produce": "records.produce",
-    "consume": "records.consume",
-    "worker": "work.worker",
-    "group": "admin.group",
-    "queue": "work.queue",
-    "dead-letters": "work.dead_letters",
-    "transaction": "admin.transaction",
-    "user": "admin.user",
-    "acl": "admin.acl",
-    "certificate": "node.certificate",
-    "authority": "node.authority",
-    "cluster-info": "inspect.cluster_info",
-    "events": "inspect.events",
-    "ui": "inspect.ui",
-    "registry": "node.registry",
-    "log": "log.log",
-    "add-voters": "node.add_voters",
-    "mark-restored": "node.mark_restored",
-    "recover-quorum": "node.recover_quorum",
-    "api": "inspect.api",
-    "config": "inspect.config",
-    "doctor": "inspect.doctor",
-    "check": "inspect.check",
-    "bench": "records.bench",
-    "lab": "lab.lab",
-    "tutorial": "tutorial",
+SECTIONS: Final = {
+    "Start brokers": {
+        "serve": "node.serve",
+        "cluster": "node.cluster",
+        "run": "node.run",
+        "registry": "node.registry",
+    },
+    "Topics and records": {
+        "topic": "admin.topic",
+        "produce": "records.produce",
+        "consume": "records.consume",
+        "group": "admin.group",
+        "transaction": "admin.transaction",
+    },
+    "Task queues": {
+        "worker": "work.worker",
+        "queue": "work.queue",
+        "dead-letters": "work.dead_letters",
+    },
+    "Inspect a cluster": {
+        "cluster-info": "inspect.cluster_info",
+        "events": "inspect.events",
+        "ui": "inspect.ui",
+        "doctor": "inspect.doctor",
+        "config": "inspect.config",
+        "api": "inspect.api",
+    },
+    "Security": {
+        "user": "admin.user",
+        "acl": "admin.acl",
+        "certificate": "node.certificate",
+        "authority": "node.authority",
+    },
+    "Maintenance": {
+        "log": "log.log",
+        "add-voters": "node.add_voters",
+        "mark-restored": "node.mark_restored",
+        "recover-quorum": "node.recover_quorum",
+    },
+    "Learn and measure": {
+        "tutorial": "tutorial",
+        "demo": "demo.demo",
+        "lab": "lab.lab",
+        "bench": "records.bench",
+        "check": "inspect.check",
+    },
 }
+"""The commands under each heading of `minikafka --help`."""
+COMMANDS: Final = {name: module for each in SECTIONS.values() for name, module in each.items()}
 """The module of each command; it defines a function with the last part of the module's name."""
 FAMILIAR_COMMANDS: Final = {
     "help": "--help",
@@ -82,6 +98,18 @@ class LazyGroup(click.Group):
             return None
         module = importlib.import_module(f".{module_name}", __package__)
         return getattr(module, module_name.rpartition(".")[2])
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands under their headings, with all summaries in one column."""
+        width = max(map(len, COMMANDS))
+        for heading, names in SECTIONS.items():
+            rows = [
+                (name.ljust(width), command.get_short_help_str(formatter.width - 6 - width))
+                for name in names
+                if (command := self.get_command(ctx, name))
+            ]
+            with formatter.section(heading):
+                formatter.write_dl(rows)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]

@@ -20,6 +20,6 @@ def test_no_summary_of_a_command_is_cut_off(
     minikafka: Command, path: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ):
     monkeypatch.setenv("COLUMNS", "80")
-    _, _, commands = minikafka(*path, "--help").out.partition("Commands:\n")
+    _, _, commands = minikafka(*path, "--help").out.partition("Options:\n")
     assert commands
     assert [line for line in commands.splitlines() if line.endswith("...")] == []

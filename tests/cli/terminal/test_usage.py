@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.cli import command
 from minikafka.cli.failure import NoBroker
-from minikafka.cli.main import COMMANDS, LazyGroup, cli
+from minikafka.cli.main import COMMANDS, SECTIONS, LazyGroup, cli
 from minikafka.client.errors import CannotConnect
 
 from ..conftest import Command, run_process
@@ -48,6 +48,15 @@ def test_help_lists_every_command_with_a_line(minikafka: Command) -> None:
     assert isinstance(cli, LazyGroup)
     outcome = minikafka("--help")
     assert all(f"\n  {name} " in outcome.out for name in COMMANDS)
+
+
+def test_help_lists_the_commands_under_headings(minikafka: Command) -> None:
+    paragraphs = minikafka("--help").out.split("\n\n")[-len(SECTIONS) :]
+    listed = {
+        heading: [line.split()[0] for line in lines]
+        for heading, *lines in map(str.splitlines, paragraphs)
+    }
+    assert listed == {f"{heading}:": list(names) for heading, names in SECTIONS.items()}
 
 
 def test_version_is_that_of_the_package(minikafka: Command) -> None:
