@@ -9,7 +9,7 @@
 
 pytest_plugin   fixtures with brokers that are empty at the start of each test
 kafka           the methods that Broker and Cluster share: topics and records
-client          the client behind them
+client          the client behind them; own_client is the name by which brokers know it
 queues          sends the jobs of an application to such a broker, lists them and runs them
 queue_run       one such run: workers that hand each job to the test
 queue_ticks     the ticks of schedules in such a run
@@ -28,6 +28,7 @@ node            the test port of a broker, by which tests control its inside
 json_server     serves it as JSON over HTTP; json_client is its client
 faults          errors, delays, lost connections, a full disk, ... on request
 cluster_server  the same over HTTP for a whole cluster, for tests in any language
+notices         warns of a test that does not check what it seems to
 state           reset, snapshots and the clock; clock_file keeps the time of a broker
 controlled_node what faults and state need from a broker
 

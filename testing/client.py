@@ -18,11 +18,12 @@ from ..client.options.config import parse_servers
 from ..client.options.security import connector_of
 from ..client.producer import Producer
 from ..client.record import RecordMetadata
-from ..protocol.api import api_versions, metadata, produce
+from ..protocol.api import api_versions, init_producer_id, metadata, produce
 from ..protocol.api.create_topics import BROKER_DEFAULT
 from ..protocol.codec import decoder_of, encoder_of
-from ..protocol.errors import ErrorCode
+from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.schema import schema_of
+from .own_client import CLIENT_ID
 
 REQUEST_TIMEOUT_MS: Final = 10_000
 CREATION_TIMEOUT_MS: Final = 30_000
@@ -61,7 +62,8 @@ class Client:
 
     async def _create_topic(self, topic: NewTopic) -> None:
         servers = parse_servers(self._bootstrap_servers)
-        network = Network(NetworkSettings(servers, connector=self.connector), Random())
+        settings = NetworkSettings(servers, client_id=CLIENT_ID, connector=self.connector)
+        network = Network(settings, Random())
         await network.start()
         try:
             outcomes = await create_topics(network, [topic], CREATION_TIMEOUT_MS, False)
@@ -80,13 +82,20 @@ class Client:
             producer = Producer(
                 bootstrap_servers=self._bootstrap_servers,
                 connector=self.connector,
+                client_id=CLIENT_ID,
                 linger_ms=0,
-                enable_idempotence=False,
                 request_timeout_ms=REQUEST_TIMEOUT_MS,
                 delivery_timeout_ms=DELIVERY_TIMEOUT_MS,
             )
             self._producers[background] = await producer.start()
-        return await producer.send_and_wait(*record)
+        try:
+            return await producer.send_and_wait(*record)
+        except KafkaError:
+            # Some errors are final for an idempotent producer, but must not fail the next record.
+            del self._producers[background]
+            with contextlib.suppress(KafkaError):
+                await producer.close(timeout=0)
+            raise
 
 
 def prepare() -> None:
@@ -95,6 +104,7 @@ def prepare() -> None:
     for request, response in (
         (api_versions.ApiVersionsRequest, api_versions.ApiVersionsResponse),
         (metadata.MetadataRequest, metadata.MetadataResponse),
+        (init_producer_id.InitProducerIdRequest, init_producer_id.InitProducerIdResponse),
         (produce.ProduceRequest, produce.ProduceResponse),
     ):
         version = schema_of(request).versions.last

@@ -1,6 +1,6 @@
 """Faults on request: errors, delays, lost connections, duplicates, a bad disk, a cut network.
 
-    with broker.faults.error("Produce", "NOT_ENOUGH_REPLICAS", count=3) as fault:
+    with broker.faults.error("Produce", "NOT_ENOUGH_REPLICAS", count=3, topic="invoices") as fault:
         program_under_test()
     assert fault.fired == 3
 
@@ -15,6 +15,7 @@ from typing import Any, Final, Literal, Self, TypeAlias, cast
 
 from ..client.work.real_time import monotonic_s
 from .controlled_node import ControlledNode
+from .notices import warn
 
 State: TypeAlias = tuple[ControlledNode, str, dict[str, Any]]
 """A broker, the URL of its test port, and the latest description of a fault."""
@@ -47,10 +48,18 @@ class Fault:
         return self.describe()["fired_at_ms"]
 
     def end(self) -> None:
-        """Let everything work again."""
-        if not self._has_ended:
-            self._request("DELETE")
-            self._has_ended = True
+        """Let everything work again. Warns if the fault has hit only the fixture's own requests."""
+        if self._has_ended:
+            return
+        self._request("DELETE")
+        self._has_ended = True
+        state = self.describe() if self._states else {}
+        if state.get("fired") and state["fired"] == state["fired_by_fixture"]:
+            warn(
+                f"the fault of {state['api']} has hit only the fixture's own requests, and not "
+                "your program: use the fixture outside the fault's `with` block, or select the "
+                "topic of your program, as in topic='invoices'"
+            )
 
     def describe(self) -> dict[str, Any]:
         """Return the options of the fault, and when it fired, as if all brokers were one."""
@@ -60,6 +69,7 @@ class Fault:
         return {
             **{name: value for name, value in states[0].items() if name not in INTERNAL_OPTIONS},
             "fired": sum(state["fired"] for state in states),
+            "fired_by_fixture": sum(state["fired_by_fixture"] for state in states),
             "fired_at_ms": sorted(time for state in states for time in state["fired_at_ms"]),
         }
 
@@ -148,24 +158,36 @@ class Faults:
     """Starts faults in these brokers, by node id.
 
     Each method returns the `Fault`. With `count`, only the next requests of each broker are
-    concerned; without it, the fault lasts until it ends. The name of an API or error is Kafka's. A
-    wrong argument raises ValueError.
+    concerned; without it, the fault lasts until it ends. With `topic`, only requests that name this
+    topic are concerned. The name of an API or error is Kafka's. A wrong argument raises ValueError.
     """
 
     def __init__(self, brokers: Mapping[int, ControlledNode]) -> None:
         self._brokers = brokers
 
     def error(
-        self, api: str, error: str, *, count: int | None = None, node: int | None = None
+        self,
+        api: str,
+        error: str,
+        *,
+        count: int | None = None,
+        node: int | None = None,
+        topic: str | None = None,
     ) -> Fault:
         """Answer requests with an error, such as "NOT_ENOUGH_REPLICAS"; they have no effect."""
-        return self.start("error", node, api=api, error=error, count=count)
+        return self.start("error", node, api=api, error=error, count=count, topic=topic)
 
     def delay(
-        self, api: str, delay_ms: int, *, count: int | None = None, node: int | None = None
+        self,
+        api: str,
+        delay_ms: int,
+        *,
+        count: int | None = None,
+        node: int | None = None,
+        topic: str | None = None,
     ) -> Fault:
         """Handle requests later, and so all following requests of their connections."""
-        return self.start("delay", node, api=api, delay_ms=delay_ms, count=count)
+        return self.start("delay", node, api=api, delay_ms=delay_ms, count=count, topic=topic)
 
     def disconnect(
         self,
@@ -174,9 +196,10 @@ class Faults:
         when: Literal["before", "after"] = "before",
         count: int | None = None,
         node: int | None = None,
+        topic: str | None = None,
     ) -> Fault:
         """Close the connection before a request has an effect, or after it, without a response."""
-        return self.start("disconnect", node, api=api, when=when, count=count)
+        return self.start("disconnect", node, api=api, when=when, count=count, topic=topic)
 
     def disk_full(self, *, node: int | None = None) -> Fault:
         """Let all writes to the disk fail."""

@@ -13,17 +13,19 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from time import sleep
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from ..client.options.security_options import security_options_of
 from ..client.work.real_time import monotonic_s
 from .forked_process import fork_server
+from .own_client import CLIENT_ID
 
 if TYPE_CHECKING:
     from ..client.consumer import IsolationLevel
     from ..client.record import ConsumerRecord, RecordMetadata
     from .client import Client
 
+Data: TypeAlias = bytes | str | None
 POLL_MS: Final = 1000
 READ_TIMEOUT_S: Final = 30.0
 WAIT_S: Final = 0.02
@@ -68,18 +70,24 @@ class Kafka(ABC):
     def produce(
         self,
         topic: str,
-        value: bytes | None,
-        key: bytes | None = None,
+        value: Data,
+        key: Data = None,
         *,
-        headers: Iterable[tuple[str, bytes | None]] = (),
+        headers: Mapping[str, Data] | Iterable[tuple[str, Data]] = (),
         partition: int | None = None,
         timestamp_ms: int | None = None,
     ) -> "RecordMetadata":
         """Write a record, and return its position when all in-sync replicas have it.
 
-        Without `partition`, the key determines the partition as in Kafka's own clients.
+        Strings are written in UTF-8. Without `partition`, the key determines the partition as in
+        Kafka's own clients. The record is stored once, even if a fault drops a response.
         """
-        return self._client.produce(topic, value, key, list(headers), partition, timestamp_ms)
+        pairs = (
+            cast(Mapping[str, Data], headers).items() if isinstance(headers, Mapping) else headers
+        )
+        encoded = [(name, _encoded(data)) for name, data in pairs]
+        record = _encoded(value), _encoded(key), encoded, partition, timestamp_ms
+        return self._client.produce(topic, *record)
 
     def records(
         self, topic: str, *, isolation_level: "IsolationLevel" = "read_uncommitted"
@@ -132,6 +140,7 @@ class Kafka(ABC):
         with Consumer(
             bootstrap_servers=self.bootstrap_servers,
             connector=self._client.connector,
+            client_id=CLIENT_ID,
             auto_offset_reset="earliest",
             allow_auto_create_topics=False,
             isolation_level=isolation_level,
@@ -175,3 +184,7 @@ class Kafka(ABC):
         from . import client
 
         client.prepare()
+
+
+def _encoded(data: Data) -> bytes | None:
+    return data.encode() if isinstance(data, str) else data

@@ -29,7 +29,7 @@ session.
 Followers have sessions of their own, see `follower_sessions.py`.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
@@ -146,6 +146,9 @@ class FetchSession:
 
     def __len__(self) -> int:
         return len(self._partitions)
+
+    def __iter__(self) -> Iterator[SessionPartition]:
+        return iter(self._partitions.values())
 
     def update(
         self, topics: "Iterable[FetchRequestTopic]", forgotten: "Iterable[ForgottenTopic]" = ()

@@ -22,6 +22,7 @@ group_faults     a group loses its coordinator, or rebalances
 redelivery       a group receives records a second time
 share_redelivery its part for share groups
 request_faults   an API returns errors, is slow, or closes the connection
+request_topics   whether a request names the topic of such a fault
 share_errors     the errors of partitions in share sessions
 system_calls     the system calls that disk_faults replaces
 outgoing_connections   the connections that network_faults breaks

@@ -21,8 +21,10 @@ class Fault:
     """Whether a node can have only one such fault at a time."""
     fired: int = field(default=0, init=False)
     """How often the fault had an effect."""
+    fired_by_fixture: int = field(default=0, init=False)
+    """How many of these times it hit a request of the test kit's own client."""
     fired_at_ms: deque[int] = field(default_factory=lambda: deque(maxlen=MAX_TIMES), init=False)
-    """When it had: the latest times, in milliseconds since 1970."""
+    """When it had an effect: the latest times, in milliseconds since 1970."""
 
     def start(self, node: TestedNode) -> None:
         """Let the fault begin."""
@@ -38,8 +40,8 @@ class Fault:
     def describe(self) -> dict[str, Any]:
         """Return the fault as JSON."""
         options = {each.name: getattr(self, each.name) for each in fields(self) if each.init}
-        times = list(self.fired_at_ms)
-        return {"fault": self.name, **options, "fired": self.fired, "fired_at_ms": times}
+        counts = {"fired": self.fired, "fired_by_fixture": self.fired_by_fixture}
+        return {"fault": self.name, **options, **counts, "fired_at_ms": list(self.fired_at_ms)}
 
 
 def check_known(kind: str, name: object, known: Collection[str]) -> None:

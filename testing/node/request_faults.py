@@ -4,7 +4,8 @@ From its first such fault on, a node has the hooks of `FaultHooks` in its dispat
 request to the first fault that can apply to it.
 
 The requests of followers are exempt. To separate nodes from each other, cut their network. So are
-forwarded requests, which have passed the faults of the client's broker.
+forwarded requests, which have passed the faults of the client's broker, and the request with which
+the test kit's own producer gets its id: a fault of InitProducerId is meant for another program.
 """
 
 import asyncio
@@ -25,11 +26,15 @@ from ...broker.runtime.steps import Steps
 from ...broker.share.request import Request as ShareRequest
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse
+from ...protocol.api.init_producer_id import InitProducerIdRequest
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.api.produce import ProduceRequest
 from ...protocol.errors import ErrorCode, Refusal
+from ..json_server import BadInput
+from ..own_client import CLIENT_ID
 from .fault import Fault, check_integer, check_known
 from .node import TestedNode
+from .request_topics import TOPIC_FIELDS, names_topic
 from .share_errors import OF_WHOLE_REQUESTS, fail_partitions
 
 API_KEYS: Final = {api_name(key): key for key in APIS}
@@ -67,11 +72,17 @@ class RequestFault(Fault):
     """Whether the fault gets only the requests that no other fault takes."""
     api: str
     count: int | None = None
+    topic: str | None = None
+    """Limits the fault to requests that name this topic."""
 
     def __post_init__(self) -> None:
         check_known("API", self.api, list(API_KEYS))
         if self.count is not None:
             check_integer("count", self.count, 1)
+        if self.topic is not None:
+            check_known("API for the option topic", self.api, TOPIC_FIELDS)
+            if type(self.topic) is not str:
+                raise BadInput(f"topic must be the name of a topic, not {self.topic!r}")
 
     @property
     def is_over(self) -> bool:
@@ -85,6 +96,19 @@ class RequestFault(Fault):
     def end(self, node: TestedNode) -> None:
         """End the fault."""
         FaultHooks.of(node.server).remove(self)
+
+    def take(self, request: Request) -> bool:
+        """Apply the fault if the request has its API and topic; return whether it is taken."""
+        exchange = request.exchange
+        if API_KEYS[self.api] != exchange.route.api_key:
+            return False
+        if self.topic is not None and not names_topic(self.api, self.topic, *request[:3]):
+            return False
+        fired = self.fired
+        is_taken = self.apply(request)
+        if exchange.client_id == CLIENT_ID:
+            self.fired_by_fixture += self.fired - fired
+        return is_taken
 
     def apply(self, request: Request) -> bool:
         """Answer the request, now or later; return False if the fault does not fit it."""
@@ -223,11 +247,10 @@ class FaultHooks:
 
     def __call__(self, exchange: Exchange, message: Any) -> bool:
         """Let the first fault that fits the request take it."""
-        if exchange is self._passing or exchange.session.is_forwarded or _is_from_follower(message):
+        if exchange is self._passing or _is_exempt(exchange, message):
             return False
         for fault in self._faults:
-            is_candidate = API_KEYS[fault.api] == exchange.route.api_key
-            if is_candidate and fault.apply(Request(exchange, message, self._server.context, self)):
+            if fault.take(Request(exchange, message, self._server.context, self)):
                 if fault.is_over:
                     self.remove(fault)
                 exchange.block()  # Later produce requests must not overtake this one.
@@ -265,9 +288,12 @@ def _copy(message: Any) -> Any:
     return replace(message, topic_data=topics)
 
 
-def _is_from_follower(message: Any) -> bool:
-    is_fetch = isinstance(message, FetchRequest)
-    return is_fetch and max(message.replica_id, message.replica_state.replica_id) >= 0
+def _is_exempt(exchange: Exchange, message: Any) -> bool:
+    if exchange.session.is_forwarded:
+        return True
+    if isinstance(message, FetchRequest):
+        return max(message.replica_id, message.replica_state.replica_id) >= 0
+    return isinstance(message, InitProducerIdRequest) and exchange.client_id == CLIENT_ID
 
 
 def _fail_topics(request: Request, error: ErrorCode) -> MetadataResponse | None:

@@ -1,16 +1,22 @@
 """Each fault does what it says, counts how often it fired, and leaves nothing behind."""
 
 import time
+import warnings
 from concurrent.futures import ThreadPoolExecutor
+from importlib import import_module
 
 import pytest
 
 from minikafka import KafkaError
 from minikafka.broker.log.files import SYSTEM_CALLS, SystemCalls
+from minikafka.protocol.api import ApiKey
 from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import Consumer, Producer
 from minikafka.testing import Broker, Cluster
+from minikafka.testing.node.request_faults import API_KEYS
+from minikafka.testing.node.request_topics import TOPIC_FIELDS
 from minikafka.testing.node.system_calls import ReplaceableCalls
+from minikafka.testing.notices import TestKitWarning
 
 from ..waiting import DEADLINE_S
 
@@ -74,10 +80,104 @@ def test_a_delay_holds_a_request_until_the_fault_ends(broker, topic):
 def test_a_lost_response_makes_a_producer_without_idempotence_write_twice(
     broker, topic, when, copies
 ):
-    with broker.faults.disconnect("Produce", when=when, count=1) as fault:
-        broker.produce(topic, b"v")
+    with (
+        broker.faults.disconnect("Produce", when=when, count=1) as fault,
+        Producer(**broker.client_options, enable_idempotence=False) as producer,
+    ):
+        producer.send(topic, b"v")
     assert fault.fired == 1
     assert values(broker, topic) == [b"v"] * copies
+
+
+def test_the_fixture_stores_its_record_once_when_the_response_is_lost(broker, topic):
+    with broker.faults.disconnect("Produce", when="after", count=1) as fault:
+        broker.produce(topic, b"v")
+    assert fault.fired == 1
+    assert values(broker, topic) == [b"v"]
+
+
+@pytest.mark.parametrize("error", ["CLUSTER_AUTHORIZATION_FAILED", "INVALID_RECORD"])
+def test_the_fixture_writes_again_after_a_final_error(broker, topic, error):
+    with broker.faults.error("Produce", error), pytest.raises(KafkaError) as caught:
+        broker.produce(topic, b"v")
+    assert caught.value.code is ErrorCode[error]
+    broker.produce(topic, b"w")
+    assert values(broker, topic) == [b"w"]
+
+
+def test_the_fixture_leaves_a_fault_of_producer_ids_to_the_program(broker, topic):
+    broker.disconnect()
+    with broker.faults.error("InitProducerId", "COORDINATOR_NOT_AVAILABLE", count=1) as fault:
+        broker.produce(topic, b"input")
+        assert fault.fired == 0
+        with Producer(**broker.client_options) as producer:
+            producer.send(topic, b"output")
+    assert fault.fired == 1
+
+
+def test_the_fixture_writes_strings_and_a_dict_of_headers(broker, topic):
+    broker.produce(topic, "wört", "kéy", headers={"text": "ä", "bytes": b"\xff", "null": None})
+    (record,) = broker.records(topic)
+    assert (record.value, record.key) == ("wört".encode(), "kéy".encode())
+    assert list(record.headers) == [("text", "ä".encode()), ("bytes", b"\xff"), ("null", None)]
+
+
+@pytest.mark.parametrize(
+    ("name", "arguments"), [("error", ["NOT_ENOUGH_REPLICAS"]), ("delay", [1]), ("disconnect", [])]
+)
+def test_a_fault_with_a_topic_spares_other_topics(broker, topic, name, arguments):
+    with getattr(broker.faults, name)("Produce", *arguments, count=1, topic=topic) as fault:
+        broker.produce("another-topic", b"v")
+        assert fault.fired == 0
+        broker.produce(topic, b"v")
+    assert fault.fired == 1
+
+
+def test_a_fault_with_a_topic_finds_it_in_a_fetch_session(broker, topic):
+    broker.produce(topic, b"v")
+    options = {"auto_offset_reset": "earliest", "fetch_max_wait_ms": 10}
+    with Consumer(topic, **broker.client_options, **options) as consumer:
+        consumer.getone()
+        with (
+            broker.faults.delay("Fetch", 1, topic="another-topic") as other,
+            broker.faults.delay("Fetch", 1, topic=topic) as fault,
+        ):
+            while fault.fired < 3:  # Only the first of these fetches lists the partition.
+                consumer.getmany(timeout_ms=10)
+    assert other.fired == 0
+
+
+@pytest.mark.parametrize("api", TOPIC_FIELDS)
+def test_each_api_that_can_select_a_topic_has_the_fields_for_that(api):
+    list_field, name_field = TOPIC_FIELDS[api]
+    module = import_module(f"minikafka.protocol.api.{ApiKey(API_KEYS[api]).name.lower()}")
+    assert list_field in getattr(module, f"{api}Request").__annotations__
+    assert name_field in getattr(module, f"{api}RequestTopic").__annotations__
+
+
+@pytest.mark.parametrize(("api", "topic"), [("Heartbeat", "orders"), ("Produce", 5)])
+def test_a_topic_that_cannot_be_selected_is_refused(broker, api, topic):
+    with pytest.raises(ValueError, match=f"{api}|{topic}"):
+        broker.faults.error(api, "REQUEST_TIMED_OUT", topic=topic)
+
+
+@pytest.mark.parametrize("action", ["always", "error"])
+def test_a_fault_that_hits_only_the_fixture_warns_and_never_fails_the_test(broker, topic, action):
+    with warnings.catch_warnings(record=True) as shown:
+        warnings.simplefilter(action)
+        with broker.faults.error("Produce", "NOT_ENOUGH_REPLICAS", count=1):
+            broker.produce(topic, b"v")
+    assert [(each.category, each.filename) for each in shown] == [(TestKitWarning, __file__)]
+
+
+def test_a_fault_that_hits_the_program_too_or_nothing_does_not_warn(broker, topic):
+    with warnings.catch_warnings(record=True) as shown:
+        warnings.simplefilter("always")
+        with broker.faults.delay("Produce", 1), broker.faults.delay("Heartbeat", 1):
+            broker.produce(topic, b"input")
+            with Producer(**broker.client_options) as producer:
+                producer.send(topic, b"output")
+    assert shown == []
 
 
 def test_faults_of_one_api_follow_each_other(broker, topic):
@@ -87,7 +187,7 @@ def test_faults_of_one_api_follow_each_other(broker, topic):
     ):
         broker.produce(topic, b"v")
     assert (first.fired, second.fired) == (1, 1)
-    assert values(broker, topic) == [b"v", b"v"]
+    assert values(broker, topic) == [b"v"]
 
 
 def test_a_full_disk_refuses_records_until_there_is_room(broker, topic):

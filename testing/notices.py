@@ -1,0 +1,26 @@
+"""Warnings about a test that does not check what it seems to check."""
+
+import inspect
+import traceback
+import warnings
+
+
+class TestKitWarning(UserWarning):
+    """The test passes, but probably without testing what its author intended."""
+
+    __test__ = False  # Pytest would collect a class with this name.
+
+
+def warn(message: str) -> None:
+    """Show a TestKitWarning at the line that has called the test kit; never raise it.
+
+    Such a test passed with earlier releases, so a filter such as `-W error` must not fail it.
+    """
+    frames = [frame for frame, _ in traceback.walk_stack(inspect.currentframe())]
+    modules = (str(frame.f_globals.get("__name__")) for frame in frames)
+    depth = next((n for n, name in enumerate(modules) if not name.startswith(f"{__package__}.")), 0)
+    try:
+        warnings.warn(message, TestKitWarning, stacklevel=depth + 1)
+    except TestKitWarning as warning:
+        caller = frames[depth]
+        warnings.showwarning(warning, TestKitWarning, caller.f_code.co_filename, caller.f_lineno)
