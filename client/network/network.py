@@ -12,7 +12,8 @@
 Background tasks such as the sender and the fetcher call `ready`, which never waits: it returns the
 open connection, or starts to open one and returns None. When that has succeeded or failed, the
 callbacks in `on_change` run. Other callers await `connection` or `request`. A broken connection is
-opened again when it is next needed. For a broker that is silent, see `watch`.
+opened again when it is next needed. For a broker that is silent, see `watch`. The connection to a
+bootstrap server is closed as soon as a broker can take its requests.
 
 Fetches and joins have connections of their own, because a broker responds in order. On a shared
 connection, all later responses would wait behind a fetch that waits for records, or a join that
@@ -23,7 +24,8 @@ this broker fail at once. The client still tries to connect, because the cause m
 
 A client that has lost all its connections may find another cluster at the same address: an empty
 one, or one from a backup. Offsets, epochs and producer ids then start again. Those who remember any
-of these compare `outage_count`.
+of these compare `outage_count`. A machine that loses its power closes no connection, so one that
+only seems open does not rule out an outage; see `_may_have_missed_outage`.
 
 Left out: fetching from the nearest replica (KIP-392).
 """
@@ -53,7 +55,7 @@ from ..errors import ClientNotRunning, last_error
 from ..lifecycle.tasks import BackgroundTask, OnEnd, TaskFunction, require_loop
 from .metadata import FIRST_VERSION_OF_EPOCHS, Metadata, TopicInfo, without_epochs
 from .reactions import METADATA
-from .retry_log import RetryLog
+from .retry_log import RetryLog, recent_warnings
 from .watch import Watch
 
 T = TypeVar("T")
@@ -116,12 +118,14 @@ class Network:
         )
         self.on_change: list[Callable[[], None]] = []
         """Called whenever `changed` fires, for background tasks that do not wait for it."""
-        self.retry_log = RetryLog(self.now_ms)
+        self.retry_log = RetryLog(self.now_ms, recent_warnings(self.loop))
         self.is_connected = False
         """Whether any connection is open."""
         self.outage_count = 0
-        """How often the last open connection was lost."""
+        """How often all connections were lost, or may have been."""
         self.on_outage: list[Callable[[], None]] = [self.metadata.distrust_epochs]
+        self._broken_at_s: float | None = None
+        """When a connection last broke; None if none has since the last outage."""
         self._refresh_error: KafkaError | None = None
         self._patience_ms = REFRESH_MS
         """How long to wait for metadata: twice the time of the last response, more after failures.
@@ -241,9 +245,7 @@ class Network:
 
     def feature_level(self, name: str) -> int | None:
         """Return the finalized level of a feature, 0 by default; None if no connection is open."""
-        channels = self._channels.values()
-        found = [each.connection for each in channels if each.connection is not None]
-        newest = max(found, key=lambda each: each.features_epoch, default=None)
+        newest = max(self._connections(), key=lambda each: each.features_epoch, default=None)
         return None if newest is None else newest.features.get(name, 0)
 
     async def reach_any_broker(self, timeout_ms: int) -> None:
@@ -272,6 +274,7 @@ class Network:
         require_loop(self.loop)
         deadline_ms = self.now_ms() + timeout_ms
         while True:
+            self._close_bootstrap()
             chosen = node_id
             if node_id == CONTROLLER and self.metadata.controller_id in self.metadata.brokers:
                 chosen = self.metadata.controller_id
@@ -423,15 +426,16 @@ class Network:
         """If an idle connection has not responded, close it and the other idle ones."""
         if connection.heard_s != heard_s or connection.is_closed:
             return
-        for each in [channel.connection for channel in self._channels.values()]:
-            if each is not None and self.loop.time() > each.heard_s + IDLE_S:
+        for each in self._connections():
+            if self.loop.time() > each.heard_s + IDLE_S:
                 each.abort("an idle connection does not respond")
 
     def _broker_is_late(self, address: str) -> None:
         now_ms = self.now_ms()
         recent = {each: ms for each, ms in self._late_at_ms.items() if now_ms < ms + AVOID_MS}
         self._late_at_ms = recent | {address: now_ms}
-        self._channel_changed(has_failed=True)
+        self.request_refresh()
+        self._notify()
 
     def _was_late_at_ms(self, node_id: int) -> int:
         """Return when a node was last found to be late; 0 if not within AVOID_MS."""
@@ -492,37 +496,53 @@ class Network:
     def _channel(self, node_id: int, lane: Lane = Lane.DEFAULT) -> "Channel":
         channel = self._channels.get((node_id, lane))
         if channel is None:
-            is_default = lane is Lane.DEFAULT
-            changed = (
-                partial(self._default_changed, node_id) if is_default else self._channel_changed
-            )
+            changed = partial(self._channel_changed, node_id, lane)
             channel = Channel(self.loop, self.settings, self._random, changed, self._broker_is_late)
             self._channels[node_id, lane] = channel
         return channel
 
-    def _default_changed(self, node_id: int, has_failed: bool) -> None:
-        """Give up a join if its broker may have rebooted: it would wait silently for minutes."""
-        if has_failed and self.connection_error(node_id) is None:  # An open connection has broken.
-            for (each, lane), channel in list(self._channels.items()):
-                may_be_same = each == node_id or node_id < CONTROLLER  # a bootstrap server
-                joining = channel.connection if lane is Lane.JOINS and may_be_same else None
-                if joining is not None and joining.waiting_count:
-                    joining.abort("another connection to this broker has broken")
-        self._channel_changed(has_failed)
-
-    def _channel_changed(self, has_failed: bool) -> None:
+    def _channel_changed(self, node_id: int, lane: Lane, has_failed: bool) -> None:
         """Notify waiting tasks; after a failure, refresh metadata, since leaders may have moved."""
-        was_connected = self.is_connected
-        self.is_connected = any(each.connection is not None for each in self._channels.values())
-        if was_connected and not self.is_connected:
+        channel = self._channels.get((node_id, lane))
+        if has_failed and self.connection_error(node_id, lane) is None:
+            self._broken_at_s = self.loop.time()
+            if lane is Lane.DEFAULT:
+                self._abort_joins(node_id)
+        was_connected, self.is_connected = self.is_connected, bool(self._connections())
+        has_lost_all = was_connected and not self.is_connected
+        if has_lost_all or self._may_have_missed_outage(channel and channel.connection):
             self.outage_count += 1
+            self._broken_at_s = None
             for callback in self.on_outage:
                 callback()
         if has_failed:
             self.request_refresh()
         self._notify()
 
+    def _may_have_missed_outage(self, new: Connection | None) -> bool:
+        """Return whether a connection that has just opened may lead to another cluster.
+
+        It does not if an older connection is still alive, because a restore ends them all. Only a
+        recent response shows that, and only one that came after the last connection broke.
+        """
+        if new is None or self._broken_at_s is None:
+            return False
+        since_s = max(self._broken_at_s, self.loop.time() - IDLE_S)
+        return not any(each.heard_s > since_s for each in self._connections() if each is not new)
+
+    def _abort_joins(self, node_id: int) -> None:
+        """Give up a join if its broker may have rebooted: it would wait silently for minutes."""
+        for (each, lane), channel in list(self._channels.items()):
+            may_be_same = each == node_id or node_id < CONTROLLER  # a bootstrap server
+            joining = channel.connection if lane is Lane.JOINS and may_be_same else None
+            if joining is not None and joining.waiting_count:
+                joining.abort("another connection to this broker has broken")
+
+    def _connections(self) -> list[Connection]:
+        return [each.connection for each in self._channels.values() if each.connection is not None]
+
     def _notify(self) -> None:
+        self._close_bootstrap()
         self.changed.fire()
         for callback in self.on_change:
             callback()
@@ -537,10 +557,21 @@ class Network:
         """Choose a node for a request to any node: the least busy one, else the next to try.
 
         A node that was late comes after the others, even if they are not connected yet.
+        """
+        if counts := self._waiting_counts():
+            return min(counts, key=counts.__getitem__)
+        nodes = [*self.metadata.brokers, *self._bootstrap_ids()]
+        return min(
+            nodes, key=lambda each: max(self._channel(each).retry_at_ms, self._was_late_at_ms(each))
+        )
+
+    def _waiting_counts(self) -> dict[int, int]:
+        """Return the number of waiting requests for each node that can take a request now.
+
         Leaves out connected nodes that the cluster no longer lists: `ready` returns None for a node
         without an address, so the caller would wait for ever.
         """
-        busy = {
+        return {
             node_id: channel.connection.waiting_count
             for (node_id, lane), channel in self._channels.items()
             if channel.connection is not None
@@ -548,12 +579,14 @@ class Network:
             and self._address(node_id) is not None
             and not self._was_late_at_ms(node_id)
         }
-        if busy:
-            return min(busy, key=busy.__getitem__)
-        nodes = [*self.metadata.brokers, *self._bootstrap_ids()]
-        return min(
-            nodes, key=lambda each: max(self._channel(each).retry_at_ms, self._was_late_at_ms(each))
-        )
+
+    def _close_bootstrap(self) -> None:
+        """Close the idle connections to bootstrap servers, if a broker can take their requests."""
+        counts = self._waiting_counts()
+        if any(node_id >= 0 for node_id in counts):
+            for node_id in self._bootstrap_ids():
+                if counts.get(node_id) == 0:
+                    self._channel(node_id).close()
 
     def _bootstrap_ids(self) -> list[int]:
         return [_bootstrap_id(index) for index in range(len(self.settings.bootstrap_servers))]

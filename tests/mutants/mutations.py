@@ -1740,6 +1740,13 @@ MUTATIONS = (
         "::test_a_worker_sends_no_tick_while_it_waits_for_its_last_job",
     ),
     _mutation(
+        "restore: a dead idle connection hides the outage",
+        "client/network/network.py",
+        "if new is None or self._broken_at_s is None:",
+        "if True:",
+        "tests/queue_sim/test_restores.py",
+    ),
+    _mutation(
         "receipts: a job is acknowledged before its receipt is stored",
         "tasks/worker/receipt_writer.py",
         "if not self._is_failing:\n            batch.works.append(work)\n"

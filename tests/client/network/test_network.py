@@ -9,6 +9,7 @@ import pytest
 from minikafka.client.errors import CannotConnect, KafkaTimeout
 from minikafka.client.network.network import (
     ANY_NODE,
+    IDLE_S,
     REFRESH_MS,
     Channel,
     Lane,
@@ -225,6 +226,52 @@ async def test_fetches_have_their_own_connection(network):
     assert plain.is_closed
 
 
+async def test_the_bootstrap_connection_is_closed_when_a_broker_is_connected(network):
+    bootstrap = await network.connection(ANY_NODE, 5000)
+    broker = await network.connection(1, 5000)
+    assert (bootstrap.is_closed, network.outage_count) == (True, 0)
+    assert await network.connection(ANY_NODE, 5000) is broker
+
+
+async def test_the_bootstrap_connection_stays_until_its_request_is_answered(
+    cluster, scripted, network
+):
+    may_answer = asyncio.Event()
+
+    async def answer_later(request: MetadataRequest) -> MetadataResponse:
+        await may_answer.wait()
+        return cluster.metadata(request)
+
+    scripted.handlers[METADATA] = answer_later
+    bootstrap = await network.connection(ANY_NODE, 5000)
+    answer = bootstrap.submit(MetadataRequest(topics=[]), MetadataResponse, 5000)
+    broker = await network.connection(1, 5000)
+    may_answer.set()
+    await answer
+    assert await network.connection(ANY_NODE, 5000) is broker
+    assert bootstrap.is_closed
+
+
+@pytest.mark.parametrize(
+    ("responds", "idle_s", "outages"), [(True, 0, 0), (False, 0, 1), (True, 2 * IDLE_S, 1)]
+)
+async def test_only_a_recent_response_rules_out_an_outage(scripted, responds, idle_s, outages):
+    async with ScriptedBroker() as second:
+        scripted.handlers[METADATA] = Cluster(scripted, second).metadata
+        network = network_of(address_of(scripted))
+        await network.start()
+        broken, other = await network.connection(1, 5000), await network.connection(2, 5000)
+        if not responds:
+            second.handlers[METADATA] = lambda _: SILENCE
+        broken.abort("the machine has rebooted")
+        if responds:
+            await network.refresh(5000)
+        network.loop.block(idle_s)
+        await network.connection(1, 5000)
+        assert (other.is_closed, network.outage_count) == (False, outages)
+        await network.close()
+
+
 async def test_a_removed_broker_gets_no_requests_while_it_is_connected():
     async with ScriptedBroker() as broker, ScriptedBroker() as fenced:
         cluster = Cluster(broker, fenced)
@@ -383,7 +430,7 @@ def lines_of(
 ) -> list[str]:
     """Return the log lines for these errors: time in ms, API, partition or group, error."""
     clock = [0]
-    retry_log = RetryLog(lambda: clock[0])
+    retry_log = RetryLog(lambda: clock[0], {})
     for clock[0], api, where, error in notes:
         retry_log.note(api, where, error)
     return [record.getMessage() for record in caplog.records]
@@ -415,3 +462,18 @@ def test_an_error_that_should_not_happen_is_logged_at_once(caplog):
 def test_an_error_that_returns_much_later_counts_as_new(caplog):
     notes = [(count * (FORGET_AFTER_MS + 1), "Fetch", "t-0", MOVED) for count in range(5)]
     assert lines_of(caplog, *notes) == []
+
+
+async def test_the_clients_of_a_loop_log_the_same_problem_once_and_each_other_one(caplog):
+    storage = KafkaError.of(ErrorCode.KAFKA_STORAGE_ERROR)
+    problems = [("a-0", BROKEN), ("b-0", BROKEN), ("a-0", storage)]
+    for where, error in problems * 2:
+        network_of(NOBODY).retry_log.note("Produce", where, error)
+    assert len(caplog.messages) == len(set(caplog.messages)) == len(problems)
+
+
+async def test_a_line_that_was_left_out_does_not_hide_the_next_problem_of_its_client(caplog):
+    first, second = (network_of(NOBODY).retry_log for _ in range(2))
+    for retry_log, where in (first, "a-0"), (second, "a-0"), (second, "b-0"):
+        retry_log.note("Produce", where, BROKEN)
+    assert len(caplog.messages) == 2
