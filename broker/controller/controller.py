@@ -70,6 +70,9 @@ RECORDS_READ_AT_ONCE = 1000
 PREPARE_BATCH_SIZE = 16
 """Maximum number of records for which `Controller.prepare` is called at once."""
 REPLAY_RETRY_S = 0.1
+MAX_DECISION_MS = 120_000
+"""Maximum time to wait for a controller that is slow; longer than clients wait by default."""
+DECISION_CHECK_S = 0.1
 MAX_EPOCH = 2**31 - 2
 """The highest epoch accepted from another node. Batches store the epoch in 32 bits, and there must
 always be a next one."""
@@ -354,6 +357,29 @@ class Controller:
             raise ControllerUnavailable(
                 f"the controller did not answer within {timeout_ms} ms"
             ) from None
+
+    async def request_decision(self, request: Any, timeout_ms: int) -> Any:
+        """Like `send_request`, but keep waiting after the timeout while the controller is there.
+
+        Its disk may be slow, and a second request would only queue up behind the first one.
+        """
+        loop, epoch = asyncio.get_running_loop(), self.epoch
+
+        def check() -> None:
+            nonlocal timer
+            if self.has_leader and self.epoch == epoch:
+                timer = loop.call_later(DECISION_CHECK_S, check)
+            else:
+                limit.reschedule(loop.time())
+
+        timer = loop.call_later(timeout_ms / 1000, check)
+        try:
+            async with asyncio.timeout(None) as limit:
+                return await self.send_request(request, MAX_DECISION_MS)
+        except TimeoutError:
+            raise ControllerUnavailable("the controller has not answered, and is gone") from None
+        finally:
+            timer.cancel()
 
     async def handle_request(self, request: Any, connection: Any) -> Any:
         """Return the response to another node's request, which came over `connection`."""

@@ -53,7 +53,7 @@ class ProducerIds:
             return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         request = ReserveProducerIds(self._broker_id, broker.epoch)
         try:
-            response: ReservedProducerIds | Refused = await self._controller.send_request(
+            response: ReservedProducerIds | Refused = await self._controller.request_decision(
                 request, TIMEOUT_MS
             )
         except ControllerUnavailable:

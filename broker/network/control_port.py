@@ -41,6 +41,7 @@ from ...protocol.control import (
     DescribeWindows,
     Event,
     Events,
+    Forward,
     Hello,
     Proof,
     ReadEvents,
@@ -68,7 +69,7 @@ from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
 from ...transport.descriptors import first_refused_descriptor
-from ..controller.controller import Controller
+from ..controller.controller import MAX_DECISION_MS, Controller
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import Segment as LogSegment
 from ..metadata.records import public_fields
@@ -400,12 +401,14 @@ async def _handle_node_request(
         if connection is not None:
             context.problems.rejected(peer_host(connection), refused.message)
         return refused
+    # A client's request has the client's time limit, which may be longer.
+    timeout_s = MAX_DECISION_MS / 1000 if isinstance(request, Forward) else HANDLING_TIMEOUT_S
     try:
-        async with asyncio.timeout(HANDLING_TIMEOUT_S):
+        async with asyncio.timeout(timeout_s):
             return await context.controller.handle_request(request, connection)
     except TimeoutError:
         name = type(request).__name__
-        return Refused("REQUEST_TIMED_OUT", f"{name} took longer than {HANDLING_TIMEOUT_S:.0f} s")
+        return Refused("REQUEST_TIMED_OUT", f"{name} took longer than {timeout_s:.0f} s")
 
 
 async def describe_segments(

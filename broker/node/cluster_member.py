@@ -315,8 +315,9 @@ class ClusterMember:
         """Return the epoch of this broker's registration; -1 before it is registered."""
         return -1 if self._session is None else self._session.epoch
 
-    def log_delays(self) -> None:
-        """Log regularly what the start is waiting for, until it is finished or `stop` is called."""
+    def begin_start(self) -> None:
+        """Watch the disk, and log regularly what the start is waiting for."""
+        self._watch_disk()  # This node may become the controller before it has registered.
         self._delay_log = self._loop.create_task(self._log_delays())
 
     async def finish_start(self) -> None:
@@ -433,7 +434,6 @@ class ClusterMember:
         self._controller.listeners.append(lambda _record, _index: self._update_lease(session))
         self._update_lease(session)
         self._shrink_isrs_regularly()
-        self._watch_disk(session)
         leaderless = LeaderlessPartitions(
             config.node_id, lambda: session.epoch, self._controller, replicas
         )
@@ -496,7 +496,7 @@ class ClusterMember:
         flushes = replicas.files.running_flushes() if replicas.faults.disk.hangs else ()
         return self._controller.may_lack_metadata or any(not each.has_records for each in flushes)
 
-    def _watch_disk(self, session: BrokerSession) -> None:
+    def _watch_disk(self) -> None:
         """Check regularly whether the disk hangs, and give way to other brokers while it does."""
         faults, limit_s = self._replicas.faults, self._config.replica_lag_time_max_ms / 1000
         disk, did_hang = faults.disk, faults.disk.hangs
@@ -510,13 +510,15 @@ class ClusterMember:
             faults.has_news.set()
         elif did_hang and not disk.hangs:
             log.info("the disk finishes its flushes again")
+        if disk.blocks_metadata:
+            self._controller.quorum.disk_hangs()
         # The only voter cannot miss a change, and no other node could fence it.
         is_out = disk.blocks_metadata and not self._controller.quorum.is_only_voter
-        if is_out != session.is_paused:
+        if (session := self._session) is not None and is_out != session.is_paused:
             session.is_paused = faults.has_stale_metadata = is_out
             self._update_lease(session)
         pause_s = limit_s / disk_watch.CHECKS
-        self._timers["watch disk"] = self._loop.call_later(pause_s, self._watch_disk, session)
+        self._timers["watch disk"] = self._loop.call_later(pause_s, self._watch_disk)
 
     def _shrink_isrs_regularly(self) -> None:
         self._replicas.shrink_isrs()

@@ -467,7 +467,7 @@ class Parts:
             question, self.server.dispatcher, context
         )
         await self.control.serve(self.control_context())
-        self.member.log_delays()
+        self.member.begin_start()
         if not self.controller.end_offset and set(self.store.names_on_disk()) - {METADATA_LOG}:
             # A replaced controller may not have resigned yet. This node has forgotten the epoch,
             # and by that controller's metadata it would take its newest partitions for strays.

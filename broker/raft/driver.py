@@ -57,7 +57,7 @@ from .voters import NO_DISK
 
 RESPONSE_TIMEOUT_S = 5.0
 """Minimum time after which a request of another node is dropped. The state machine does not respond
-while its disk is full."""
+to a request for a vote while its disk is full or busy."""
 log = logging.getLogger("minikafka.controller")
 SendToNode = Callable[[int, Request], Awaitable[Response | None]]
 """Sends a request to a node. Returns None if it is lost; raises ControllerUnavailable if the node
@@ -243,6 +243,11 @@ class RaftDriver:
             await asyncio.wait([self._writing])
         for handle in [*self._proposals]:
             self._finish_proposal(ProposalResult(handle, ProposalOutcome.UNKNOWN))
+
+    def disk_hangs(self) -> None:
+        """Stop leading or following until the current write ends, if there is one."""
+        if self._raft is not None:
+            self._handle(self._raft.write_hangs)
 
     def restore_files(self) -> list[str]:
         """Write the files with the vote again if they are damaged; return their paths."""

@@ -17,7 +17,7 @@ Raft paper).
     ProposalResult      report the result of a proposal
 
 `then` takes the time and returns more effects. There is one write at a time: until its `then` is
-called, the state machine sends nothing. If the disk is full, call `Raft.write_failed` instead.
+called, no message depends on it. If the disk is full, call `Raft.write_failed` instead.
 """
 
 from collections.abc import Callable

@@ -19,6 +19,7 @@
     candidate                a majority of votes                               leader
     follower                 its leader has resigned or has a full disk        unattached
     leader                   no majority has fetched for 2 s (check-quorum)    unattached
+    leader                   its disk hangs                                    unattached
     any                      a higher epoch                                    unattached
 
 These times are the defaults of `timeouts`.
@@ -33,12 +34,19 @@ A record is committed when a majority has it on disk together with a record of t
 epoch. Each leader therefore begins with a record of its own.
 
 Requests, responses and the time come in, and effects go out (see `messages`, and
-docs/architecture.md on state machines). There is one write at a time: while an epoch, a vote or
-records are being written, all other events wait. A message therefore never depends on data that is
-not on disk yet. If a write fails because the disk is full, it has not happened (`write_failed`):
-its proposals fail, a vote is not granted, and a follower fetches again later. If it fails for
-another reason, the node exits. The number of waiting events is bounded by the number of
+docs/architecture.md on state machines). There is one write at a time, and `vote` and `log` change
+only when it has ended. A message therefore never depends on data that is not on disk yet. Events
+that may need a write of their own wait until then. Their number is bounded by the number of
 connections, each of which has one request at a time.
+
+A write can take seconds on a busy disk, and a node that fell silent for so long would count as
+dead. So fetches continue while the log is being written. The leader responds with what it had on
+disk before. A follower repeats its last fetch as a *keep-alive*, and takes from the response only
+that the leader is there. If the disk hangs (`write_hangs`), both stop.
+
+If a write fails because the disk is full, it has not happened (`write_failed`): its proposals fail,
+a vote is not granted, and a follower fetches again later. If it fails for another reason, the node
+exits.
 
 Invariants, in addition to those of the Raft paper:
 
@@ -68,6 +76,7 @@ from .messages import (
     NO_NODE,
     UNKNOWN_OFFSET,
     Append,
+    Batch,
     Continuation,
     Effect,
     EpochAndOffset,
@@ -200,14 +209,21 @@ class Raft:
 
     def receive_request(self, handle: Any, request: Request, now_ms: int) -> list[Effect]:
         """Handle a request; one SendResponse with this handle follows, now or later."""
+        is_fetch = isinstance(request, RaftFetchRequest)
+        if is_fetch and self._writes.is_writing_log and request.epoch <= self.epoch:
+            return self._handle_fetch_request(handle, request, now_ms)
         return self._writes.run(partial(self._handle_message, handle, request), now_ms)
 
     def receive_response(self, number: int, response: Response, now_ms: int) -> list[Effect]:
         """Handle the response to the SendRequest with this number."""
+        if isinstance(response, RaftFetchResponse) and self._writes.is_writing_log:
+            return self._handle_keep_alive_response(number, response, now_ms)
         return self._writes.run(partial(self._handle_response, number, response), now_ms)
 
     def request_failed(self, number: int, now_ms: int) -> list[Effect]:
         """Handle the failure of the SendRequest with this number: the node is unreachable."""
+        if self._writes.is_writing_log:
+            return self._handle_failed_request(number, now_ms)
         return self._writes.run(partial(self._handle_failed_request, number), now_ms)
 
     def write_failed(self, now_ms: int) -> list[Effect]:
@@ -216,6 +232,15 @@ class Raft:
         Nothing of the write may be on disk.
         """
         return self._writes.begin_write(self._handle_failed_write)(now_ms)
+
+    def write_hangs(self, now_ms: int) -> list[Effect]:
+        """Let the others continue without this node: the current write, if any, may never end."""
+        if not self._writes.is_writing or not self._other_voters:
+            return []
+        if self._leader is not None:
+            return self._become_unattached(now_ms)
+        self._fetch_at_ms = self._fetch_number = None
+        return []
 
     def propose(self, handle: Any, records: tuple[Any, ...]) -> list[Effect]:
         """Append records to the log if this node leads; one ProposalResult with `handle` follows.
@@ -237,22 +262,26 @@ class Raft:
         return self.state is State.LEADER or (self.state is State.FOLLOWER and is_heard)
 
     def deadline_ms(self) -> int | None:
-        """Return the time at which `tick` must be called next; None during a write."""
-        if self._writes.is_writing:
+        """Return the time at which `tick` must be called next, or None."""
+        if self._writes.is_writing_vote:
             return None
         if self._leader is not None:
             return self._leader.deadline_ms()
+        if self._writes.is_writing_log:
+            return self._fetch_at_ms if self.state is State.FOLLOWER else None
         times = (self._election_at_ms, self._fetch_at_ms)
         return min((each for each in times if each is not None), default=None)
 
     def tick(self, now_ms: int) -> list[Effect]:
         """Act on all timeouts that have passed: fetches, elections, and the leader's duties."""
-        if self._writes.is_writing:
+        if self._writes.is_writing_vote:
             return []
         if self._leader is not None:
             if self._leader.has_quorum(now_ms):
                 return self._leader.tick(now_ms)
             return self._become_unattached(now_ms)
+        if self._writes.is_writing_log:
+            return self._keep_alive(now_ms)
         effects: list[Effect] = []
         if self._election_at_ms is not None and self._election_at_ms <= now_ms:
             effects += self._start_pre_vote(now_ms)
@@ -444,7 +473,8 @@ class Raft:
         if self._leader is not None:
             effects = self._leader.write_failed(now_ms)
             return effects if self._leader.has_begun else effects + self._become_unattached(now_ms)
-        if self._fetch_at_ms is not None:
+        if self._other_voters:
+            self._fetch_number = None
             self._fetch_at_ms = now_ms + self._timeouts.fetch_request_ms
         return []
 
@@ -454,7 +484,16 @@ class Raft:
         batches = self._leader.take_queued()
         if not batches:
             return []
-        return [Append(batches, self._writes.begin_write(partial(self._leader.appended, batches)))]
+        then = partial(self._appended_own, batches)
+        return [Append(batches, self._writes.begin_write(then, is_log=True))]
+
+    def _appended_own(self, batches: tuple[Batch, ...], now_ms: int) -> list[Effect]:
+        if self._leader is not None:
+            return self._leader.appended(batches, now_ms)
+        # This node has resigned during the write. The next leader keeps or replaces the batches.
+        self.log.append(batches)
+        self._follow_voter_change(now_ms)
+        return self._fetch(now_ms)
 
     def _handle_fetch_request(
         self, handle: Any, request: RaftFetchRequest, now_ms: int
@@ -483,6 +522,9 @@ class Raft:
         to = self._next_fetch_target
         if is_lost or to == NO_NODE:
             to = self._random.choice(self._other_voters)
+        return self._fetch_from(to, now_ms)
+
+    def _fetch_from(self, to: int, now_ms: int) -> list[Effect]:
         ask = self._new_request(
             to, RaftFetchRequest(self.epoch, self.me, self.log.end, self.log.high_watermark)
         )
@@ -508,16 +550,41 @@ class Raft:
             # The leader has every committed record. So what it lacks was never committed, and can
             # be removed (Raft, section 5.3).
             offset = self.log.truncation_offset(response.diverging)
-            return [Truncate(offset, self._writes.begin_write(partial(self._truncated, offset)))]
+            then = partial(self._truncated, offset)
+            return [Truncate(offset, self._begin_follower_write(then, now_ms))]
         if not self.log.can_append(response.batches, self.epoch):
             return []
         if response.batches:
-            return [
-                Append(
-                    response.batches, self._writes.begin_write(partial(self._appended, response))
-                )
-            ]
+            then = partial(self._appended, response)
+            return [Append(response.batches, self._begin_follower_write(then, now_ms))]
         return self._appended(response, now_ms)
+
+    def _begin_follower_write(self, then: Continuation, now_ms: int) -> Continuation:
+        """Begin a write to the log, and send keep-alives if it takes long."""
+
+        def written(now_ms: int) -> list[Effect]:
+            self._fetch_number = None  # A keep-alive without a response yet is not a lost fetch.
+            return then(now_ms)
+
+        self._fetch_at_ms = now_ms + self._timeouts.fetch_wait_ms
+        return self._writes.begin_write(written, is_log=True)
+
+    def _keep_alive(self, now_ms: int) -> list[Effect]:
+        """Repeat the last fetch if that is due. It acknowledges nothing of the current write."""
+        due_ms = self.deadline_ms()
+        is_due = due_ms is not None and due_ms <= now_ms
+        return self._fetch_from(self.leader_id, now_ms) if is_due else []
+
+    def _handle_keep_alive_response(
+        self, number: int, response: RaftFetchResponse, now_ms: int
+    ) -> list[Effect]:
+        """Note whether the leader is there. The first fetch after the write gets all other news."""
+        if number == self._fetch_number:
+            self._fetch_number = None
+            self._fetch_at_ms = now_ms + self._timeouts.fetch_wait_ms
+            if (response.epoch, response.leader_id) == (self.epoch, self.leader_id):
+                self._become_follower(self.leader_id, now_ms)
+        return []
 
     def _truncated(self, offset: int, now_ms: int) -> list[Effect]:
         self.log.truncate(offset)
@@ -557,15 +624,20 @@ Event: TypeAlias = Callable[[int], list[Effect]]
 
 
 class WriteQueue:
-    """Delays all events while a write is in progress.
+    """Delays events while a write is in progress.
 
     It calls `on_idle` after the write, when no event waits any more.
     """
 
     def __init__(self, on_idle: Callable[[], list[Effect]]) -> None:
-        self.is_writing = False
+        self.is_writing_vote = self.is_writing_log = False
         self._on_idle = on_idle
         self._waiting: deque[Event] = deque()
+
+    @property
+    def is_writing(self) -> bool:
+        """Whether a write is in progress."""
+        return self.is_writing_vote or self.is_writing_log
 
     def run(self, event: Event, now_ms: int) -> list[Effect]:
         """Handle an event now, or after the current write if there is one."""
@@ -574,12 +646,12 @@ class WriteQueue:
             return []
         return event(now_ms)
 
-    def begin_write(self, then: Event) -> Event:
+    def begin_write(self, then: Event, *, is_log: bool = False) -> Event:
         """Begin a write; return the function to call after it, which continues with `then`."""
-        self.is_writing = True
+        self.is_writing_vote, self.is_writing_log = not is_log, is_log
 
         def done(now_ms: int) -> list[Effect]:
-            self.is_writing = False
+            self.is_writing_vote = self.is_writing_log = False
             effects = then(now_ms)
             while self._waiting and not self.is_writing:
                 effects += self._waiting.popleft()(now_ms)

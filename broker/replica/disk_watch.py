@@ -7,7 +7,8 @@ Counting checks instead of seconds keeps a process that was paused from blaming 
     hangs             the flush of one file has lasted for      hands its partitions over to other
                       CHECKS intervals                          replicas, as with a full disk
     blocks_metadata   the disk hangs, and a flush of metadata   ends its lease and its heartbeats,
-                      has lasted for one interval               because it cannot learn of changes
+                      has lasted for one interval               because it cannot learn of changes;
+                                                                resigns if it is the controller
     is_suspect        the disk hangs, or did so within the      takes over no partitions from other
                       last SUSPECT_CHECKS checks                faulty brokers
 

@@ -11,7 +11,8 @@ at most 15 s, so that the client finds a new topic there.
 
 Without an active controller the broker tries again for a while. As in Kafka, a request may
 therefore run twice: the client learns that the topic it creates exists. After the timeout the
-handler runs on this broker and returns NOT_CONTROLLER for each part; clients then retry.
+handler runs on this broker and returns NOT_CONTROLLER for each part; clients then retry. The
+timeout does not apply to a controller that has the request and is only slow.
 """
 
 import asyncio
@@ -33,7 +34,7 @@ from .dispatcher import Dispatcher
 from .exchange import Exchange, Handle, Session
 
 FORWARD_TIMEOUT_S = 15.0
-"""Maximum time to forward a request; shorter than the request timeout of most clients."""
+"""Maximum time to find a controller; shorter than the request timeout of most clients."""
 RETRY_S = 0.1
 
 
@@ -80,7 +81,8 @@ async def _forward(handle_here: Handle, exchange: Exchange, request: Any, contex
     deadline_s = loop.time() + FORWARD_TIMEOUT_S
     while not controller.is_active and not exchange.is_lost and loop.time() < deadline_s:
         try:
-            answer = await controller.send_request(question, int((deadline_s - loop.time()) * 1000))
+            timeout_ms = int((deadline_s - loop.time()) * 1000)
+            answer = await controller.request_decision(question, timeout_ms)
         except ControllerUnavailable:
             answer = None
         if isinstance(answer, Forwarded):

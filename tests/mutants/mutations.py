@@ -529,6 +529,13 @@ MUTATIONS = (
         RAFT,
     ),
     _mutation(
+        "raft: a follower is silent during its write",
+        "broker/raft/raft.py",
+        "return self._fetch_at_ms if self.state is State.FOLLOWER else None",
+        "return None",
+        RAFT,
+    ),
+    _mutation(
         "raft: every fetch that is short enough is served",
         "broker/raft/leader.py",
         "        if not self._log.contains(end):\n",
@@ -1423,8 +1430,8 @@ MUTATIONS = (
     _mutation(
         "hanging disk: the end of leading waits for the disk",
         "broker/node/cluster_member.py",
-        "if is_out != session.is_paused:",
-        "if False:",
+        "and is_out != session.is_paused:",
+        "and False:",
         f"{HANGING_DISK}[broker-all files]",
     ),
     _mutation(

@@ -53,6 +53,8 @@ class Link:
             )
         return await context.controller.send_request(question, timeout_ms)
 
+    request_decision = send_request
+
     async def wait_until_applied(self, offset: int) -> None:
         self.awaited.append(offset)
 

@@ -14,6 +14,7 @@ from minikafka.broker.raft.messages import (
     Append,
     Commit,
     ProposalResult,
+    RaftFetchResponse,
     ReplicaKey,
     SaveVote,
     SendRequest,
@@ -211,7 +212,8 @@ class World:
         self.wire.append(Message(node.id, to, asker_life, number, content, is_answer))
 
     def answer(self, node, effect):
-        assert not node.writes, "an answer before the disk knows of it"
+        may_pass = Append | Truncate if isinstance(effect.response, RaftFetchResponse) else ()
+        assert all(isinstance(each, may_pass) for each in node.writes), "an answer before its write"
         response, (to, life, number) = effect.response, effect.handle
         if effect.read is not None:
             batches = node.disk.read(*effect.read, self.batches_in_answer)

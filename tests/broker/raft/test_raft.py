@@ -327,6 +327,36 @@ def test_a_leader_does_not_count_itself_before_its_disk_has_it():
     assert world.values(2) == []
 
 
+def test_a_keep_alive_does_not_acknowledge_the_records_that_are_being_written():
+    world = World()
+    world.elect(1)
+    world.slow_disks = True
+    world.propose(1, "a")
+    world.finish_write(1)
+    world.run(5000)
+    assert (world.states(), world.applied(1)) == (["leader", "follower", "follower"], [])
+    world.finish_write(2)
+    world.settle()
+    assert world.applied(1) == ["a"]
+
+
+def test_a_leader_without_a_majority_resigns_during_its_write():
+    world = World()
+    world.elect(1)
+    world.isolate(1)
+    world.slow_disks = True
+    handle = world.propose(1, "a")
+    world.slow_disks = False
+    world.run(2100)
+    assert (world.states()[0], world.nodes[1].outcomes[handle]) == ("unattached", "unknown")
+    world.run(3000)
+    world.heal()
+    world.finish_write(1)
+    world.run(2000)
+    assert world.nodes[1].disk.records == world.nodes[world.leader()].disk.records
+    assert world.values(1) == []
+
+
 def test_uncommitted_records_of_an_old_leader_are_replaced():
     world = World()
     world.elect(1)

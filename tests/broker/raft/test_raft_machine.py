@@ -90,6 +90,22 @@ class RaftMachine(RuleBasedStateMachine):
     def disk_is_done(self, number):
         self.world.finish_write(self.node(number))
 
+    @rule(ms=st.sampled_from((400, 1500, 3000)), busy=st.sets(nodes, min_size=1))
+    def some_disks_are_busy(self, ms, busy):
+        """Messages arrive and time passes, while these nodes finish no write."""
+        slow, self.world.slow_disks = self.world.slow_disks, True
+        for _ in range(ms // 100):
+            self.world.run(100)
+            for node_id in self.world.nodes.keys() - busy:
+                self.world.finish_write(node_id)
+        self.world.slow_disks = slow
+
+    @rule(number=nodes)
+    def disk_hangs(self, number):
+        node = self.world.nodes[self.node(number)]
+        if node.raft is not None:
+            self.world.perform(node, node.raft.write_hangs(self.world.now_ms))
+
     def finish_writes(self):
         while any(node.writes for node in self.world.nodes.values()):
             for node_id in self.world.nodes:
