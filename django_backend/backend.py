@@ -77,7 +77,7 @@ class KafkaBackend(BaseTaskBackend):
         if known is None or known[0] != options:
             try:
                 queue = DjangoQueue(name, self, **options)
-                queue.hooks = hooks_of(self.alias, name)
+                queue.on_dead_hooks = hooks_of(self.alias, name)
                 queue.outbox_service = self.outbox_service(options.get("database"))
             except (TypeError, ValueError) as error:
                 raise ImproperlyConfigured(f"{where}: {error}") from None

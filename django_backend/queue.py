@@ -89,7 +89,7 @@ class DjangoQueue(Queue):
 
     def call(self, job: Job) -> None:
         """Run a job, and close the database connections around it as around a request."""
-        if (hook := self.hooks.get(job.task)) is not None:
+        if (hook := self.on_dead_hooks.get(job.task)) is not None:
             with _like_a_request():
                 if is_unfinished(result := hook(*hook_arguments(job))):
                     async_to_sync(finish)(result, self.limits.timeout_s)

@@ -44,7 +44,7 @@ class _Owner(Protocol):
     name: str
     schedules: dict[str, Schedule]
     started_workers: int
-    hooks: MutableMapping[str, Hook]
+    on_dead_hooks: MutableMapping[str, Hook]
     outbox: SessionOutbox | None
 
     def enqueue_many(self, jobs: Iterable[Job]) -> None: ...
@@ -203,7 +203,7 @@ class Task(Generic[P, R]):
         call is a job itself, and is retried if it fails.
         Raises TypeError for other parameters, and ValueError if the task has another hook.
         """
-        return add_hook(self._owner.hooks, self.name, hook)
+        return add_hook(self._owner.on_dead_hooks, self.name, hook)
 
     def schedule(
         self,

@@ -151,3 +151,15 @@ def test_a_wrong_or_second_hook_is_refused():
     assert task.on_dead(print) is print
     with pytest.raises(ValueError, match="end"):
         task.on_dead(lambda job, error: None)
+
+
+def test_a_subclass_may_use_the_name_hooks_for_something_else(name, queues):
+    class Audited(Queue):
+        hooks = ("audit",)
+
+    queue, seen = Audited(name, partitions=1, max_attempts=1), []
+    assert queue.hooks == ("audit",)
+    queue.hooks = None
+    queue.on_dead(lambda job, _: seen.append(job.task))
+    queue.task(name="divide")(lambda: 1 / 0).enqueue()
+    assert (queues.run(queue).failed, seen) == (1, ["divide"])
