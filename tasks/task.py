@@ -2,6 +2,7 @@
 
 import copy
 import functools
+import logging
 import pkgutil
 from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from datetime import datetime, timedelta
@@ -27,6 +28,8 @@ from .job import Job
 from .outbox.session_outbox import SessionOutbox
 from .schedule import Schedule
 from .timing import timing_of
+
+log = logging.getLogger("minikafka.tasks")
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -222,7 +225,7 @@ class Task(Generic[P, R]):
         of the task by default, so a second schedule of a task needs one.
 
         Raises ValueError or TypeError for an invalid part, also as `job` does for the arguments.
-        Raises RuntimeError if the queue's worker in this process has already started.
+        Logs a warning if the queue's worker in this process has already started.
         """
         timing = timing_of(cron, every, timezone)
         if not isinstance(args, list | tuple):
@@ -240,9 +243,10 @@ class Task(Generic[P, R]):
                 "name, with schedule(name=...)"
             )
         if self._owner.started_workers and new.name not in self._owner.schedules:
-            raise RuntimeError(
-                f"the schedule {new.name!r} comes too late, because the worker of {self.queue!r} "
-                "has started: declare it in a module that the worker imports at its start"
+            log.warning(
+                "the schedule %r may tick late or never, because the worker of %r has already "
+                "started: declare it in a module that the worker imports at its start",
+                *(new.name, self.queue),
             )
         self._owner.schedules[new.name] = new
 

@@ -173,25 +173,32 @@ async def test_the_first_tick_of_a_schedule_outlasts_a_failed_send(hourly, monke
     assert await hourly.sent_until(1) == [1]
 
 
-async def test_a_worker_has_the_schedules_of_its_lifespan_and_refuses_later_ones(queue):
+def late_schedules(caplog) -> list[str]:
+    return [each.args[0] for each in caplog.records if each.funcName == "schedule"]
+
+
+async def test_a_worker_has_the_schedules_of_its_lifespan_and_warns_of_later_ones(queue, caplog):
     task = queue.task(print)
+    declare = queue.task(lambda: task.schedule(cron="@yearly", name="late"), name="declare")
     queue.lifespan = lambda: contextlib.nullcontext(task.schedule(cron="@yearly"))
     async with QueueWorker(queue) as worker:
         task.schedule(cron="@yearly")
-        with pytest.raises(RuntimeError):
-            task.schedule(cron="@yearly", name="late")
         _, chunks, *_ = await page({"g": worker}, {}, "/metrics")
         lines = b"".join(chunks).decode().splitlines()
         [sample] = [each for each in lines if each.startswith(NEXT_TICK.name)]
         assert time.gmtime(float(sample.split()[-1]))[1:6] == (1, 1, 0, 0, 0)
+        await declare.aenqueue()
+        await worker.run(until=lambda now: now.done)
     task.schedule(cron="@yearly", name="for the next worker")
+    assert late_schedules(caplog) == ["late"]
 
 
-def test_a_child_process_refuses_a_schedule_that_its_parent_cannot_see():
+def test_a_child_process_warns_of_a_schedule_that_its_parent_cannot_see(caplog):
     task = Queue("mail").task(print)
     call = HandlerCall(for_child(task.queue, task.queue.handle))
-    with contextlib.closing(call), pytest.raises(RuntimeError):
+    with contextlib.closing(call):
         task.schedule(cron="@daily")
+    assert late_schedules(caplog) == ["print"]
 
 
 async def test_a_tick_that_takes_too_long_counts_as_an_outage(hourly, monkeypatch):
