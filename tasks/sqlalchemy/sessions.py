@@ -11,7 +11,6 @@ from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session
 
 from ..outbox.database import MYSQL, POSTGRESQL, Execute
-from . import sqlite
 from .database import AlchemyDatabase, execute_on, schema_in
 
 _IDENTITY: Final = {
@@ -46,7 +45,6 @@ class Sessions:
         if session.dialect.is_async or not self._engine.dialect.is_async:
             self._database.check_creator()
         self._check_unnamed(session)
-        sqlite.check_transaction(session)
         self._database.find_schema(partial(execute_on, session))
         return session
 

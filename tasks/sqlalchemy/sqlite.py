@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import sqlite3
 import threading
 from typing import Any, Final
 
@@ -9,14 +10,15 @@ import sqlalchemy as sa
 from sqlalchemy import event
 
 FORK_WAIT_S: Final = 2.0
-_BY_SAVEPOINT: Final = "minikafka: a savepoint has opened the transaction"
 
 _locks: Final[dict[int, threading.RLock]] = {}
 """By process."""
+_databases: Final = set[str | None]()
+"""The files that have an outbox."""
 
 
 def prepare(engine: sa.Engine) -> None:
-    """Begin to watch for savepoints; raises ValueError for a database in memory."""
+    """Make savepoints safe in the engine's database; raises ValueError for a database in memory."""
     name, query = engine.url.database or ":memory:", engine.url.query
     is_memory_uri = name == "file::memory:" or query.get("mode") == "memory"
     if name == ":memory:" or (is_memory_uri and "uri" in query and query.get("cache") != "shared"):
@@ -24,23 +26,11 @@ def prepare(engine: sa.Engine) -> None:
             "the relay of an outbox has its own connection, which cannot see a database in memory: "
             "use a file, as in sqlite:///test.db"
         )
-    listener = sa.Engine, "before_cursor_execute", _note_start  # A session may have any engine.
+    _databases.add(name)
+    # A session may have any engine of the database.
+    listener = sa.Engine, "before_cursor_execute", _begin_before_savepoint
     if not event.contains(*listener):
         event.listen(*listener)
-
-
-def check_transaction(connection: sa.Connection) -> None:
-    """Raise ValueError if a row would outlive a rollback.
-
-    In its legacy mode, sqlite3 sends no BEGIN before a SAVEPOINT, whose RELEASE then commits.
-    """
-    driver: Any = connection.connection.driver_connection
-    if connection.info.get(_BY_SAVEPOINT) and driver.in_transaction:
-        raise ValueError(
-            "a savepoint has opened this transaction of SQLite, so a later rollback would not undo "
-            'it: create the engine with connect_args={"autocommit": False} (from Python 3.12 on), '
-            "or execute BEGIN before the savepoint"
-        )
 
 
 def without_forks() -> contextlib.AbstractContextManager[object]:
@@ -48,16 +38,28 @@ def without_forks() -> contextlib.AbstractContextManager[object]:
     return _lock()
 
 
-def _note_start(connection: sa.Connection, _: object, statement: str, *__: object) -> None:
-    if connection.dialect.name != "sqlite":
+def _begin_before_savepoint(
+    connection: sa.Connection, cursor: Any, statement: str, *_: object
+) -> None:
+    """In its legacy mode, sqlite3 sends BEGIN before an INSERT, but not before a SAVEPOINT.
+
+    The savepoint would then be the whole transaction. Its RELEASE would commit a job that a later
+    rollback has to undo.
+    """
+    if connection.dialect.name != "sqlite" or connection.engine.url.database not in _databases:
         return
     driver: Any = connection.connection.driver_connection
-    if not getattr(driver, "in_transaction", True):
-        is_savepoint = statement.lstrip()[:9].upper() == "SAVEPOINT"
-        if is_savepoint and driver.isolation_level is not None:  # None asks for autocommit.
-            connection.info[_BY_SAVEPOINT] = True
-        else:
-            connection.info.pop(_BY_SAVEPOINT, None)
+    is_savepoint = statement.lstrip()[:9].upper() == "SAVEPOINT"
+    if is_savepoint and not getattr(driver, "in_transaction", True) and not _autocommits(driver):
+        cursor.execute(f"BEGIN {driver.isolation_level}")
+
+
+def _autocommits(driver: Any) -> bool:
+    """Python 3.12 has added a second way to ask for autocommit, which aiosqlite does not show."""
+    with contextlib.suppress(sqlite3.ProgrammingError):  # The connection is for another thread.
+        if getattr(getattr(driver, "_conn", driver), "autocommit", None) is True:
+            return True
+    return driver.isolation_level is None
 
 
 def _lock() -> "threading.RLock":

@@ -243,13 +243,13 @@ def test_an_async_pool_of_psycopg_is_used_only_in_its_own_loop(app):
 
 @with_cases("session-sqlite", "connection-sqlite+aiosqlite")
 @pytest.mark.parametrize("kind", ["savepoint", "savepoint_by_hand"])
-def test_sqlite_refuses_only_a_transaction_that_a_savepoint_has_opened(app, kind):
-    with pytest.raises(ValueError, match="BEGIN"), app.transaction(), getattr(app, kind)():
-        app.order(1)
-    with app.dying_after_commit(), app.transaction():
-        app.execute("BEGIN")
+def test_on_sqlite_a_job_in_a_first_savepoint_follows_the_transaction(app, kind):
+    with suppress(RollBack), app.transaction():
         with getattr(app, kind)():
-            app.order(2)
+            app.order(1)
+        raise RollBack
+    with app.dying_after_commit(), app.transaction(), getattr(app, kind)():
+        app.order(2)
     assert (app.sql("SELECT number FROM orders"), len(app.rows())) == ([2], 1)
 
 

@@ -81,6 +81,26 @@ def test_the_kit_sees_committed_jobs_also_those_of_tasks(engine, queues, count_d
     assert queues.run(count_down.queue) == (3, 0, 0)
 
 
+def test_a_session_may_join_the_transaction_of_a_test(engine, queues, count_down):
+    with sa.create_engine(engine.url, poolclass=sa.NullPool).connect() as connection:
+        connection.begin()
+        with Session(connection, join_transaction_mode="create_savepoint") as session:
+            count_down.using(session=session).enqueue(0)
+            session.commit()
+    assert queues.enqueued(count_down.queue) == []
+
+
+@pytest.mark.parametrize("kind", ["elsewhere", "isolation_level", "autocommit"])
+def test_a_savepoint_gets_no_begin_in_autocommit_or_another_database(engine, outbox, kind):
+    if kind == "autocommit" and sys.version_info < (3, 12):
+        pytest.skip("sqlite3 has this option from Python 3.12 on")
+    url = "sqlite://" if kind == "elsewhere" else engine.url
+    options = {"isolation_level": {kind: None}, "autocommit": {kind: True}}.get(kind, {})
+    with sa.create_engine(url, poolclass=sa.NullPool, connect_args=options).connect() as connection:
+        connection.begin_nested().commit()
+        assert not connection.connection.in_transaction
+
+
 def test_many_jobs_go_in_through_any_engine_of_the_database(engine, outbox, queues, count_down):
     jobs = [count_down.job(number) for number in range(3)]
     with sa.create_engine(engine.url, poolclass=sa.NullPool).begin() as connection:
