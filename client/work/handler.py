@@ -12,6 +12,7 @@ This module does not import multiprocessing, which takes long: only `Processes` 
 """
 
 import inspect
+import logging
 import math
 import reprlib
 from collections.abc import Awaitable, Callable
@@ -23,9 +24,13 @@ from typing import Final, cast
 
 from ..record import ConsumerRecord, ProducerRecord
 
+log = logging.getLogger("minikafka.client.worker")
+
 Handler = Callable[[ConsumerRecord], Awaitable[object] | object]
 
 ATTEMPT: Final = ContextVar("attempt", default=1)
+LONGEST_PLAIN_DELAY_S: Final = 24 * 3600
+"""A larger number without `after_s=` is more likely an id that was meant as the message."""
 
 
 def current_attempt() -> int:
@@ -59,6 +64,11 @@ class _Wait(Exception):
         """
         if after_s is None and self.after_s is None and len(message) == 1:
             after_s = _as_delay(message[0])
+            if isinstance(after_s, int | float) and LONGEST_PLAIN_DELAY_S < after_s < math.inf:
+                log.warning(
+                    "%s(%s) waits for %.1f days: use after_s= for a delay, or a string as message",
+                    *(type(self).__name__, after_s, after_s / (24 * 3600)),
+                )
         if isinstance(after_s, timedelta):
             after_s = after_s.total_seconds()
         if after_s is not None:
