@@ -18,6 +18,7 @@ from minikafka.tasks.worker.queue_worker import for_child
 from minikafka.tasks.worker.scheduler import Scheduler
 from minikafka.testing import Queues
 
+from ..effort import variants
 from ..waiting import DEADLINE_MS, until
 from .admin import test_admin
 from .admin.test_admin import now_ms
@@ -145,6 +146,21 @@ def test_no_tick_falls_into_a_test_by_chance(name, shared_broker, before_tick_s)
             clock.advance(minutes=minutes)
             counts.append(queues.run(queue).done)
     assert counts == [0, 1, 0]
+
+
+@pytest.mark.parametrize("weekday", variants(range(7), 3))
+def test_a_week_has_five_ticks_on_workdays_and_none_from_the_future(name, shared_broker, weekday):
+    queue, clock, ticks = Queue(name, partitions=1), shared_broker.clock, []
+    queue.task(lambda: ticks.append(current_job().run_after), name="a").schedule(cron="0 6 * * 1-5")
+    noon = datetime(2001, 1, 1 + weekday, 12, tzinfo=UTC).timestamp()
+    clock.advance(seconds=(noon - time.time() - clock.ahead_s) % (7 * 24 * 3600))
+    with Queues(shared_broker) as queues:
+        for _ in range(7):
+            clock.advance(days=1)
+            queues.run(queue)
+            assert ticks[-1].timestamp() <= time.time() + clock.ahead_s
+    assert ticks == sorted(set(ticks))
+    assert sorted(each.weekday() for each in ticks) == [0, 1, 2, 3, 4]
 
 
 def test_ticks_and_delays_follow_a_test_that_travels_to_the_past(name, broker):
