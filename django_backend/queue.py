@@ -23,6 +23,7 @@ from ..client.work.handler import Pause, Postpone, Retry, current_attempt, decis
 from ..client.work.service import default_client_id
 from ..tasks.blocked_loop import watched
 from ..tasks.cluster import Overrides
+from ..tasks.formats import instructions
 from ..tasks.hooks import hook_arguments
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
@@ -87,6 +88,16 @@ class DjangoQueue(Queue):
         signals.task_enqueued.send(type(self._backend), task_result=result)
         return result
 
+    def cancel(self, job_id: str) -> None:
+        """Cancel a job as `Queue.cancel` does, unless a test may not reach the cluster."""
+        if self._may_cancel(job_id):
+            super().cancel(job_id)
+
+    async def acancel(self, job_id: str) -> None:
+        """Cancel a job as `cancel` does, in any event loop."""
+        if self._may_cancel(job_id):
+            await super().acancel(job_id)
+
     def call(self, job: Job) -> None:
         """Run a job, and close the database connections around it as around a request."""
         if (hook := self.on_dead_hooks.get(job.task)) is not None:
@@ -121,6 +132,10 @@ class DjangoQueue(Queue):
         if self._send_in_tests or Overrides.for_all is not None or not _is_testing():
             return True
         return are_kit_brokers(parse_servers(self.cluster.servers))
+
+    def _may_cancel(self, job_id: str) -> bool:
+        instructions.cancel(job_id, 0)  # An invalid id raises its error in tests too.
+        return self.may_send()
 
     def _asks_for_later(self, error: BaseException, job: Job) -> bool:
         """Return whether the task has asked for another call, and gets one."""

@@ -25,6 +25,7 @@ from minikafka.django_backend.hooks import on_dead
 from minikafka.django_backend.models import OutboxJob
 from minikafka.django_backend.schedules import schedule
 from minikafka.django_backend.task_modules import import_tasks
+from minikafka.sync import AdminClient
 from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers
 from minikafka.tasks.outbox.sweeper import keep_sweeping
 from minikafka.tasks.sending import close_senders
@@ -231,12 +232,17 @@ def test_tests_send_nothing_to_a_real_cluster(
         queue = task_backends["default"].queue(uuid.uuid4().hex)
         utils.setup_test_environment()
         try:
-            note.using(queue_name=queue.name).enqueue(1)
+            result = note.using(queue_name=queue.name).enqueue(1)
             queue.relay.sweep()
+            queue.cancel(result.id), async_to_sync(queue.acancel)(result.id)
+            with pytest.raises(TypeError):
+                queue.cancel(result)
         finally:
             utils.teardown_test_environment()
             close_senders(queue.cluster)
     assert OutboxJob.objects.filter(queue=queue.name).count() == kept
+    with AdminClient(**shared_broker.client_options) as admin:
+        assert (queue.names.delay_topic in admin.list_topics()) == (not kept)
 
 
 @pytest.mark.parametrize("is_listed", [False, True])
