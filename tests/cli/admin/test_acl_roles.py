@@ -304,13 +304,14 @@ def test_the_roles_cover_pauses_and_cancellations_also_for_a_worker_without_alte
         admin.create_topics([NewTopic(mail.names.delay_topic, CHANNEL, 1, KEEP_ALL)])
     only("--producer")
     first, second, _ = map(task.enqueue, range(3))
+    assert minikafka("acl", "delete", "--user=app", "--operation=alter", "--all").status == 0
     with pytest.raises(KafkaError, match=mail.names.delay_topic):
         mail.cancel(first.id)
+    only("--producer")
+    mail.cancel(second.id)  # The same sender adds the channel, without any worker.
     only("--operator")
     for arguments in ("pause", "mail"), ("cancel", "mail", first.id), ("resume", "mail"):
         as_app("queue", *arguments)
-    only("--producer")
-    mail.cancel(second.id)
     only("--worker")
     assert minikafka("acl", "delete", "--user=app", "--operation=alter", "--all").status == 0
     asyncio.run(work())
