@@ -41,7 +41,10 @@ The epoch is a 16-bit number. When it is exhausted, the producer gets another id
 **Restores.** The log may come from a backup, so a running producer may have any later epoch. Two
 producers with the same epoch would take each other's records for duplicates. Unlike in Kafka, no
 producer therefore gets a new epoch of an id that was loaded: InitProducerId and EndTxn give another
-id instead.
+id instead. Programs must not notice that. Flink's Kafka sink, for example, relies on two rules:
+
+- InitProducerId returns epoch 0 only for a transactional id that was not in use.
+- Every earlier producer of a transactional id gets PRODUCER_FENCED, whichever id it had.
 """
 
 from collections.abc import Collection, Iterable
@@ -50,7 +53,6 @@ from typing import NamedTuple
 
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import EPOCH_PER_TRANSACTION
-from ...protocol.primitives import NO_EPOCH
 from ..coordinator.table import NO_PRODUCER_ID
 from ..log.topic_partition import TopicPartition
 
@@ -91,12 +93,12 @@ class TransactionMetadata(NamedTuple):
     previous_id: int = NO_PRODUCER_ID
     """The producer id before the current one; earlier releases may have stored the current one.
 
-    It identifies a producer that is fenced, or has not received its new id and repeats its request.
+    It identifies a producer that has not received its new id, and repeats its EndTxn.
     """
     next_id: int = NO_PRODUCER_ID
     """The producer id after this transaction, if the epoch is exhausted or the id was loaded."""
-    last_epoch: int = NO_EPOCH
-    """The previous epoch, if its producer may still use it (KIP-360); the log does not have it."""
+    last_producer: ProducerEpoch | None = None
+    """The previous id and epoch, if their producer may continue (KIP-360); it is not stored."""
     version: int = 0
     """The version of the protocol with which the producer ended the transaction."""
     previous_epoch: int = LAST_EPOCH
@@ -123,10 +125,6 @@ class TransactionMetadata(NamedTuple):
     def is_commit(self) -> bool:
         """Whether the last transaction was committed, or is about to be."""
         return self.state in (State.PREPARE_COMMIT, State.COMPLETE_COMMIT)
-
-    def has_given(self, producer_id: int) -> bool:
-        """Whether this is the current producer id, or the one before."""
-        return producer_id != NO_PRODUCER_ID and producer_id in (self.producer_id, self.previous_id)
 
     def completed(self, now_ms: int) -> "TransactionMetadata":
         """Return the state when all markers of an ending transaction are written."""
@@ -205,13 +203,14 @@ class TransactionStateMachine:
         is_repeated = expected is not None and expected != saved.producer
         if knows_all_epochs and is_repeated and saved.epoch <= LAST_EPOCH:
             return self._write(ready)
-        last_epoch = NO_EPOCH if expected is None else expected.epoch
+        ready = ready._replace(last_producer=expected)
         if knows_all_epochs and saved.epoch < LAST_EPOCH:
-            return self._write(ready._replace(epoch=saved.epoch + 1, last_epoch=last_epoch))
+            return self._write(ready._replace(epoch=saved.epoch + 1))
         if new_id is None:
             return None
-        ready = ready._replace(producer_id=new_id, previous_id=saved.producer_id)
-        return self._write(ready._replace(epoch=0, last_epoch=last_epoch))
+        # Epoch 0 would tell the producer that the transactional id was not in use.
+        ready = ready._replace(producer_id=new_id, epoch=1, previous_id=saved.producer_id)
+        return self._write(ready)
 
     def add_partitions(
         self, producer: ProducerEpoch, partitions: Collection[TopicPartition], now_ms: int
@@ -325,7 +324,7 @@ class TransactionStateMachine:
 
     def _refuse(self, producer: ProducerEpoch) -> ErrorCode:
         saved = self.saved
-        if saved is None or not saved.has_given(producer.producer_id):
+        if saved is None or producer.producer_id == NO_PRODUCER_ID:
             return ErrorCode.INVALID_PRODUCER_ID_MAPPING
         is_current = producer == saved.producer and saved.epoch <= LAST_EPOCH
         return ErrorCode.NONE if is_current else ErrorCode.PRODUCER_FENCED
@@ -346,7 +345,7 @@ class TransactionStateMachine:
         )
         if version < EPOCH_PER_TRANSACTION:
             return self._write(ending)
-        ending = ending._replace(epoch=saved.epoch + 1, last_epoch=saved.epoch)
+        ending = ending._replace(epoch=saved.epoch + 1, last_producer=saved.producer)
         if saved.epoch >= LAST_EPOCH or saved.producer_id == self._loaded_id:
             if new_id is None:
                 return None
@@ -365,7 +364,7 @@ class TransactionStateMachine:
             saved._replace(
                 state=State.PREPARE_ABORT,
                 epoch=saved.epoch + 1,
-                last_epoch=saved.epoch,
+                last_producer=saved.producer,
                 updated_ms=now_ms,
                 version=EPOCH_PER_TRANSACTION if has_next else 0,
             )
@@ -378,13 +377,8 @@ def _may_continue(expected: ProducerEpoch, saved: TransactionMetadata) -> bool:
     It may not have received its last epoch, or its new id. But if that is in use, the request is
     late. (Kafka would abort the new transaction.)
     """
-    if expected == saved.producer:
-        return True
-    if saved.state is State.ONGOING:
-        return False
-    if expected.producer_id == saved.producer_id:
-        return expected.epoch == saved.last_epoch
-    return expected == (saved.previous_id, saved.last_epoch) and saved.epoch == 0
+    is_repeated = expected == saved.last_producer and saved.state is not State.ONGOING
+    return is_repeated or expected == saved.producer
 
 
 def _repeats_end(producer: ProducerEpoch, saved: TransactionMetadata) -> bool:

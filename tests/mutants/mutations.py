@@ -847,8 +847,8 @@ MUTATIONS = (
     _mutation(
         "transactions: the next producer does not fence the last one",
         "broker/transaction/transaction.py",
-        "ready._replace(epoch=saved.epoch + 1, last_epoch=last_epoch)",
-        "ready._replace(last_epoch=last_epoch)",
+        "self._write(ready._replace(epoch=saved.epoch + 1))",
+        "self._write(ready)",
         TRANSACTION,
     ),
     _mutation(

@@ -1,6 +1,6 @@
 """Producers that survive a restore never share an id and epoch, and failovers fence nobody."""
 
-from itertools import count
+from itertools import count, product
 
 import pytest
 
@@ -39,6 +39,11 @@ class Coordinator:
 
     def start(self):
         return self.step(self.machine.initialize, None, 100, 0)
+
+    def replace(self):
+        """Start a producer, which first has to wait for the abort of an open transaction."""
+        producer = self.start()
+        return self.start() if self.machine.is_busy else producer
 
     def begin(self, producer):
         assert self.step(self.machine.add_partitions, producer, [("t", 0)], 0) == producer
@@ -88,3 +93,53 @@ def test_a_producer_repeats_the_end_through_several_failovers(is_commit, is_load
         coordinator.load(coordinator.backup())
         assert coordinator.end(fenced, is_commit=is_commit) is ErrorCode.PRODUCER_FENCED
     coordinator.begin(following)
+
+
+@pytest.mark.parametrize(
+    "steps", [*product(["start", "load", "commit", "begin"], repeat=3)], ids=" ".join
+)
+def test_a_used_id_has_an_epoch_above_0_and_fences_all_earlier_producers(steps):
+    coordinator = Coordinator()
+    earlier = [coordinator.start()]
+    assert earlier[0].epoch == 0
+    for step in steps * 2:
+        if step == "load":
+            coordinator.load(coordinator.backup())
+        elif step == "start":
+            earlier.append(coordinator.replace())
+            assert earlier[-1].epoch > 0
+        else:
+            coordinator.begin(earlier[-1])
+            if step == "commit":
+                earlier.append(coordinator.end(earlier[-1]))
+    assert coordinator.replace().epoch > 0
+    machine = coordinator.machine
+    for producer in earlier:
+        errors = {
+            *(machine.end(producer, version, 0, is_commit=True) for version in (0, 2)),
+            machine.add_partitions(producer, [("t", 0)], 0),
+            machine.initialize(producer, 100, 0),
+        }
+        assert errors == {ErrorCode.PRODUCER_FENCED}
+
+
+def test_a_producer_that_the_backup_does_not_know_is_fenced():
+    coordinator = Coordinator()
+    coordinator.start()
+    backup = coordinator.backup()
+    coordinator.load(backup)
+    forgotten = coordinator.start()
+    coordinator.load(backup)
+    assert coordinator.end(forgotten) is ErrorCode.PRODUCER_FENCED
+
+
+def test_a_producer_of_the_previous_id_does_not_pass_for_one_of_the_new_id():
+    coordinator = Coordinator()
+    first = coordinator.start()
+    coordinator.load(coordinator.backup())
+    second = coordinator.end(first, is_commit=False)
+    assert second.epoch == first.epoch
+    third = coordinator.end(second, is_commit=False)
+    assert coordinator.step(coordinator.machine.initialize, second, 100, 0) == third
+    late = coordinator.step(coordinator.machine.initialize, first, 100, 0)
+    assert late is ErrorCode.PRODUCER_FENCED

@@ -61,7 +61,7 @@ def test_no_epoch_is_given_twice_after_a_restore(expected, is_open):
             assert start(restored, expected) == producer  # The response was lost.
         saved(restored, restored.end(producer, 2, 3, is_commit=False))
         restored.complete(3)
-        assert start(restored, None) == (producer.producer_id, 2)
+        assert start(restored, None) == (producer.producer_id, 3)
         for each in given[:3]:
             assert restored.add_partitions(each, [T0], 4) is ErrorCode.PRODUCER_FENCED
             assert restored.initialize(each, 60_000, 4) is ErrorCode.PRODUCER_FENCED
@@ -120,8 +120,8 @@ def test_an_exhausted_epoch_leads_to_another_producer_id():
 
     machine, producer = initialized(LAST_EPOCH)
     assert machine.initialize(producer, 60_000, 1) is None
-    assert saved(machine, machine.initialize(producer, 60_000, 1, new_id=9)).producer == (9, 0)
-    assert saved(machine, machine.initialize(producer, 60_000, 1)).producer == (9, 0)
+    assert saved(machine, machine.initialize(producer, 60_000, 1, new_id=9)).producer == (9, 1)
+    assert saved(machine, machine.initialize(producer, 60_000, 1)).producer == (9, 1)
 
 
 def test_a_producer_that_repeats_initialize_gets_the_same_epoch():
@@ -138,7 +138,7 @@ def test_a_transaction_that_takes_too_long_is_aborted():
     assert machine.time_out(60_000, 60_005) is None
     fenced = machine.time_out(60_001, 60_006)
     assert fenced is not None
-    assert (fenced.state, fenced.epoch, fenced.last_epoch) == (State.PREPARE_ABORT, 1, 0)
+    assert (fenced.state, fenced.epoch, fenced.last_producer) == (State.PREPARE_ABORT, 1, producer)
     assert machine.end(producer, 0, 7, is_commit=True) is ErrorCode.CONCURRENT_TRANSACTIONS
     machine.written(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert machine.time_out(60_001, 60_006) == fenced
@@ -166,8 +166,8 @@ def test_no_producer_gets_the_epoch_that_fences_the_last_one():
     saved(machine, machine.initialize(producer, 60_000, 6))
     machine.complete(7)
     assert machine.initialize(producer, 60_000, 8) is None
-    assert saved(machine, machine.initialize(producer, 60_000, 8, new_id=9)).producer == (9, 0)
-    assert saved(machine, machine.initialize(producer, 60_000, 9)).producer == (9, 0)
+    assert saved(machine, machine.initialize(producer, 60_000, 8, new_id=9)).producer == (9, 1)
+    assert saved(machine, machine.initialize(producer, 60_000, 9)).producer == (9, 1)
 
 
 def test_a_slow_producer_continues_after_it_has_aborted_its_transaction():
@@ -193,4 +193,4 @@ def test_a_slow_producer_with_the_last_epoch_is_fenced_for_good():
         assert machine.end(late, 2, 60_008, is_commit=False) is ErrorCode.PRODUCER_FENCED
         assert machine.add_partitions(late, [T0], 60_008) is ErrorCode.PRODUCER_FENCED
     assert machine.initialize(None, 60_000, 60_009) is None
-    assert saved(machine, machine.initialize(None, 60_000, 60_009, new_id=8)).producer == (8, 0)
+    assert saved(machine, machine.initialize(None, 60_000, 60_009, new_id=8)).producer == (8, 1)
