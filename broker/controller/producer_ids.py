@@ -60,9 +60,8 @@ class ProducerIds:
             return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         if isinstance(response, ReservedProducerIds):
             return response
-        if response.error == ErrorCode.KAFKA_STORAGE_ERROR.name:
-            return ErrorCode.KAFKA_STORAGE_ERROR
-        # Temporary: this broker is registering again, or the controller has just changed.
+        # This broker is registering again, or the controller has changed or has a full disk. Kafka
+        # has one error for all of these, and some producers give up after any other.
         return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
 

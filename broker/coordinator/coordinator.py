@@ -4,8 +4,8 @@
 
 The leader of a partition coordinates the ids that belong to it during its leader epoch: `lead`
 starts that, `resign_partition` ends it. Requests find their shard with `_shard_of`, which refuses
-them while the shard is loading or belongs to another node. Regular work uses `_current_shards`.
-All work that visits each id runs in steps (`runtime/steps.py`).
+them while the shard is loading, is unreadable or belongs to another node. Regular work uses
+`_current_shards`. All work that visits each id runs in steps (`runtime/steps.py`).
 """
 
 import asyncio
@@ -134,6 +134,8 @@ class Coordinator(ABC, Generic[ShardT]):
             return ErrorCode.NOT_COORDINATOR
         if shard.is_outdated:
             shard = self._begin(shard.partition)
+        if shard.is_unreadable:
+            return ErrorCode.NOT_COORDINATOR
         return shard if shard.is_loaded else ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
     def _current_shards(self) -> Iterator[ShardT]:
@@ -176,6 +178,7 @@ class Coordinator(ABC, Generic[ShardT]):
                 shard.partition,
                 error,
             )
+            shard.is_unreadable = True
             shard.partition.after_repair = partial(self._load_again, shard)
             return
         await self._background.finish(self._loaded(shard))

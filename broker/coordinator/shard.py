@@ -33,6 +33,7 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from ..runtime.process import WallClock
 from ..runtime.steps import ENTRIES_PER_STEP, Steps
+from .errors import after_append
 from .table import NO_PRODUCER_ID, Table
 
 READ_BYTES = 32 << 10
@@ -71,6 +72,8 @@ class Shard(ABC):
         self.leader_epoch = partition.leader_epoch
         self.loading: asyncio.Task[None] | None = None
         self.is_loaded = False
+        self.is_unreadable = False
+        """Whether loading has failed."""
         self.is_outdated = False
         """Whether an append has an unknown result, so that the state must be loaded again."""
         self.is_resigned = False
@@ -138,7 +141,8 @@ class Shard(ABC):
         appended = appending.append_internal(self.partition, memoryview(batch), now_ms)
 
         def known(error: ErrorCode) -> None:
-            self.is_outdated |= error is ErrorCode.NOT_COORDINATOR
+            result = self.partition.acks_outcome(appended)
+            self.is_outdated |= result is ErrorCode.NOT_LEADER_OR_FOLLOWER
             done(error)
 
         wait = AppendWait(self.partition, appended, known)
@@ -293,7 +297,7 @@ class AppendWait:
         outcome = self._partition.acks_outcome(self._appended)
         if outcome is None:
             outcome = ErrorCode.REQUEST_TIMED_OUT
-        self._done(_as_seen_by_clients(outcome))
+        self._done(after_append(outcome))
 
     def fail(self, error: Exception) -> None:
         """Log an error that was raised while the result was reported."""
@@ -328,21 +332,3 @@ class HighWatermarkWait:
         """Raise the error in the task that waits for the high watermark."""
         if not self._over.done():
             self._over.set_exception(error)
-
-
-def _as_seen_by_clients(error: ErrorCode) -> ErrorCode:
-    """Translate the result of an append for a client: retry, or find the coordinator.
-
-    Records that are replicated stay safe, even if there are too few in-sync replicas by now.
-    """
-    match error:
-        case ErrorCode.NONE | ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND:
-            return ErrorCode.NONE
-        case ErrorCode.NOT_LEADER_OR_FOLLOWER:
-            return ErrorCode.NOT_COORDINATOR
-        case ErrorCode.MESSAGE_TOO_LARGE | ErrorCode.INVALID_RECORD:
-            return ErrorCode.UNKNOWN_SERVER_ERROR
-        case ErrorCode.INVALID_PRODUCER_EPOCH | ErrorCode.INVALID_TXN_STATE:
-            return error
-        case _:
-            return ErrorCode.COORDINATOR_NOT_AVAILABLE

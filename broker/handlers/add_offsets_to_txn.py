@@ -4,31 +4,35 @@ One partition of `__consumer_offsets` stores the offsets of the group. It joins 
 any other partition.
 """
 
+from functools import partial
+
+from ...protocol.api import ApiKey
 from ...protocol.api.add_offsets_to_txn import AddOffsetsToTxnRequest, AddOffsetsToTxnResponse
 from ...protocol.errors import ErrorCode
+from ..coordinator.errors import for_client
 from ..coordinator.registry import OFFSETS_TOPIC
 from ..peers.leaders import partition_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..requests.topic_creation import create_topic
+from ..runtime.outcome import outcome
 from ..transaction.transaction import ProducerEpoch
-from .shared.transactions import for_client
 
 
-def handle(
+async def handle(
     exchange: Exchange, request: AddOffsetsToTxnRequest, context: Context
-) -> AddOffsetsToTxnResponse | None:
+) -> AddOffsetsToTxnResponse:
     """Add the partition of the group, and respond when the log has it."""
-    topic = context.controller.image.topics.get(OFFSETS_TOPIC)
-    if topic is None:  # The client has not looked for the group's coordinator, which creates it.
+    topics = context.controller.image.topics
+    # Producers look for the group's coordinator, which creates the topic, only after this request.
+    if OFFSETS_TOPIC not in topics:
+        await create_topic(OFFSETS_TOPIC, {}, context)
+    if (topic := topics.get(OFFSETS_TOPIC)) is None:
         return AddOffsetsToTxnResponse(error_code=ErrorCode.COORDINATOR_NOT_AVAILABLE)
-
-    def done(error: ErrorCode) -> None:
-        exchange.answer(AddOffsetsToTxnResponse(error_code=for_client(error, exchange)))
-
-    context.transactions.add_partitions(
-        request.transactional_id,
-        ProducerEpoch(request.producer_id, request.producer_epoch),
-        {(topic.name, partition_of(request.group_id, len(topic.partitions)))},
-        done,
+    producer = ProducerEpoch(request.producer_id, request.producer_epoch)
+    partition = topic.name, partition_of(request.group_id, len(topic.partitions))
+    add = context.transactions.add_partitions
+    error: ErrorCode = await outcome(partial(add, request.transactional_id, producer, {partition}))
+    return AddOffsetsToTxnResponse(
+        error_code=for_client(error, ApiKey.ADD_OFFSETS_TO_TXN, exchange.version)
     )
-    return None

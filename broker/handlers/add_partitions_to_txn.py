@@ -9,6 +9,7 @@ If one partition of a transaction does not exist or is denied, none is added.
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from ...protocol.api import ApiKey
 from ...protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnPartitionResult,
     AddPartitionsToTxnRequest,
@@ -18,13 +19,13 @@ from ...protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnTransaction,
 )
 from ...protocol.errors import ErrorCode
+from ..coordinator.errors import for_client
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..log.topic_partition import TopicPartition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import TOPIC, WRITE
 from ..transaction.transaction import ProducerEpoch
-from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_MANY = 4
 
@@ -84,12 +85,12 @@ def _add(
         if transaction.verify_only or ErrorCode.CONCURRENT_TRANSACTIONS in found.values():
             done(found)
             return
-    context.transactions.add_partitions(
-        transaction.transactional_id,
-        producer,
-        partitions,
-        lambda error: done(dict.fromkeys(partitions, for_client(error, exchange))),
-    )
+
+    def added(error: ErrorCode) -> None:
+        code = for_client(error, ApiKey.ADD_PARTITIONS_TO_TXN, exchange.version)
+        done(dict.fromkeys(partitions, code))
+
+    context.transactions.add_partitions(transaction.transactional_id, producer, partitions, added)
 
 
 def _refuse(partition: TopicPartition, exchange: Exchange, context: Context) -> ErrorCode:

@@ -59,12 +59,12 @@ async def _describe_group(
     groups = share_groups_for(group_id, context)
     if isinstance(groups, Refusal):
         return _refused(group_id, groups)
-    group = groups.find(group_id)
-    if isinstance(group, Refusal) and group.error_code != ErrorCode.GROUP_ID_NOT_FOUND:
-        return _refused(group_id, group)
     if wanted.topics is not None:
         topics = [(each.topic_name, each.partitions) for each in wanted.topics]
     else:
+        group = groups.find(group_id)
+        if isinstance(group, Refusal) and group.error_code != ErrorCode.GROUP_ID_NOT_FOUND:
+            return _refused(group_id, group)
         started = {} if isinstance(group, Refusal) else by_topic(group.initialized)
         topics = sorted((names[each], started[each]) for each in started if each in names)
         topics = await access.visible(TOPIC, topics, lambda each: each[0])

@@ -3,13 +3,14 @@
 From version 5 on, the response contains the producer id and epoch for the next transaction.
 """
 
+from ...protocol.api import ApiKey
 from ...protocol.api.end_txn import EndTxnRequest, EndTxnResponse
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import EPOCH_PER_TRANSACTION
+from ..coordinator.errors import for_client
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..transaction.transaction import ProducerEpoch
-from .shared.transactions import for_client
 
 FIRST_VERSION_WITH_EPOCH = 5
 
@@ -20,7 +21,7 @@ def handle(exchange: Exchange, request: EndTxnRequest, context: Context) -> None
     def done(error: ErrorCode, producer: ProducerEpoch) -> None:
         exchange.answer(
             EndTxnResponse(
-                error_code=for_client(error, exchange),
+                error_code=for_client(error, ApiKey.END_TXN, exchange.version),
                 producer_id=producer.producer_id,
                 producer_epoch=producer.epoch,
             )

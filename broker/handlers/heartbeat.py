@@ -1,6 +1,8 @@
 """Heartbeat: keeps a member's session alive, and tells the member when to rejoin."""
 
+from ...protocol.api import ApiKey
 from ...protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
+from ..coordinator.errors import for_client
 from ..group.kind import Identity
 from ..requests.context import Context
 from ..requests.exchange import Exchange
@@ -11,8 +13,6 @@ def handle(exchange: Exchange, request: HeartbeatRequest, context: Context) -> H
     """Extend the member's session; the error code says whether it must join again."""
     watch_if_prompt(exchange, context, request.group_id, request.member_id)
     identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
-    return HeartbeatResponse(
-        error_code=context.groups.classic_of(request.group_id).classic_heartbeat(
-            request.group_id, identity
-        )
-    )
+    groups = context.groups.classic_of(request.group_id)
+    error = groups.classic_heartbeat(request.group_id, identity)
+    return HeartbeatResponse(error_code=for_client(error, ApiKey.HEARTBEAT, exchange.version))

@@ -11,17 +11,17 @@ increases the epoch, which fences the earlier producer, and first aborts its ope
 from collections.abc import Coroutine
 from typing import Any
 
+from ...protocol.api import ApiKey
 from ...protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from ...protocol.errors import ErrorCode
 from ..controller.topics import refuse_coordinator
+from ..coordinator.errors import for_client
 from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..transaction.transaction import ProducerEpoch
-from .shared.transactions import for_client
 
 FIRST_EPOCH = 0
-FIRST_VERSION_WITH_FENCED = 4
 
 
 def handle(
@@ -38,10 +38,9 @@ def handle(
         return _refuse(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
 
     def done(error: ErrorCode, producer: ProducerEpoch) -> None:
-        error = for_client(error, exchange, fenced_from=FIRST_VERSION_WITH_FENCED)
         exchange.answer(
             InitProducerIdResponse(
-                error_code=error,
+                error_code=for_client(error, ApiKey.INIT_PRODUCER_ID, exchange.version),
                 producer_id=producer.producer_id,
                 producer_epoch=producer.epoch,
             )

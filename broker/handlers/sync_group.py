@@ -1,7 +1,9 @@
 """SyncGroup: return a member's assignment once the leader's decision is in the log."""
 
+from ...protocol.api import ApiKey
 from ...protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
 from ...protocol.errors import ErrorCode
+from ..coordinator.errors import for_client
 from ..group.classic.group import Sync, Synced
 from ..group.kind import Identity
 from ..requests.context import Context
@@ -16,7 +18,7 @@ def handle(exchange: Exchange, request: SyncGroupRequest, context: Context) -> N
     def answer(synced: Synced) -> None:
         exchange.answer(
             SyncGroupResponse(
-                error_code=synced.error_code,
+                error_code=for_client(synced.error_code, ApiKey.SYNC_GROUP, exchange.version),
                 protocol_type=synced.protocol_type,
                 protocol_name=synced.protocol_name,
                 assignment=synced.assignment,

@@ -18,6 +18,7 @@ on, this request does (KIP-890).
 
 from collections.abc import Callable
 
+from ...protocol.api import ApiKey
 from ...protocol.api.txn_offset_commit import (
     TxnOffsetCommitRequest,
     TxnOffsetCommitResponse,
@@ -25,6 +26,7 @@ from ...protocol.api.txn_offset_commit import (
     TxnOffsetCommitResponseTopic,
 )
 from ...protocol.errors import ErrorCode
+from ..coordinator.errors import for_client
 from ..group.kind import Identity
 from ..replica.partition import Partition
 from ..requests.context import Context
@@ -33,13 +35,9 @@ from ..transaction.markers import Results
 from ..transaction.participation import Participation
 from ..transaction.transaction import ProducerEpoch
 from .shared.commits import RequestedCommits
-from .shared.transactions import NO_VERSION, for_client
 
-FIRST_VERSION_WITH_LOADING = 2
-FIRST_VERSION_WITH_ABORTABLE = 4
 FIRST_VERSION_THAT_ADDS = 5
 """The first version whose clients leave it to the broker to add the partition."""
-FIRST_VERSION_WITH_STALE = 6
 
 
 def handle(exchange: Exchange, request: TxnOffsetCommitRequest, context: Context) -> None:
@@ -55,15 +53,7 @@ def handle(exchange: Exchange, request: TxnOffsetCommitRequest, context: Context
         )
 
     def done(error: int) -> None:
-        code = for_client(
-            error, exchange, fenced_from=NO_VERSION, abortable_from=FIRST_VERSION_WITH_ABORTABLE
-        )
-        is_loading = code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-        if is_loading and exchange.version < FIRST_VERSION_WITH_LOADING:
-            code = ErrorCode.COORDINATOR_NOT_AVAILABLE
-        if code is ErrorCode.STALE_MEMBER_EPOCH and exchange.version < FIRST_VERSION_WITH_STALE:
-            code = ErrorCode.ILLEGAL_GENERATION
-        requested.finish(code)
+        requested.finish(for_client(error, ApiKey.TXN_OFFSET_COMMIT, exchange.version))
         exchange.answer(TxnOffsetCommitResponse(topics=topics))
 
     def admitted(error: int) -> None:

@@ -23,6 +23,7 @@ from ..coordinator.node_parts import NodeParts
 from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..log.topic_partition import TopicPartition
 from ..peers.leaders import coordinator_of
+from ..replica.partition import NO_LEADER
 from .markers import Results
 from .transaction import ProducerEpoch, indexes_by_topic
 
@@ -49,14 +50,13 @@ class Participation:
         """Add partitions to the producer's transaction, or verify that it has them.
 
         `done` gets NONE or the coordinator's error for each partition, maybe before the return.
+        The error is NETWORK_EXCEPTION if the coordinator does not respond.
         """
-        image = self._parts.image
-        if TRANSACTIONS_TOPIC not in image.topics:
-            done(dict.fromkeys(partitions, ErrorCode.COORDINATOR_NOT_AVAILABLE))
-            return
-        find = partial(coordinator_of, image, TRANSACTIONS_TOPIC, transactional_id)
+        find = partial(coordinator_of, self._parts.image, TRANSACTIONS_TOPIC, transactional_id)
         coordinator_id = find()
-        if coordinator_id != self._parts.config.node_id:
+        if coordinator_id == NO_LEADER:
+            done(dict.fromkeys(partitions, ErrorCode.COORDINATOR_NOT_AVAILABLE))
+        elif coordinator_id != self._parts.config.node_id:
             request = _request(transactional_id, producer, partitions, is_adding)
             answered = partial(_answered, partitions, done)
             self._parts.brokers.send(
@@ -103,7 +103,7 @@ def _answered(
     response: AddPartitionsToTxnResponse | None,
 ) -> None:
     if response is None:
-        done(dict.fromkeys(partitions, ErrorCode.COORDINATOR_NOT_AVAILABLE))
+        done(dict.fromkeys(partitions, ErrorCode.NETWORK_EXCEPTION))
         return
     results: Results = dict.fromkeys(partitions, response.error_code)
     for transaction in response.results_by_transaction:

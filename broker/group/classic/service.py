@@ -184,8 +184,10 @@ class ClassicGroups:
         state.is_saved = True
         state.empty_since_ms = now_ms
 
-        def appended(error: ErrorCode) -> None:
+        def appended(_: ErrorCode) -> None:
             state.writes -= 1
+
+        def answer(error: ErrorCode) -> None:
             self._perform(found, save.then(error, self._timers.now_ms()))
 
         if log.isEnabledFor(logging.DEBUG):
@@ -199,7 +201,7 @@ class ClassicGroups:
                         loggable(text),
                     )
         key = group_key(found.group.group_id)
-        found.shard.append([(key, encode_group(save.group, now_ms))], appended)
+        found.shard.append([(key, encode_group(save.group, now_ms))], appended, answer)
 
     def _schedule_tick(self, found: _Found) -> None:
         def tick(now_ms: int) -> None:

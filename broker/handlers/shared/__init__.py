@@ -10,7 +10,6 @@ security          changes users and ACLs
 share_groups      finds the share groups, if the cluster supports them
 share_requests    the session and the client of ShareFetch and ShareAcknowledge
 share_states      the partitions in requests to the share coordinator
-transactions      errors for transactional producers
 
 follower_fetch        the Fetch requests of followers
 repair_fetch          the Fetch requests of damaged replicas

@@ -18,9 +18,11 @@ requests of a producer to one broker use the same connection.
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
+from ....protocol.api import ApiKey
 from ....protocol.api.produce import ProduceRequest, ProduceRequestPartition, ProduceRequestTopic
 from ....protocol.batch import HEADER_BYTES, read_header
 from ....protocol.errors import ErrorCode
+from ...coordinator.errors import for_client
 from ...log.topic_partition import TopicPartition
 from ...replica.partition import AppendResult, Partition
 from ...replica.producers import Producer
@@ -30,20 +32,9 @@ from ...transaction.markers import Results
 from ...transaction.participation import Participation
 from ...transaction.transaction import ProducerEpoch
 from .topics import find_replica, find_topic
-from .transactions import NO_VERSION, for_client
 
-FIRST_VERSION_WITH_ABORTABLE = 11
 FIRST_VERSION_THAT_ADDS = 12
 """The first version whose clients leave it to the broker to add partitions."""
-_TEMPORARY = (
-    ErrorCode.CONCURRENT_TRANSACTIONS,
-    ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
-    ErrorCode.COORDINATOR_NOT_AVAILABLE,
-    ErrorCode.NOT_COORDINATOR,
-    ErrorCode.OPERATION_NOT_ATTEMPTED,
-)
-"""Errors after which a later attempt may succeed. Not all producers know them in a response to
-Produce, but all try again after NOT_ENOUGH_REPLICAS."""
 
 RefusedPartition: TypeAlias = tuple[ProduceRequestTopic, int, AppendResult]
 """A partition that the coordinator has refused: its topic and index, and the error."""
@@ -136,7 +127,7 @@ class BeginningRequest:
             if not results[name]:
                 partition.producers.admit(producer, known, has_own_epoch=self._is_adding)
                 continue
-            error = _refusal_code(results[name], self._exchange)
+            error = for_client(results[name], ApiKey.PRODUCE, self._exchange.version)
             cause = ErrorCode(results[name]).message  # `error` may stand for other causes too.
             message = f"the transaction coordinator refused {partition}: {cause}"
             refused.append((topic, data.index, AppendResult(error, message)))
@@ -144,15 +135,3 @@ class BeginningRequest:
         self._resume(refused)
         self._context.replicas.settle_soon()
         self._exchange.unblock()
-
-
-def _refusal_code(error: int, exchange: Exchange) -> ErrorCode:
-    """Return the error code in the response for an error of the coordinator."""
-    code = ErrorCode(error)
-    if code is ErrorCode.CONCURRENT_TRANSACTIONS and exchange.version >= FIRST_VERSION_THAT_ADDS:
-        return code
-    if code in _TEMPORARY:
-        return ErrorCode.NOT_ENOUGH_REPLICAS
-    return for_client(
-        code, exchange, fenced_from=NO_VERSION, abortable_from=FIRST_VERSION_WITH_ABORTABLE
-    )

@@ -50,7 +50,7 @@ async def test_without_a_block_there_is_an_error_and_no_id(tmp_path: Path) -> No
     cluster = await Cluster.begin(tmp_path, files=files)
     ids = ProducerIds(cluster.controller, 1)
     files.append_error = FULL
-    assert await ids.take() is ErrorCode.KAFKA_STORAGE_ERROR
+    assert await ids.take() is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     files.append_error = None
     assert not isinstance(await ids.take(), ErrorCode)
 

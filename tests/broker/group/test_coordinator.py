@@ -240,7 +240,7 @@ async def test_a_failed_clean_up_of_many_offsets_is_logged_once(
         clock.advance(8 * DAY_MS)
         files.append_error = FULL
         writes.delete()  # The client gets the error.
-        await until(lambda: writes.ends[-1] == ErrorCode.COORDINATOR_NOT_AVAILABLE)
+        await until(lambda: writes.ends[-1] == ErrorCode.NOT_COORDINATOR)
         assert "obsolete" not in caplog.text
         writes.groups.expire()
         await until(lambda: not writes.groups.find(GROUP).writes)
@@ -396,13 +396,13 @@ async def test_a_commit_that_cannot_be_written_is_refused_and_ignored(
         await member.settle()
         assert await member.commit(7) == ErrorCode.NONE
         files.append_error = FULL
-        assert await member.commit(8) == ErrorCode.COORDINATOR_NOT_AVAILABLE
+        assert await member.commit(8) == ErrorCode.NOT_COORDINATOR
         assert await committed(node) == 7
         answer = await node.call(LeaveGroupRequest(group_id=GROUP, member_id=member.member_id), 2)
         assert answer.error_code == ErrorCode.NONE
         deletion = DeleteGroupsRequest(groups_names=[GROUP])
         (result,) = (await node.call(deletion)).results
-        assert result.error_code == ErrorCode.COORDINATOR_NOT_AVAILABLE
+        assert result.error_code == ErrorCode.NOT_COORDINATOR
         assert await committed(node) == 7
         files.append_error = None
         (result,) = (await node.call(deletion)).results

@@ -215,7 +215,7 @@ async def test_a_new_leader_loads_groups_up_to_the_high_watermark(
     await until(lambda: partition.log.flushed_offset == partition.log.log_end_offset)
     lose(node)
     take_over(node, [1, OTHER])
-    assert await member.heartbeat() == LOADING
+    assert await member.heartbeat() == ErrorCode.NONE
     assert await member.commit(9) == LOADING
     listed = await node.call(ListGroupsRequest())
     assert listed.error_code == LOADING
@@ -262,7 +262,7 @@ async def test_a_damaged_record_is_logged_and_other_groups_stay_available(
     groups_of(node).resign_partition(INDEX)
     groups_of(node).lead(partition, 8)
     await until(lambda: "cannot load the groups" in caplog.text)
-    assert offset_of(node) == LOADING
+    assert offset_of(node) == NOT_COORDINATOR
     assert (await node.call(ListGroupsRequest())).error_code == ErrorCode.NONE
 
 

@@ -98,9 +98,9 @@ async def test_an_acknowledged_commit_survives_a_restart(tmp_path: Path, is_kill
             data_dir = as_after_kill(data_dir)
     async with serving(data_dir) as node:
         member.client = await node.connect()
-        while (error := await member.heartbeat()) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
+        while (await member.sync()).error_code == ErrorCode.REBALANCE_IN_PROGRESS:
             await asyncio.sleep(0)
-        assert error == ErrorCode.NONE  # The member and its generation also survive.
+        assert await member.heartbeat() == ErrorCode.NONE  # The generation also survives.
         assert await committed(node) == 49
         assert await member.commit(50) == ErrorCode.NONE
 

@@ -213,7 +213,7 @@ async def test_a_full_disk_refuses_topics_and_records_until_there_is_space(tmp_p
         looked = await node.call(MetadataRequest(topics=[MetadataRequestTopic(name="new")]), 9)
         assert looked.topics[0].error_code == ErrorCode.LEADER_NOT_AVAILABLE
         asked = InitProducerIdRequest(transactional_id=None, transaction_timeout_ms=1)
-        assert (await node.call(asked)).error_code == ErrorCode.KAFKA_STORAGE_ERROR
+        assert (await node.call(asked)).error_code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         files.append_error = None
         assert (await node.produce("orders", batch_of())).base_offset == 0
         await node.create("new")

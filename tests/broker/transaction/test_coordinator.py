@@ -70,7 +70,7 @@ async def test_a_producer_with_the_same_transactional_id_fences_the_first(node: 
     assert state_of(node) is State.EMPTY
     for version, error in ((1, ErrorCode.INVALID_PRODUCER_EPOCH), (2, ErrorCode.PRODUCER_FENCED)):
         assert await first.add("orders", 0, version=version) == [error]
-        assert await first.add_offsets("billing", version) is ErrorCode.COORDINATOR_NOT_AVAILABLE
+        assert await first.add_offsets("billing", version) is error
         assert await first.end(version) is error
     assert await first.initialize(3, continues=True) is ErrorCode.INVALID_PRODUCER_EPOCH
     assert await first.initialize(4, continues=True) is ErrorCode.PRODUCER_FENCED

@@ -113,11 +113,14 @@ async def test_another_coordinator_gets_a_request(is_adding: bool) -> None:
         assert await ask(is_adding, ELSEWHERE, broker) == {each: each[1] for each in PARTITIONS}
 
 
-async def test_a_coordinator_that_cannot_be_reached_is_not_available() -> None:
+NO_RESPONSE = dict.fromkeys(PARTITIONS, ErrorCode.NETWORK_EXCEPTION)
+
+
+async def test_a_coordinator_is_missing_or_does_not_respond() -> None:
     unavailable = dict.fromkeys(PARTITIONS, ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert await ask(True, NO_NODE) == unavailable
     async with ScriptedBroker({ADD_PARTITIONS: lambda _: HANG_UP}) as broker:
-        assert await ask(True, ELSEWHERE, broker) == unavailable
+        assert await ask(True, ELSEWHERE, broker) == NO_RESPONSE
 
 
 async def test_a_hanging_coordinator_delays_no_batch_after_it_is_replaced() -> None:
@@ -131,5 +134,5 @@ async def test_a_hanging_coordinator_delays_no_batch_after_it_is_replaced() -> N
         topic.partitions[0] = led_by(HERE)
         brokers.leaders_changed()
         await until(lambda: answers)
-        assert answers == [dict.fromkeys(PARTITIONS, ErrorCode.COORDINATOR_NOT_AVAILABLE)]
+        assert answers == [NO_RESPONSE]
         await brokers.stop()
