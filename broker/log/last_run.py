@@ -9,10 +9,11 @@ an unclean shutdown, no acknowledged or readable record is lost in two cases:
 Otherwise consumers and followers may have read records that are gone. The partitions then begin a
 new leader epoch, from which they can detect that (KIP-320).
 
-The file is removed when it is no longer true: before log recovery moves valid batches out of a log,
-and after a disk failure. A failed disk may refuse writes, but a removal works without one. It lasts
-at least until the next boot, after which the unwritten data is gone as well. Until then, a start
-finds that data in the page cache and rewrites it (see `unflushed`).
+The file is removed when it is no longer true. One case is log recovery that sets records aside,
+unless the log has other replicas and an incomplete write explains the damage. The other case is a
+disk failure. A failed disk may refuse writes, but a removal works without one. It lasts at least
+until the next boot, after which the unwritten data is gone as well. Until then, a start finds that
+data in the page cache and rewrites it (see `unflushed`).
 
 The file also names the release that has derived the transaction indexes and producer snapshots from
 the logs; other releases may rebuild them. Every release replaces the whole file at its start, and

@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 
-from minikafka import AdminClient, TopicPartition
+from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.broker.log.files import DiskFull
 from minikafka.broker.repair.rewriting import Rewriting
 
@@ -242,6 +242,19 @@ def test_the_only_copy_of_a_batch_survives_the_loss_of_both_neighbours():
         damage(nodes.machine(2).disk, {2: "zeros"})
         await nodes.start(1, 2)
         await check_goes_on_at(nodes, 10)
+
+    run(test)
+
+
+@pytest.mark.parametrize("faults", [{7: "gone"}, {7: "short", 9: "zeros"}], ids=len)
+def test_a_tear_costs_no_partition_its_leader_while_a_node_stays_down(faults):
+    async def test(nodes):
+        await nodes.fill([1, 2, 3], min_insync_replicas="2")
+        await nodes.admin.create_topics([NewTopic("idle", 1, 3)])
+        crash(nodes, faults, faults, {})
+        await nodes.start(1, 2)
+        await check_goes_on_at(nodes, 7)
+        assert (await nodes.producer.send_and_wait("idle", b"value")).offset == 0
 
     run(test)
 
