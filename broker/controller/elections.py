@@ -103,7 +103,7 @@ def _longest_complete(
     best = max(eligible, key=able.__getitem__)
     end = able[best]
     # Without a known epoch since the last unclean election, a longer log may be another history.
-    if end.offset == 0 or end.epoch >= max(partition.unclean_epoch, 0):
+    if end.offset <= 0 or end.epoch >= max(partition.unclean_epoch, 0):
         longer = [each for each in able if able[each] > end and able[each].offset > end.offset]
         return max(longer, key=able.__getitem__, default=best)
     return best

@@ -10,6 +10,9 @@ controller; brokers repeat them.
 
 The exception is a log with a tear (see `log.unloaded`). It counts up to the tear, and grows if the
 other replicas can fill that.
+
+A broker reports less than it has if a flipped bit has raised its last leader epoch, and then
+possibly the offset -1 (see `node.leaderless`).
 """
 
 from typing import NamedTuple

@@ -124,6 +124,8 @@ class LeaderlessPartitions:
             epoch = max(epoch, 0)  # If all its segments were missing, it knows none of its epochs.
         elif epoch == NO_EPOCH and not found.may_lead:
             return None  # The comparison of its start shows whether they are missing.
+        if epoch >= image.leader_epoch:
+            epoch, end_offset = _end_with_future_epoch(found, epoch)
         return LogEnd(*key, epoch, end_offset)
 
     async def _report(
@@ -146,6 +148,21 @@ class LeaderlessPartitions:
                     self._node_id, self._broker_epoch(), some, has_waited, are_torn
                 )
                 await self._controller.send_request(request, TIMEOUT_MS)
+
+
+def _end_with_future_epoch(replica: Partition, last_epoch: int) -> tuple[int, int]:
+    """Return the epoch and offset to report for a log whose last epoch has had no leader yet.
+
+    If records before the last checkpoint have such an epoch too, the cluster has lost metadata, and
+    the log is right. Otherwise a bit has flipped, and followers would reject that batch for ever.
+    The log then counts as just shorter than its saved high watermark: it loses the election against
+    each replica that was in sync, but not against one that is far behind.
+    """
+    last_committed = replica.loaded_high_watermark - 1
+    epoch = replica.epochs.epoch_at(last_committed)
+    if epoch >= replica.leader_epoch:
+        return last_epoch, replica.log.log_end_offset
+    return epoch, -1 if epoch == NO_EPOCH else last_committed
 
 
 def _log_wait(image: Image, waiting: Sequence[tuple[TopicImage, PartitionImage]]) -> None:
