@@ -64,6 +64,22 @@ def test_a_replica_that_is_no_longer_eligible_keeps_what_the_others_have_lost(fa
     run(test)
 
 
+@pytest.mark.parametrize("start_offset", [10, 11])
+def test_a_late_replica_does_not_keep_the_records_that_the_others_have_deleted(start_offset):
+    async def test(nodes):
+        await nodes.fill([1, 2, 3], min_insync_replicas="2")
+        crash(nodes, {}, {}, {})
+        await nodes.start(1, 2)
+        await check_goes_on_at(nodes, 10)
+        async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
+            await admin.delete_records({ORDERS: start_offset})
+        await nodes.start(3)
+        await nodes.until(lambda: len(nodes.replica(1).isr) == 3)
+        assert cut_files(nodes.machine(3)) == []
+
+    run(test)
+
+
 @pytest.mark.parametrize("restarted", [(), (1, 2)], ids=len)
 @pytest.mark.long_except("2")
 def test_a_late_replica_restores_the_first_segment_of_the_others(restarted):

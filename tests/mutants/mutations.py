@@ -760,7 +760,7 @@ MUTATIONS = (
     _mutation(
         "a follower trusts its high watermark after an unclean election",
         "broker/replica/following.py",
-        "return may_have_other_history(partition) or lacks_all or",
+        "return may_have_lost or lacks_all or",
         "return lacks_all or",
         "tests/broker/replica/test_aside.py"
         "::test_after_an_unclean_election_removed_records_are_kept",
