@@ -8,7 +8,7 @@ the leader.
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Container, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 
@@ -168,12 +168,10 @@ class ReplicaRepairs:
         return partition.is_led_here and (is_uncommitted or is_refused)
 
     async def _mend_loaded(self, partition: Partition) -> str | None:
-        given_up = self._given_up_replicas(partition)
-        gone = {each for each in given_up if not self._image.is_alive(each)}
         damaged = DamagedLog(
             files=self._replicas.files,
             log=partition.log,
-            sources=self._sources(partition.log_name, without=gone),
+            sources=self._sources(partition.log_name),
             epoch_at=partition.epochs.epoch_at,
             compacted_offset=partition.compacted_offset,
             before_swap=partial(self._before_swap, partition.log_name, partition),
@@ -214,7 +212,7 @@ class ReplicaRepairs:
         obstacle, end_offset = await mend(damaged), unloaded.log.log_end_offset
         if damaged.is_removed():
             return None
-        may_wait = self._may_wait(name, unloaded, is_answered=not damaged.has_dropped_source)
+        may_wait = self._may_wait(name, unloaded, is_answered=not damaged.has_silent_source)
         offset = offset_to_cut(damaged)
         try:
             if (tear_offset := await tear_to_cut(damaged, may_wait=may_wait)) is not None:
@@ -387,8 +385,8 @@ class ReplicaRepairs:
         others.sort(key=lambda each: (not self._image.is_alive(each), each != image.leader))
         return others
 
-    def _sources(self, name: TopicPartition, without: Container[int] = ()) -> list[Source]:
-        others = [each for each in self._other_replicas(name) if each not in without]
+    def _sources(self, name: TopicPartition) -> list[Source]:
+        others = self._other_replicas(name)
         return [partial(self._fetch, each, self._image.topics[name[0]], name[1]) for each in others]
 
     async def _fetch(

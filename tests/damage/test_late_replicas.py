@@ -150,12 +150,12 @@ def test_an_earlier_reassignment_gives_up_no_replica_unless_it_is_repeated(retur
 
 @pytest.mark.parametrize("restarted", [(), (1,)], ids=len)
 @pytest.mark.parametrize("policy", ["delete", "compact"])
-@pytest.mark.parametrize("offset", [1, 4, 8])
-@pytest.mark.long_except("1-delete-0", "4-compact-1")
+@pytest.mark.parametrize("offset", [2, 4, 8])
+@pytest.mark.long_except("2-delete-0", "4-compact-1")
 def test_a_gap_before_the_first_checkpoint_is_not_taken_for_compaction(offset, policy, restarted):
     async def test(nodes):
         await nodes.fill([1, 2], cleanup_policy=policy, min_compaction_lag_ms="600000")
-        crash(nodes, {offset: "gone"}, {})
+        crash(nodes, {offset: "offset"}, {})
         await nodes.start(1)
         await restart_each(nodes, restarted)
         await nodes.start(2)

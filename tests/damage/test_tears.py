@@ -28,23 +28,27 @@ FAULTS = {
     "zeros": lambda batch: bytes(len(batch)),
     "short": lambda batch: batch[:30],
     "gone": lambda batch: b"",
-    "lowered": lambda batch: (int.from_bytes(batch[:8]) - 1).to_bytes(8) + batch[8:],
-    "raised": lambda batch: (int.from_bytes(batch[:8]) + 1).to_bytes(8) + batch[8:],
+    "offset": lambda batch: flipped(batch, 7, 0x01),
+    "epoch": lambda batch: flipped(batch, 15),
 }
 TEARS = ["length", "zeros", "short", "gone"]
 """The faults that look like an incomplete write at the end of a segment: at offsets 3 and 7."""
 
 
-def flipped(batch, position):
-    return batch[:position] + bytes([batch[position] ^ 0x40]) + batch[position + 1 :]
+def flipped(batch, position, mask=0x40):
+    return batch[:position] + bytes([batch[position] ^ mask]) + batch[position + 1 :]
 
 
 def damage(disk, faults):
-    """Damage the batches of a replica, given {offset: fault}."""
+    """Damage the batches of a replica, given {offset: fault}. Only the end of a file can go."""
     for path, content in segments_of(disk, "orders-0").items():
-        batches = {int.from_bytes(each[:8]): each for each in batches_from(content)}
-        batches |= {at: FAULTS[faults[at]](batches[at]) for at in batches if at in faults}
-        disk.overwrite(path, b"".join(batches.values()))
+        damaged, position = b"", 0
+        for batch in batches_from(content):
+            fault = faults.get(int.from_bytes(batch[:8]))
+            assert len(damaged) == position or fault == "gone", "no disk moves bytes within a file"
+            damaged += FAULTS[fault](batch) if fault else batch
+            position += len(batch)
+        disk.overwrite(path, damaged)
 
 
 def crash(nodes, *faults_of_nodes):
@@ -76,7 +80,7 @@ def run(test, **options):
 
 @pytest.mark.parametrize("pause_s", [0, 30])
 @pytest.mark.parametrize("other", [{6: "bit"}, {7: "short"}, {8: "gone", 9: "gone"}], ids=str)
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", ["bit", "offset", *TEARS])
 @pytest.mark.long_except("bit-{7:*-0", "gone-{6:*-0", "zeros-{8:*-30")
 def test_the_only_copy_of_a_batch_survives_damage_before_it(fault, other, pause_s):
     async def test(nodes):

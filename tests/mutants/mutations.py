@@ -1386,6 +1386,50 @@ MUTATIONS = (
         "tests/damage/test_seeds.py",
     ),
     _mutation(
+        "damage: a header is a witness for a hole of several batches",
+        "broker/log/holes.py",
+        " if _is_one_batch(file, before) else None",
+        "",
+        "tests/broker/log/test_holes.py",
+    ),
+    _mutation(
+        "damage: a last batch needs no witness",
+        "broker/log/holes.py",
+        "follows_damage and missing and is_undivided",
+        "follows_damage and missing",
+        "tests/broker/log/test_holes.py",
+    ),
+    _mutation(
+        "damage: a segment is emptied without a copy",
+        "broker/repair/mending.py",
+        "await _keep_remains(damaged, file, Hole(offset, offset, 0, file.size_bytes))",
+        "pass",
+        "tests/broker/repair/test_mending.py",
+    ),
+    _mutation(
+        "damage: a tear costs a broker its eligibility",
+        "broker/replica/store.py",
+        "unloaded.has_damaged_end and not unloaded.tears",
+        "unloaded.has_damaged_end or unloaded.tears",
+        "tests/damage/test_tears.py"
+        "::test_a_tear_costs_no_partition_its_leader_while_a_node_stays_down",
+    ),
+    _mutation(
+        "damage: a flipped epoch wins the election",
+        "broker/node/leaderless.py",
+        "if epoch >= image.leader_epoch:",
+        "if False:",
+        "tests/damage/test_offsets.py::test_a_log_with_a_raised_last_epoch_loses_the_election",
+    ),
+    _mutation(
+        "a late follower keeps deleted records after a crash of all",
+        "broker/replica/following.py",
+        "(partition, partition.unclean_epoch)",
+        "(partition, partition.doubted_epoch)",
+        "tests/damage/test_late_replicas.py"
+        "::test_a_late_replica_does_not_keep_the_records_that_the_others_have_deleted",
+    ),
+    _mutation(
         "damage: a repair gives up the intact batches after a hole",
         "broker/repair/mending.py",
         "await _add_own(damaged, rewriting, offset, segment.next_offset)",

@@ -305,3 +305,36 @@ async def test_a_fingerprint_does_not_ask_for_lost_batches_that_are_deleted():
     damaged.log.advance_start(2)
     assert await mend(damaged) is None
     assert stored(damaged)[0].endswith(b"".join(FIVE[2:]))
+
+
+async def test_a_batch_without_a_witness_is_saved_before_its_segment_is_emptied():
+    moved = batch(3, 1)
+    files = SimulatedFiles(SimulatedDisk(), is_instant=True)
+    files.make_directory(DIRECTORY)
+    files.write_atomically(PATH, moved)
+    unloaded, damage = (
+        UnloadedLog(files, DIRECTORY, Confirmed(gaps=NO_GAPS), 0),
+        CorruptLog(PATH, 0, ""),
+    )
+    run_through(unloaded.open(LogOptions(), damage, mock.Mock(side_effect=damage)))
+    damaged = DamagedLog(
+        files=files, log=unloaded.log, sources=[], epoch_at=unloaded.epoch_at, unloaded=unloaded
+    )
+    assert await mend(damaged) is None
+    damaged.files = SimulatedFiles(crash(files.disk, Way.NOTHING, Random(0)))
+    assert (stored(damaged, ".cut"), unloaded.log.size_bytes) == ([moved], 0)
+
+
+@pytest.mark.parametrize("end_offset", [4, 5], ids=["before a batch", "at the end"])
+async def test_a_partial_repair_that_leaves_a_batch_between_two_holes_is_not_repeated(end_offset):
+    other = log_of([FIVE[0], flipped(FIVE[1]), FIVE[2], *map(flipped, FIVE[3:])])
+
+    async def ask(offset: int, max_bytes: int) -> Batches:
+        return read_batches(other.log, offset, max_bytes, LOADED, 5, 0)
+
+    damaged = log_of([FIVE[0], bytes(len(b"".join(FIVE[1:end_offset]))), *FIVE[end_offset:]], ask)
+    damaged.unloaded = None
+    await mend(damaged)
+    kept = stored(damaged, ".cut")
+    await mend(damaged)
+    assert stored(damaged, ".cut") == kept

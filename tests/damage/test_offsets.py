@@ -1,0 +1,130 @@
+"""Damage in the two fields of a batch that no checksum covers: its base offset and leader epoch.
+
+Invariant: a repair from an intact replica leaves each record at its offset, and no intact batch is
+deleted.
+"""
+
+import asyncio
+
+import pytest
+
+from ..broker.node.test_damage import read_keys
+from ..sim.crash import Way
+from .ledger import batches_from, stored
+from .test_late_replicas import cut_files
+from .test_tears import check_goes_on_at, crash, damage, run
+
+MOVED = [
+    {3: "zeros", 4: "zeros", 5: "offset", 6: "zeros"},
+    {3: "bit", 4: "bit", 5: "offset"},
+    {3: "zeros", 4: "offset", 5: "zeros"},
+    {3: "offset", 4: "offset", 5: "zeros"},
+    {5: "bit", 6: "offset", 7: "offset"},
+    {7: "zeros", 8: "offset", 9: "gone"},
+]
+
+
+async def damage_replicas(nodes, when, *faults_of_nodes):
+    if when == "crashed":
+        crash(nodes, *faults_of_nodes)
+    else:
+        if when == "stopped":
+            await nodes.stop(1, 2)
+        for machine, faults in zip(nodes.machines, faults_of_nodes, strict=False):
+            damage(machine.disk, faults)
+    if when != "running":
+        await nodes.start(1, 2)
+    await nodes.checks(10)
+
+
+@pytest.mark.parametrize(
+    ("when", "policy"), [("running", "delete"), ("stopped", "compact"), ("crashed", "delete")]
+)
+@pytest.mark.parametrize("faults", MOVED, ids=str)
+@pytest.mark.long_except("{3: 'bit'*-running-*", "{7:*-crashed-*", "{5:*-stopped-*")
+def test_a_batch_with_a_wrong_offset_is_replaced(faults, when, policy):
+    async def test(nodes):
+        await nodes.fill(
+            [1, 2], segment_bytes="10000", cleanup_policy=policy, min_compaction_lag_ms="600000"
+        )
+        await damage_replicas(nodes, when, faults, {})
+        await check_goes_on_at(nodes, 10)
+
+    run(test, log_verify_interval_ms=2000)
+
+
+@pytest.mark.parametrize("when", ["running", "stopped"])
+def test_replicas_that_have_lost_every_other_pair_of_batches_repair_each_other(when):
+    async def test(nodes):
+        await nodes.fill([1, 2], segment_bytes="10000")
+        halves = (dict.fromkeys(each, "zeros") for each in ((2, 3, 6, 7), (0, 1, 4, 5, 8, 9)))
+        await damage_replicas(nodes, when, *halves)
+        await check_goes_on_at(nodes, 10)
+
+    run(test, log_verify_interval_ms=2000)
+
+
+def test_a_batch_without_a_witness_is_not_served_while_the_intact_replica_is_away():
+    async def test(nodes):
+        await nodes.fill([1, 2], segment_bytes="10000", min_insync_replicas="1")
+        await nodes.stop(2)
+        damage(nodes.machine(1).disk, MOVED[0])
+        await nodes.checks(10)
+        reading = asyncio.create_task(read_keys(nodes, 1, first=4))
+        await nodes.checks(5)
+        await nodes.start(2)
+        assert await reading == [4]
+
+    run(test, log_verify_interval_ms=2000)
+
+
+@pytest.mark.parametrize("faults", [{9: "bit"}, {8: "zeros", 9: "zeros"}], ids=len)
+@pytest.mark.long_except("2")
+def test_a_repair_from_a_restarted_follower_does_not_wait_for_the_third_replica(faults):
+    async def test(nodes):
+        await nodes.fill([2, 1, 3], segment_bytes="10000", min_insync_replicas="2")
+        crash(nodes, {})
+        nodes.machine(3).lose_power(Way.EVERYTHING)
+        damage(nodes.machine(2).disk, faults)
+        await nodes.start(1)
+        await check_goes_on_at(nodes, 10)
+
+    run(test)
+
+
+@pytest.mark.parametrize("flush", ["fsync", "os"])
+@pytest.mark.parametrize("min_isr", ["1", "2"])
+@pytest.mark.parametrize("damaged", [1, 2])
+@pytest.mark.parametrize("has_checkpoint", [False, True])
+@pytest.mark.long_except("False-1-1-fsync", "False-2-1-fsync", "True-1-2-os")
+def test_a_log_with_a_raised_last_epoch_loses_the_election(has_checkpoint, damaged, min_isr, flush):
+    async def test(nodes):
+        await nodes.fill([1, 2], segment_bytes="10000", min_insync_replicas=min_isr)
+        if has_checkpoint:
+            await nodes.stop(1, 2)
+            await nodes.start(1, 2)
+        await check_goes_on_at(nodes, 10)
+        crash(nodes, *({10: "epoch"} if each == damaged else {} for each in (1, 2, 3)))
+        await nodes.start(1, 2, 3)
+        await check_goes_on_at(nodes, 11)
+        assert cut_files(nodes.machine(3 - damaged)) == []
+
+    run(test, flush=flush)
+
+
+def test_a_raised_last_epoch_does_not_let_a_replica_win_that_is_far_behind():
+    async def test(nodes):
+        await nodes.fill([1, 2], segment_bytes="10000", min_insync_replicas="1")
+        await nodes.stop(2)
+        for key in (b"10", b"11"):
+            await nodes.producer.send_and_wait("orders", b"value", key=key)
+        await nodes.stop(1)
+        await nodes.start(1)
+        await nodes.producer.send_and_wait("orders", b"value", key=b"12")
+        crash(nodes, {12: "epoch"})
+        committed = b"".join(list(batches_from(stored(nodes.machine(1).disk)))[:12])
+        await nodes.start(2, 1)
+        await nodes.checks(20)
+        assert stored(nodes.machine(1).disk).startswith(committed)
+
+    run(test)
