@@ -61,7 +61,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-apps test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-queue mutants mutants-draw hostile clients labs \
+.PHONY: help check format install run demo burst test test-apps test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-power sim-queue mutants mutants-draw hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
 	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs mysql testcontainers pyodide mermaid
 
@@ -152,6 +152,9 @@ sim: $(VENV)/.dev ## simulate clusters with random failures (SEEDS=400), or repe
 
 sim-damage: $(VENV)/.dev ## simulate random damage on several nodes (SEEDS=300), or repeat one seed (SEED=17)
 	$(BIN)/python -m tests.damage.seeds $(or $(SEED),--seeds $(SEEDS))
+
+sim-power: $(VENV)/.dev ## simulate power failures of a cluster under load (SEEDS=200), or repeat one (SEED=17)
+	$(BIN)/python -m tests.damage.power $(or $(SEED),--seeds $(SEEDS))
 
 sim-queue: $(VENV)/.dev ## simulate a task queue with random failures (SEEDS=200), or repeat one (SEED=17)
 	$(BIN)/python -m tests.queue_sim $(SEED) --seeds $(SEEDS) $(ARGS)

@@ -6,6 +6,7 @@ cluster     simulated nodes, and an operator who moves leaders and replaces disk
 prepared    the disks with the content, from which each simulated case starts
 sweep       runs one case in the simulator, and checks it
 seeds       random damage on several nodes, together with other faults
+power       a power failure of all nodes under load, after which one stays down
 ledger      which disk has an intact copy of which committed batch
 
 `tests/sim/damage.py` has the kinds of damage.

@@ -14,8 +14,10 @@ import argparse
 import asyncio
 import logging
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from random import Random
+from typing import Any
 
 from minikafka import ConfigChange, ConfigResource, KafkaError, NewTopic, TopicPartition
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
@@ -386,9 +388,9 @@ def _table_on(machine: Machine) -> dict[bytes, bytes] | None:
     return {key: value for key, value in table.items() if value}
 
 
-def main() -> int:
+def run_seeds(simulation: Callable[[int], Any]) -> int:
     """Run seeds, and print those with a violation. A single seed also prints the logs."""
-    parser = argparse.ArgumentParser(description=main.__doc__)
+    parser = argparse.ArgumentParser(description=run_seeds.__doc__)
     parser.add_argument("first", type=int, nargs="?", default=1)
     parser.add_argument("--seeds", type=int, default=1)
     options, failures = parser.parse_args(), 0
@@ -396,13 +398,13 @@ def main() -> int:
         logging.basicConfig(level=logging.INFO, format="%(message)s")
     for seed in range(options.first, options.first + options.seeds):
         try:
-            Seed(seed).check()
-        except (AssertionError, KafkaError) as error:
+            simulation(seed).check()
+        except (AssertionError, KafkaError, TimeoutError) as error:
             failures += 1
-            print(f"seed {seed}: {error}", flush=True)
+            print(f"seed {seed}: {error!r}", flush=True)
     print(f"{failures} of {options.seeds} seeds have a violation")
     return int(failures > 0)
 
 
 if __name__ == "__main__":
-    raise SystemExit(main())
+    raise SystemExit(run_seeds(Seed))

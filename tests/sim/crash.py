@@ -10,7 +10,8 @@ because POSIX guarantees no order between them:
               beyond the end of the file. Only writes can be torn.
 
 `Way` selects the outcomes: NOTHING and EVERYTHING are the extremes, KILLED keeps the page cache,
-PREFIX keeps all operations up to some time, and SUBSET selects the outcomes at random.
+PREFIX keeps all operations up to some time, and SUBSET selects the outcomes at random. PAGES
+works like the page cache: each page of a file is as it was after any one of its pending writes.
 """
 
 from enum import Enum
@@ -30,6 +31,7 @@ from .disk import (
 )
 
 SECTOR_BYTES = 512
+PAGE_BYTES = 4096
 RECENT_OPERATIONS = 24
 """Maximum number of operations that PREFIX drops."""
 
@@ -41,6 +43,7 @@ class Way(Enum):
     EVERYTHING = "all pending operations are kept"
     PREFIX = "pending operations up to some time are kept"
     SUBSET = "some pending operations are kept"
+    PAGES = "some pending pages are kept"
     KILLED = "the process is killed, and the page cache is kept"
 
 
@@ -48,13 +51,14 @@ class Outcomes:
     """Selects the outcome of each pending operation."""
 
     def __init__(self, way: Way, random: Random, operations: int) -> None:
-        self._way = way
+        self.is_by_page = way is Way.PAGES
+        self._way = Way.SUBSET if self.is_by_page else way
         self._random = random
         self._moment = operations - 1
         self._kept = self._torn = 0.0
         if way is Way.PREFIX:
             self._moment = max(operations - 1 - random.randrange(RECENT_OPERATIONS), 0)
-        elif way is Way.SUBSET:
+        elif self._way is Way.SUBSET:
             self._kept = random.choice((0.2, 0.5, 0.8))
             self._torn = random.choice((0.0, 0.2, 0.5))
 
@@ -88,6 +92,18 @@ class Outcomes:
             )  # The file size has been updated, without the data.
         return pieces
 
+    def mix_pages(self, node: FileNode) -> bytes:
+        """Return a file whose size and pages are each from a random time since its last flush."""
+        versions = [node.durable]
+        for operation in node.pending:
+            versions.append(apply_to_bytes(versions[-1], [operation]))
+        size_bytes = len(self._random.choice((versions[-1], self._random.choice(versions))))
+        pages = (
+            self._random.choice(versions)[start : start + PAGE_BYTES].ljust(PAGE_BYTES, b"\0")
+            for start in range(0, size_bytes, PAGE_BYTES)
+        )
+        return b"".join(pages)[:size_bytes]
+
 
 def crash(disk: SimulatedDisk, way: Way, random: Random) -> SimulatedDisk:
     """Return the disk after this crash; the given disk is not changed."""
@@ -118,6 +134,8 @@ def _directory_after(node: DirectoryNode, outcomes: Outcomes) -> DirectoryNode:
 def _file_after(node: FileNode, outcomes: Outcomes) -> FileNode:
     if not node.pending:
         return FileNode(node.durable, is_unreadable=node.is_unreadable)
+    if outcomes.is_by_page:
+        return FileNode(outcomes.mix_pages(node), is_unreadable=node.is_unreadable)
     kept: list[Write | Truncate] = []
     for operation in node.pending:
         if isinstance(operation, Write) and outcomes.is_torn(operation.number):
