@@ -13,7 +13,7 @@ from minikafka.tasks import Job, Queue
 from minikafka.testing import Broker, Queues
 
 from ..waiting import DEADLINE_S, block_until
-from .test_upgrade import LATEST, WITHOUT_REPAIR, unpack
+from .test_upgrade import LATEST, WITHOUT_PAUSES, WITHOUT_REPAIR, unpack
 
 PROGRAM = (sys.executable, Path(__file__).with_name("queue_program.py"))
 KINDS = ("quick",) * 30 + ("delayed", "rejected", "removed", "old", "new") + ("slow",) * 4
@@ -82,7 +82,7 @@ class Deployment:
 @pytest.mark.parametrize(
     ("share", "broker_version"), [(True, "old"), (True, "new"), (False, "new")]
 )
-@pytest.mark.parametrize("release", [WITHOUT_REPAIR, LATEST])
+@pytest.mark.parametrize("release", [WITHOUT_REPAIR, WITHOUT_PAUSES, LATEST])
 def test_an_upgrade_and_its_rollback_lose_no_job(release, share, broker_version, tmp_path):
     versions = {"old": {"PYTHONPATH": str(unpack(release, tmp_path / "release"))}, "new": {}}
     with ExitStack() as stack:

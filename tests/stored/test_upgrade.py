@@ -33,7 +33,8 @@ WITHOUT_TRANSACTIONS = "1618d42"
 WITHOUT_NEW_GROUPS = "e687fdc"
 WITHOUT_QUEUES = "3f07961"
 WITHOUT_REPAIR = "70a12dc"
-LATEST = "6793a972"
+WITHOUT_PAUSES = "6793a972"
+LATEST = "5c02705c"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
@@ -71,7 +72,7 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
 
 @pytest.mark.parametrize(
     "release",
-    effort.variants([WITHOUT_NEW_GROUPS, WITHOUT_QUEUES, WITHOUT_REPAIR, LATEST], LATEST),
+    effort.variants([each for each in RELEASES if each != WITHOUT_TRANSACTIONS], LATEST),
     indirect=True,
 )
 def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
