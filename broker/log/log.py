@@ -359,6 +359,8 @@ class Log:
         try:
             self._write_or_report(staged)
         except StorageError as error:
+            # A part of a batch may have reached the file. The next batch would be written after it,
+            # and log recovery would stop at that part and never find the next batch (chapter 1).
             self.truncate_to(self.written_offset)
             self._is_in_doubt = isinstance(error, StorageFailed)
             raise
@@ -405,11 +407,17 @@ class Log:
         self, base_offset: int, position: int, first_timestamp: int, header: BatchHeader
     ) -> bool:
         """Return whether the batch belongs in a new segment instead of at `position`."""
+        # The index stores each offset in 32 bits, relative to the segment's base offset (chapter
+        # 2).
         if header.last_offset - base_offset >= MAX_BATCH_OFFSETS:
             return True
+        # An empty segment takes any batch. Otherwise a batch that is larger than a segment would
+        # fit nowhere.
         if position == 0:
             return False
         options = self.options
+        # Retention deletes whole segments, and never the active one. Without a limit on its age, a
+        # quiet partition would keep its old records for ever (chapter 2).
         return position + header.size_bytes > options.segment_bytes or (
             0 <= first_timestamp < header.max_timestamp - options.segment_ms
         )
@@ -476,8 +484,11 @@ class Log:
 
     def flushed(self, point: FlushPoint) -> None:
         """Confirm the records up to `point`: the caller has flushed its files."""
+        # After a truncation, the same offsets may belong to new batches, which this flush has not
+        # covered. Confirming them would acknowledge records that a power failure can still lose.
         if point.truncations != self.truncations:
             return
+        # Only what was written before the flush began is certain to be on disk (chapter 1).
         self.recovery_point = max(self.recovery_point, point.offset)
         self._flushed_bytes = max(self._flushed_bytes, point.appended_bytes)
         done = max(point.listed - self._unflushed_start, 0)

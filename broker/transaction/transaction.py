@@ -190,6 +190,8 @@ class TransactionStateMachine:
             return self._write(first)
         if expected is not None and not _may_continue(expected, saved):
             return ErrorCode.PRODUCER_FENCED
+        # Only the previous producer knew whether its transaction was complete. So it is aborted
+        # before the new one starts, and the new epoch stops the old one's writes (KIP-98).
         if saved.state is State.ONGOING:
             return self._fence(saved, now_ms)
         ready = saved._replace(
@@ -220,8 +222,13 @@ class TransactionStateMachine:
         error = self._refuse(producer)
         if saved is None or error:
             return error
+        # The markers of the previous transaction may still be on their way. One of them could end
+        # the new transaction in its partition.
         if self.is_busy:
             return ErrorCode.CONCURRENT_TRANSACTIONS
+        # A partition is in the log before the producer may write to it. Otherwise a new coordinator
+        # would write no marker there, and read_committed consumers would wait for ever (chapter
+        # 12).
         is_open = saved.state is State.ONGOING
         if is_open and saved.partitions.issuperset(partitions):
             return ErrorCode.NONE
@@ -268,8 +275,13 @@ class TransactionStateMachine:
             return error
         if self.writing is not None:
             return ErrorCode.CONCURRENT_TRANSACTIONS
+        # The normal case. The outcome is stored before any marker is written. Otherwise a crash
+        # could leave a commit marker in one partition, while the next coordinator aborts the others
+        # (two-phase commit, KIP-98; chapter 12).
         if saved.state is State.ONGOING:
             return self._end(saved, version, now_ms, new_id, is_commit=is_commit)
+        # No transaction is open, so the request is probably a retry after a lost response. It
+        # succeeds if it asks for the stored outcome, which can never change.
         is_same = saved.state is not State.EMPTY and saved.is_commit == is_commit
         is_next = has_epochs and not is_repeated
         if saved.is_ending:
@@ -304,6 +316,8 @@ class TransactionStateMachine:
         saved = self.saved
         if saved is None or saved.state is not State.ONGOING or self.writing is not None:
             return None
+        # An open transaction blocks all read_committed consumers of its partitions. So one whose
+        # producer has died must end after its timeout (chapter 12).
         if open_ms <= saved.timeout_ms:
             return None
         return self._fence(saved, now_ms)
@@ -326,6 +340,8 @@ class TransactionStateMachine:
         saved = self.saved
         if saved is None or producer.producer_id == NO_PRODUCER_ID:
             return ErrorCode.INVALID_PRODUCER_ID_MAPPING
+        # A producer that was only paused may return after its replacement has started. If both
+        # could commit, the same input would be processed twice (fencing, KIP-98; chapter 12).
         is_current = producer == saved.producer and saved.epoch <= LAST_EPOCH
         return ErrorCode.NONE if is_current else ErrorCode.PRODUCER_FENCED
 
@@ -343,6 +359,8 @@ class TransactionStateMachine:
             updated_ms=now_ms,
             version=version,
         )
+        # From version 2 on, each transaction has its own epoch. A delayed request of this one is
+        # then refused, instead of becoming part of the next one (KIP-890).
         if version < EPOCH_PER_TRANSACTION:
             return self._write(ending)
         ending = ending._replace(epoch=saved.epoch + 1, last_producer=saved.producer)
