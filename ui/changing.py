@@ -19,10 +19,10 @@ from ..client.administration.positions import (
 from ..client.administration.resets import apply_reset, plan_reset
 from ..client.administration.start_position import AtOffset, AtTime, Beginning, End, StartPosition
 from ..client.producer import Acks, Producer
-from ..client.work.dead_letters.topic import DeadLetterTopic
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition
+from ..tasks.admin.admin import QueueAdmin
 from .reading import CLIENT_ID, ClusterReader, Fields
 
 REQUEST_TIMEOUT_MS: Final = 10_000
@@ -86,22 +86,23 @@ class ClusterChanger:
     async def resend_dead_letters(self, topic: str, body: Fields) -> Fields:
         """Resend dead letters: all, or those with a `partition`, an `offset` or an `error`.
 
-        With `dry_run`, only count them.
+        With `dry_run`, only count them. The result has `cancelled` if it has skipped such jobs.
         """
-        letters = DeadLetterTopic(
-            topic,
+        async with QueueAdmin(
             bootstrap_servers=await self._cluster.find_server(),
             connector=self._cluster.connector,
             client_id=CLIENT_ID,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
-        )
+        ) as admin:
+            letters = await admin.letters_of(topic)
         result = await letters.resend(
             partition=_optional(body, "partition", int),
             offset=_optional(body, "offset", int),
             error=_optional(body, "error", str),
             dry_run=bool(_optional(body, "dry_run", bool)),
         )
-        return result._asdict()
+        counts = {"resent": result.resent, "already_resent": result.already_resent}
+        return counts | ({"cancelled": result.cancelled} if result.cancelled else {})
 
     async def reset_offsets(self, group: str, body: Fields) -> Fields:
         """Reset the committed offsets or the start offsets of a group without members.

@@ -3,6 +3,7 @@
 state      the jobs and workers of a queue, and what needs attention
 search     finds single jobs among its records
 retries    finds the retries that are to run now
+letters    resends dead letters, except those of cancelled jobs
 admin      reads all that from a cluster, writes instructions, and purges queues
 operating  pauses and resumes a queue, and cancels or retries one job
 """

@@ -17,7 +17,9 @@ from ...client.network.requests import EARLIEST, list_offsets
 from ...client.reading import Reader, Scan
 from ...client.work.deleting import see_topic
 from ...client.work.real_time import monotonic_s
+from ...protocol.dead_letters import TOPIC_PREFIX
 from ...protocol.envelope import id_in
+from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..channel import TIMEOUT_MS, QueueChannel, send_instructions
 from ..cluster import QueueCluster
@@ -60,13 +62,21 @@ class ChannelRewrite:
         known, places = channel.instructions, [TopicPartition(seen.name, n) for n in range(CHANNEL)]
         firsts = await list_offsets(network, dict.fromkeys(places, EARLIEST), TIMEOUT_MS)
         starts = [firsts[step].offset for step in places[:STEP_COUNT]]
-        places += (await see_topic(network, self._topic)).epochs
-        stored = await self._find(known.cancelled, places) if known.cancelled else ()
+        stored = await self._find(network, known.cancelled, places) if known.cancelled else ()
         copies = known.rewritten(stored, starts, self._cluster.now_ms())
         await send_instructions(self._cluster.options, self._topic, copies)
         await seen.delete_below({channel.name: channel.offsets.stop})
 
-    async def _find(self, ids: Container[str], places: list[TopicPartition]) -> set[str]:
+    async def _find(
+        self, network: Network, ids: Container[str], delayed: list[TopicPartition]
+    ) -> set[str]:
+        """Return the ids whose jobs are stored; dead letters count, because they can be resent."""
+        places = [*delayed, *(await see_topic(network, self._topic)).epochs]
+        try:
+            places += (await see_topic(network, TOPIC_PREFIX + self._topic)).epochs
+        except KafkaError as error:
+            if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                raise
         async with Reader(**self._cluster.options) as reader:
             scan = Scan(reader, dict.fromkeys(places, 0), TIMEOUT_MS)
             return {

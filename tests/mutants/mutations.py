@@ -1851,6 +1851,22 @@ MUTATIONS = (
         "::test_a_relay_sends_an_undeleted_event_again_after_another_relay_has_had_the_lease",
     ),
     _mutation(
+        "operators: a cancellation expires before its dead letter",
+        "tasks/worker/channel_rewrite.py",
+        "places += (await see_topic(network, TOPIC_PREFIX + self._topic)).epochs",
+        "pass",
+        "tests/tasks/admin/test_operating.py"
+        "::test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts",
+    ),
+    _mutation(
+        "operators: a cancelled job that fails is retried or becomes a dead letter",
+        "client/work/dispatcher.py",
+        "if not self.policy.is_cancelled(work):\n            return False",
+        "return False",
+        "tests/tasks/admin/test_operating.py"
+        "::test_a_job_that_fails_after_its_cancellation_ends_as_cancelled",
+    ),
+    _mutation(
         "operators: a rewrite of the channel deletes its first copy",
         "tasks/worker/channel_rewrite.py",
         "channel.offsets.stop}",

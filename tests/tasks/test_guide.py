@@ -107,13 +107,25 @@ async def test_jobs_with_a_lock_never_overlap_and_never_fail(app):
     assert overlaps == [False] * 10
 
 
-def test_the_status_follows_the_attempts(app, kafka_queues):
-    statuses, task = ([], []), app["export"]
-    app.update(save_status=lambda n, status: statuses[n].append(status), write_file=lambda n: 1 / n)
+def test_the_status_follows_the_attempts_and_stays_done(app, kafka_queues, tmp_path):
+    engine, task = create_engine(f"sqlite:///{tmp_path}/exports"), app["export"]
+
+    def execute(sql: str, *values: object) -> list:
+        with engine.begin() as connection:
+            result = connection.exec_driver_sql(sql, values)
+            return [*result.scalars()] if result.returns_rows else []
+
+    def save_status(export_id: int, status: str) -> None:
+        execute("REPLACE INTO exports VALUES (?, ?)", export_id, status)
+
+    execute("CREATE TABLE exports (id INTEGER PRIMARY KEY, status TEXT)")
+    app.update(engine=engine, save_status=save_status, write_file=lambda n: 1 / n)
     task.limits = task.limits._replace(retry_backoff_s=0)
     app["mail"].enqueue_many(map(task.job, range(2)))
     kafka_queues.run(app["mail"])
-    assert statuses == (["running"] * 3 + ["failed"], ["running", "done"])
+    app["export_failed"](task.job(1), "the hook of an earlier letter is late")
+    assert execute("SELECT status FROM exports ORDER BY id") == ["failed", "done"]
+    engine.dispose()
 
 
 def test_the_programs_about_failed_jobs(kafka_queues):

@@ -81,6 +81,7 @@ class DeadLetterTopic:
         task: str | None = None,
         dry_run: bool = False,
         on_letter: Callable[[DeadLetter], object] | None = None,
+        skip: Callable[[DeadLetter], bool] | None = None,
     ) -> ResendResult:
         """Write the selected letters to their original partitions, unless they were resent before.
 
@@ -88,6 +89,9 @@ class DeadLetterTopic:
         "dead-letter.resent", and every group of their topic reads them. `on_letter` is called for
         each letter that was written; with `dry_run`, for each that would be. After an error or a
         crash, call this again: it waits for 20 s if a batch was unfinished, and then continues.
+
+        `skip` is called for each selected letter that was not resent before. If it returns True,
+        the letter is neither written nor counted.
 
         A letter that cannot be written is left out, and so are later ones with its key. The call
         resends the others, and then raises the first such error.
@@ -102,7 +106,8 @@ class DeadLetterTopic:
         ):
             if dry_run:
                 await run.note_unfinished()
-            async for letters in batches:
+            async for batch in batches:
+                letters = [each for each in batch if each.is_resent or not (skip and skip(each))]
                 written = await (run.rehearse(letters) if dry_run else run.resend(letters))
                 selected += len(letters)
                 resent += len(written)

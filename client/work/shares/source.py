@@ -215,7 +215,9 @@ class ShareSource:
         self._backlog.take(records)
         for work in self._records.admit(map(self._work_of, records)):
             problem = cast(Exception, work.problem)
-            self.dispatcher.give_up(work, problem)
+            self.dispatcher.retries.prepare(work)
+            if not self.dispatcher.ends_as_cancelled(work, problem):
+                self.dispatcher.give_up(work, problem)
             drop_frames(problem)
         self._dispatch()
 

@@ -111,3 +111,23 @@ def test_the_letters_of_a_queue_show_their_tasks(on_broker, shared_broker):
         [letter] = objects(on_broker(*arguments))
         assert (letter["task"], letter["arguments"], letter["job_id"]) == ("first", '"a"', job.id)
         assert queues.enqueued(queue) == [job]
+
+
+def test_all_commands_agree_that_a_dead_job_was_cancelled(on_broker, shared_broker):
+    queue = Queue(uuid.uuid4().hex, max_attempts=1, partitions=1)
+    task = queue.task(lambda text: 1 / 0, name="send")
+    with Queues(shared_broker) as queues:
+        cancelled, other = task.enqueue("a"), task.enqueue("b")
+        queues.run(queue)
+
+        def run(*arguments: str) -> list[dict]:
+            return objects(on_broker(*arguments[:2], queue.name, *arguments[2:], "-o", "json"))
+
+        assert run("queue", "cancel", cancelled.id)[0]["was"] == "dead"
+        assert run("queue", "jobs", "--id", cancelled.id)[0]["state"] == "cancelled"
+        for command in "list", "show":
+            marks = {each["job_id"]: each["is_cancelled"] for each in run("dead-letters", command)}
+            assert marks == {cancelled.id: True, other.id: False}
+        assert [each["job_id"] for each in run("dead-letters", "list", "--pending")] == [other.id]
+        assert "1 cancelled" in on_broker("dead-letters", "resend", queue.name).err
+        assert queues.enqueued(queue) == [other]

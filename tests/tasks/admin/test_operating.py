@@ -5,9 +5,11 @@ from random import Random
 
 import pytest
 
-from minikafka.tasks import Pause, Queue, Reject, Retry
+from minikafka.tasks import Pause, Queue, Reject, Retry, current_job
 from minikafka.tasks.admin import operating
+from minikafka.tasks.admin.letters import Resent
 from minikafka.tasks.admin.search import JobQuery, Search
+from minikafka.tasks.formats import instructions
 from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.service.metrics import page
@@ -83,6 +85,48 @@ async def test_only_the_named_retry_or_dead_job_runs(mail, admin):
         await until(lambda: len(mail.sent) >= 2)
         await mail.state(waiting=0, retrying=1, dead=1)
     assert await mail.jobs() == {"ann": "retrying", "bob": "done", "eve": "done", "joe": "dead"}
+
+
+@pytest.mark.parametrize("error", [OSError(), Reject()], ids=["retry", "letter"])
+async def test_a_job_that_fails_after_its_cancellation_ends_as_cancelled(mail, admin, error):
+    hook_calls = []
+
+    @mail.queue.task(name="export", retry_backoff_s=WAIT_S)
+    async def export(to: str) -> None:
+        await mail.queue.acancel(current_job().id)
+        # A worker that follows a later instruction also knows the cancellation.
+        await operating.pause(admin, await mail.state(), now_ms(), None)
+        await until(lambda: "operator" in worker.pause_causes)
+        raise error
+
+    export.on_dead(lambda job, error: hook_calls.append(job))
+    async with working(mail.queue) as worker:
+        await export.aenqueue("ann")
+        counts = worker.statistics
+        await until(lambda: counts.cancelled + counts.retried + counts.failed)
+    assert (counts.cancelled, counts.retried, counts.failed, hook_calls) == (1, 0, 0, [])
+    assert await mail.jobs() == {"ann": "cancelled"}
+    await mail.state(waiting=0, retrying=0, dead=0)
+
+
+async def test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts(mail, admin, monkeypatch):
+    mail.errors = {"ann": Reject(), "bob": Reject()}
+    async with working(mail.queue):
+        ann, _ = [await mail.task.aenqueue(each) for each in mail.errors]
+        state = await mail.state(waiting=0, dead=2)
+    assert (await operating.cancel(admin, state, ann.id, now_ms())).state == "dead"
+    await admin.purge(await admin.plan_purge(state, ["waiting"]))  # Only the letter is left.
+    monkeypatch.setattr(instructions, "KEEP_CANCELLED_MS", 0)
+    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    assert (await mail.state()).dead == 1
+    assert await mail.jobs("dead") == {"bob": "dead"}
+    assert await mail.jobs("cancelled") == {"ann": "cancelled"}
+    with pytest.raises(ValueError, match=ann.id):
+        await operating.retry(admin, state, ann.id)
+    letters = await admin.letters_of(mail.queue.names.dead_letter_topic)
+    assert await letters.resend() == Resent(resent=1, already_resent=0, cancelled=1)
+    assert await letters.resend() == Resent(resent=0, already_resent=1, cancelled=1)
+    assert await mail.jobs() == {"ann": "cancelled", "bob": "waiting"}
 
 
 async def test_a_task_that_pauses_its_worker_gives_the_reason(mail):

@@ -39,7 +39,8 @@ export class Resender {
   /** Return what is running, or the last result. */
   status() {
     if (this.#activity) return h("span", { class: "quiet" }, t(this.#activity));
-    return this.#result && state("ok", t("resendResult", this.#result.resent, this.#result.already_resent));
+    const result = this.#result;
+    return result && state("ok", t("resendResult", result.resent, result.already_resent, result.cancelled));
   }
 
   #button(text, onclick) {

@@ -172,8 +172,9 @@ export default {
   counting: "Counting dead letters …",
   resending: "Resending …",
   wasResent: "resent",
-  resendResult: (resent, before) => (
+  resendResult: (resent, before, cancelled) => (
     `${count(resent, "dead letter")} resent.${before ? ` Skipped ${format(before)} resent before.` : ""}`
+    + `${cancelled ? ` Skipped ${count(cancelled, "cancelled job")}.` : ""}`
   ),
 
   // Queues

@@ -167,8 +167,9 @@ export default {
   counting: "데드 레터를 세는 중 …",
   resending: "다시 보내는 중 …",
   wasResent: "다시 보냄",
-  resendResult: (resent, before) => (
+  resendResult: (resent, before, cancelled) => (
     `데드 레터 ${format(resent)}개를 다시 보냈습니다.${before ? ` 이미 보낸 ${format(before)}개는 건너뛰었습니다.` : ""}`
+    + `${cancelled ? ` 취소된 작업 ${format(cancelled)}개는 건너뛰었습니다.` : ""}`
   ),
 
   // Queues

@@ -10,7 +10,7 @@ import { DeadJobs, JobSearch, jobButton, scrollToSearch, second } from "./jobs.j
 const KINDS = ["waiting", "delayed", "dead"];
 const PAUSE_MINUTES = [10, 60, 480];
 /** What an operator can do with a job in each state. */
-const VERBS = { waiting: ["cancel"], delayed: ["cancel"], retrying: ["retry", "cancel"], dead: ["retry"] };
+const VERBS = { waiting: ["cancel"], delayed: ["cancel"], retrying: ["retry", "cancel"], dead: ["retry", "cancel"] };
 
 /** Return the sentences about what needs attention in a queue of /api/queues. */
 export function queueWarnings(queue) {

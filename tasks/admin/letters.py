@@ -1,0 +1,39 @@
+"""The dead letters of cancelled jobs. A cancellation discards a dead job, but its letter stays."""
+
+from collections.abc import Container
+from typing import Any, NamedTuple
+
+from ...client.work.dead_letters.letter import DeadLetter
+from ...client.work.dead_letters.topic import DeadLetterTopic
+from ...protocol.envelope import id_in
+
+
+class Resent(NamedTuple):
+    """The counts of a `ResendResult`, and that of the letters of cancelled jobs."""
+
+    resent: int
+    already_resent: int
+    cancelled: int
+
+
+class Letters(NamedTuple):
+    """A dead letter topic, and the ids of its queue's cancelled jobs; other topics have none."""
+
+    topic: DeadLetterTopic
+    cancelled: Container[str | None]
+
+    def is_cancelled(self, letter: DeadLetter) -> bool:
+        """Return whether a letter was not resent, and belongs to a cancelled job."""
+        return not letter.is_resent and id_in(letter.value) in self.cancelled
+
+    async def resend(self, **arguments: Any) -> Resent:
+        """Call `DeadLetterTopic.resend`, and skip the cancelled jobs: a worker would drop them."""
+        count = 0
+
+        def skip(letter: DeadLetter) -> bool:
+            nonlocal count
+            count += (is_cancelled := self.is_cancelled(letter))
+            return is_cancelled
+
+        result = await self.topic.resend(**arguments, skip=skip)
+        return Resent(*result, count)
