@@ -9,7 +9,7 @@ the topic. If it removes a mark too early, that hook runs twice.
 """
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
 CHECKPOINT_KEY: Final = b"checkpoint"
@@ -50,6 +50,14 @@ def parse_checkpoint(value: bytes) -> Checkpoint | None:
         return Checkpoint(frozenset(members["hooks"]), int(members["first_mark"]), ends)
     except (AttributeError, KeyError, TypeError, ValueError):
         return None
+
+
+def last_of_each(hooks: frozenset[str], newest_first: Iterable[Checkpoint]) -> Iterator[Checkpoint]:
+    """Yield the checkpoints at which these hooks continue, each with only those that do."""
+    for checkpoint in newest_first:
+        if found := hooks & checkpoint.hooks:
+            hooks -= found
+            yield checkpoint._replace(hooks=found)
 
 
 def mark_of(job_id: str) -> tuple[bytes, bytes]:

@@ -1882,6 +1882,14 @@ MUTATIONS = (
         f"{OPERATORS}::test_without_a_leader_of_the_channel_only_a_worker_that_has_read_it_goes_on",
     ),
     _mutation(
+        "hooks: a worker without a hook ends it for the others",
+        "tasks/worker/hook_sender.py",
+        "last_of_each(present.hooks, earlier)",
+        "last_of_each(present.hooks, earlier[:1])",
+        "tests/tasks/test_hooks.py"
+        "::test_a_worker_of_the_previous_deployment_makes_no_letter_miss_a_hook",
+    ),
+    _mutation(
         "hooks: a hook that fails is not retried",
         "tasks/queue.py",
         "_replace(max_attempts=attempts)",

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from minikafka.protocol.api import ApiKey
-from minikafka.tasks.worker import receipt_writer
+from minikafka.tasks.worker import hook_sender, receipt_writer
 from minikafka.tasks.worker.hook_sender import LOOK_EVERY_S, MARK_WITHIN_S
 
 from .endings import hook
@@ -145,23 +145,25 @@ def test_workers_that_catch_up_repeat_no_hook():
     play(story)
 
 
-@pytest.mark.long
-def test_a_hook_stays_removed_although_an_old_worker_runs_for_a_while():
+@pytest.mark.parametrize("is_removed", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_hook_applies_for_as_long_as_any_worker_has_it(is_removed, monkeypatch):
+    monkeypatch.setattr(hook_sender, "LOOK_EVERY_S", 2)
+    monkeypatch.setattr(hook_sender, "DECLARE_EVERY_S", 2)
+    monkeypatch.setattr(hook_sender, "KEEP_HOOK_MS", 15_000)
+
     async def story(world: QueueWorld) -> None:
-        old = await warm_worker(world)
-        await SenderProgram(world).send(world.job(Kind.REJECTED))
-        await world.finish_jobs()
+        with_hook = await warm_worker(world)
         world.setup = replace(world.setup, has_hook=False)
-        WorkerProgram(world)
+        without = WorkerProgram(world)
         await asyncio.sleep(ROUND_S)
-        old.kill()
+        with_hook.kill()
+        await asyncio.sleep(ROUND_S * is_removed)
         await SenderProgram(world).send(job := world.job(Kind.REJECTED))
         await world.finish_jobs()
-        for worker in world.workers:
-            worker.kill()
+        without.kill()
         WorkerProgram(world).queue.tasks["work"].on_dead(partial(hook, world))
-        await asyncio.sleep(ROUND_S)
-        assert not job.hook_calls
+        await asyncio.sleep(15)
+        assert bool(job.hook_successes) != is_removed
 
     play(story)
 

@@ -75,10 +75,11 @@ async def test_a_letter_of_the_broker_calls_the_hook_and_old_letters_do_not(
     name, queues, monkeypatch
 ):
     monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
+    monkeypatch.setattr(hook_sender, "KEEP_HOOK_MS", 0)
     with_hook, without, calls = Queue(name, partitions=1), Queue(name, partitions=1), []
     with_hook.task(end).on_dead(lambda job, _: calls.append((job.args, threading.get_ident())))
     task = without.task(max_attempts=1)(end)
-    for _ in "before the hook was added", "while it was removed":
+    for _ in "before the hook was added", "while it was removed for long":
         await task.aenqueue("old")
         assert await queues.arun(without) == (0, 0, 1)
         assert await queues.arun(with_hook) == (0, 0, 0)
@@ -90,6 +91,22 @@ async def test_a_letter_of_the_broker_calls_the_hook_and_old_letters_do_not(
     [(args, thread)] = calls
     assert args == ["new"]
     assert thread != threading.get_ident(), "a plain hook must not block the event loop"
+
+
+@pytest.mark.parametrize("has_other_hook", [False, True])
+async def test_a_worker_of_the_previous_deployment_makes_no_letter_miss_a_hook(
+    name, queues, has_other_hook
+):
+    new, old, calls = Queue(name), Queue(name), []
+    new.task(end).on_dead(lambda job, error: calls.append("new"))
+    if has_other_hook:
+        for queue in new, old:
+            queue.on_dead(lambda job, error: calls.append("both"))
+    await queues.arun(new)
+    await old.task(end).aenqueue("reject")
+    for queue in old, old, new, old, new:
+        await queues.arun(queue)
+    assert calls == ["both"] * has_other_hook + ["new"]
 
 
 async def test_a_worker_that_catches_up_calls_the_hooks_of_task_and_queue(queue, monkeypatch):
