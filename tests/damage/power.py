@@ -20,7 +20,9 @@ from .seeds import run_seeds
 
 BUSY = [TopicPartition("busy", index) for index in range(3)]
 IDLE = TopicPartition("idle", 0)
-PRODUCERS = 4
+PRODUCERS = 3
+WRITES_IN_FLIGHT = 5
+"""For each producer and partition. A flush then covers several pages, with several batches."""
 
 
 class PowerFailure(Cluster):
@@ -43,12 +45,13 @@ class PowerFailure(Cluster):
         await self.until_whole()
         await self._create_topics()
         for machine in self.machines:
-            machine.set_flush_s(random.choice((0.002, 0.01, 0.03)))
+            machine.set_flush_s(random.choice((0.01, 0.03)))
         load = asyncio.gather(*(self._produce() for _ in range(PRODUCERS)))
         await self.until(lambda: load.done() or all(self._acknowledged.values()))
-        await asyncio.sleep(random.uniform(0, 0.3))
+        await asyncio.sleep(random.uniform(0, 0.2))
         for machine in self.machines:
             machine.lose_power(Way.PAGES)
+            machine.set_flush_s(0.001)
         self._has_failed = True
         for machine in random.sample(self.machines, 2):
             machine.start()
@@ -66,15 +69,20 @@ class PowerFailure(Cluster):
 
     async def _produce(self) -> None:
         """Write until the power fails, and then once more to each partition."""
-        options = {"request_timeout_ms": 3000, "retry_backoff_ms": 400}
+
+        async def keep_writing(name: TopicPartition) -> None:
+            while not self._has_failed:
+                await asyncio.sleep(self._random.uniform(0, 0.01))
+                await self._write(producer, name)
+
+        options = {"request_timeout_ms": 3000, "retry_backoff_ms": 400, "linger_ms": 0}
         async with Producer(**self._options, **options, delivery_timeout_ms=90_000) as producer:
             await self._write(producer, IDLE)
-            while not self._has_failed:
-                await asyncio.gather(*(self._write(producer, each) for each in BUSY))
+            await asyncio.gather(*map(keep_writing, BUSY * WRITES_IN_FLIGHT))
             await asyncio.gather(*(self._write(producer, each) for each in self._acknowledged))
 
     async def _write(self, producer: Producer, name: TopicPartition) -> None:
-        value = self._random.randbytes(self._random.randrange(1, 6000))
+        value = self._random.randbytes(self._random.randrange(1, 3000))
         sent = await producer.send_and_wait(
             name.topic, value, partition=name.partition, timestamp_ms=self.now_ms
         )

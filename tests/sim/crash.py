@@ -97,9 +97,13 @@ class Outcomes:
         versions = [node.durable]
         for operation in node.pending:
             versions.append(apply_to_bytes(versions[-1], [operation]))
-        size_bytes = len(self._random.choice((versions[-1], self._random.choice(versions))))
+
+        def draw() -> bytes:
+            return versions[-1] if self._random.random() < 0.5 else self._random.choice(versions)
+
+        size_bytes = len(draw())
         pages = (
-            self._random.choice(versions)[start : start + PAGE_BYTES].ljust(PAGE_BYTES, b"\0")
+            draw()[start : start + PAGE_BYTES].ljust(PAGE_BYTES, b"\0")
             for start in range(0, size_bytes, PAGE_BYTES)
         )
         return b"".join(pages)[:size_bytes]
