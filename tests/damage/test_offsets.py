@@ -5,8 +5,11 @@ deleted.
 """
 
 import asyncio
+from random import Random
 
 import pytest
+
+from minikafka import Producer
 
 from ..broker.node.test_damage import read_keys
 from ..sim.crash import Way
@@ -126,5 +129,31 @@ def test_a_raised_last_epoch_does_not_let_a_replica_win_that_is_far_behind():
         await nodes.start(2, 1)
         await nodes.checks(20)
         assert stored(nodes.machine(1).disk).startswith(committed)
+
+    run(test)
+
+
+@pytest.mark.parametrize("is_flipped", [True, False])
+def test_a_follower_compares_a_last_batch_that_alone_shows_its_epoch(is_flipped):
+    """The bit gives an unacknowledged batch the epoch in which the next leader wrote its own."""
+
+    async def test(nodes):
+        await nodes.fill([1, 2, 3], segment_bytes="10000", min_insync_replicas="2")
+        if is_flipped:
+            for each in (2, 3):
+                nodes.loop.network.cut(nodes.machine(1).host, nodes.machine(each).host)
+            async with Producer(bootstrap_servers=nodes.bootstrap, acks=1, random=Random(1)) as one:
+                await one.send_and_wait("orders", b"other", key=b"10", timestamp_ms=nodes.now_ms)
+            nodes.kill_and_flip(1, 10, 15, 0x01)
+            nodes.loop.network.heal_all()
+            await check_goes_on_at(nodes, 10, (2, 3))
+        else:
+            await nodes.stop(1)
+            await nodes.start(1)
+            await check_goes_on_at(nodes, 10, (1, 2, 3))
+            nodes.machine(1).kill()
+        await nodes.start(1)
+        await check_goes_on_at(nodes, 11, (1, 2, 3))
+        assert cut_files(nodes.machine(1)) == []
 
     run(test)

@@ -1415,6 +1415,14 @@ MUTATIONS = (
         "::test_a_tear_costs_no_partition_its_leader_while_a_node_stays_down",
     ),
     _mutation(
+        "damage: a flipped epoch hides a divergence",
+        "broker/replica/fetcher.py",
+        "read_header(records) != last",
+        "False",
+        "tests/damage/test_offsets.py"
+        "::test_a_follower_compares_a_last_batch_that_alone_shows_its_epoch",
+    ),
+    _mutation(
         "damage: a flipped epoch wins the election",
         "broker/node/leaderless.py",
         "if epoch >= image.leader_epoch:",
