@@ -22,7 +22,6 @@ session that expires, and one for the balance.
 """
 
 import asyncio
-import logging
 from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from functools import partial
@@ -56,6 +55,7 @@ from ..metadata.records import (
     TopicDeleted,
 )
 from ..raft.records import MetadataRecord
+from ..runtime.tasks import guarded, start_task
 from .brokers import (
     Liveness,
     StateChange,
@@ -78,7 +78,6 @@ from .topics import NewTopic, create_internal_topic, create_topic
 
 RETRY_S = 0.5
 """Time after which a failed change of a broker's state is requested again."""
-log = logging.getLogger("minikafka.controller")
 
 
 class BrokerLifecycle:
@@ -342,20 +341,22 @@ class BrokerLifecycle:
         deadline_ms = None if self._liveness is None else self._liveness.deadline_ms()
         if deadline_ms is not None:
             loop = asyncio.get_running_loop()
-            self._fencing_timer = loop.call_at(deadline_ms / 1000, self._fence_expired)
+            self._fencing_timer = loop.call_at(
+                deadline_ms / 1000, guarded(self._fence_expired, "fencing brokers")
+            )
 
     def _fence_expired(self) -> None:
         if self._liveness is None:
             return
         # Timers may fire slightly early; sessions that have not expired yet are then kept.
         for change in self._liveness.tick(_now_ms()):
-            self._start_task(self._commit_change(change), f"fence broker {change.broker_id}")
+            self._start_task(self._commit_change(change), f"fencing broker {change.broker_id}")
         self._schedule_fencing()
 
     async def _commit_change(self, change: StateChange) -> None:
         """Commit a change of a broker's state, or report to `Liveness` that it failed."""
         liveness = self._liveness
-        result = await self._controller.submit(
+        result = await self._controller.submit_own(
             lambda image: change_broker_state(
                 image,
                 self._live.config,
@@ -372,28 +373,25 @@ class BrokerLifecycle:
 
     def _schedule_balancing(self) -> None:
         delay_s = self._live.config.leader_imbalance_check_interval_seconds
-        self._balancing_timer = asyncio.get_running_loop().call_later(delay_s, self._run_balancing)
+        self._balancing_timer = asyncio.get_running_loop().call_later(
+            delay_s, guarded(self._run_balancing, "electing preferred leaders")
+        )
 
     def _run_balancing(self) -> None:
         if self._live.config.auto_leader_rebalance_enable:
-            self._start_task(self._balance_leaders(), "elect preferred leaders")
+            self._start_task(self._balance_leaders(), "electing preferred leaders")
         self._schedule_balancing()
 
     async def _balance_leaders(self) -> None:
         log_ends, full = self._controller.log_ends, self._full_brokers
-        await self._controller.submit(
+        await self._controller.submit_own(
             lambda image: balance(image, self._live.config, log_ends, full)
         )
 
     def _start_task(self, work: Coroutine[Any, Any, None], purpose: str) -> None:
-        task = asyncio.get_running_loop().create_task(work, name=purpose)
+        task = start_task(work, purpose)
         self._tasks.add(task)
-        task.add_done_callback(self._on_task_done)
-
-    def _on_task_done(self, task: "asyncio.Task[None]") -> None:
-        self._tasks.discard(task)
-        if not task.cancelled() and (error := task.exception()) is not None:
-            log.error("cannot %s: %r", task.get_name(), error)
+        task.add_done_callback(self._tasks.discard)
 
 
 def _now_ms() -> int:

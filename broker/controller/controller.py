@@ -31,6 +31,7 @@ from ...protocol.records import Record as LogRecord
 from ...transport.addresses import Address
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, StorageError
+from ..log.log import Log
 from ..log.recovery import Confirmed
 from ..metadata.image import MAX_DELETED_TOPICS, Image
 from ..metadata.records import TopicCreated, TopicDeleted
@@ -54,6 +55,7 @@ from ..raft.records import ControllerElected, MetadataRecord, decode_only
 from ..raft.voters import NO_DISK, voter_pinned
 from ..runtime.process import WallClock
 from ..runtime.steps import take_step
+from ..runtime.tasks import start_task
 from .command import Command, CommandResult, LongCommand, create_cluster
 from .log_ends import LogEnds
 from .replica_limits import ReplicaLimits
@@ -200,6 +202,11 @@ class Controller:
         return controller
 
     @property
+    def log(self) -> Log:
+        """Return the files of the metadata log."""
+        return self._log.log
+
+    @property
     def damage(self) -> str | None:
         """Return what is wrong with the metadata log, until it is repaired."""
         return self._log.log.describe_damage() if self._log.log.damage else None
@@ -222,9 +229,9 @@ class Controller:
         self.quorum.on_failure = self._fail
         is_new = self._log.end_offset == 0 and not self._cluster_exists
         if self._config.join:
-            self._joining = asyncio.get_running_loop().create_task(self._join())
+            self._joining = start_task(self._join(), "joining the cluster")
         elif is_new and not self._config.is_only_voter:
-            self._joining = asyncio.get_running_loop().create_task(self._find_cluster())
+            self._joining = start_task(self._find_cluster(), "finding the cluster")
         else:
             self._start_quorum()
 
@@ -330,10 +337,20 @@ class Controller:
         """
         if len(self._queue) >= MAX_QUEUED_COMMANDS:
             raise RuntimeError("too many changes of the cluster are waiting: try again later")
+        return await self._enqueue(command)
+
+    async def submit_own(self, command: Command | LongCommand) -> CommandResult:
+        """Like `submit`, for the node's background tasks, which clients must not crowd out."""
+        try:
+            return await self._enqueue(command)
+        except (StorageError, ControllerUnavailable):  # The node has reported it, or is stopping.
+            return self._refuse()
+
+    async def _enqueue(self, command: Command | LongCommand) -> CommandResult:
         result: asyncio.Future[CommandResult] = asyncio.get_running_loop().create_future()
         self._queue.append((command, result))
         if self._executing is None:
-            self._executing = asyncio.get_running_loop().create_task(self._execute_queued())
+            self._executing = start_task(self._execute_queued(), "executing commands")
         return await result
 
     async def send_request(self, request: Any, timeout_ms: int) -> Any:
@@ -638,7 +655,7 @@ class Controller:
 
     def _start_applying(self) -> None:
         if self._applying is None:
-            self._applying = asyncio.get_running_loop().create_task(self._apply())
+            self._applying = start_task(self._apply(), "applying metadata")
 
     async def _apply(self) -> None:
         """Apply all records committed since the last call, and call the listeners.
@@ -657,6 +674,11 @@ class Controller:
                     await self._snapshots.save(self.image, self._log, self.committed_offset)
         except (CorruptLog, StorageError, ProtocolError, UnknownRecord) as error:
             self._fail(error)
+        except Exception:
+            # Commands wait for this task, and a node that stops waits for them.
+            self._failure = ControllerUnavailable("this node cannot apply the metadata")
+            self._notify_waiters()
+            raise
         finally:
             self._applying = None
 
@@ -727,7 +749,7 @@ class Controller:
             return admit_voter(image, self.voters, node, may_replace=may_replace)
 
         if command(self.image).records:
-            task = asyncio.get_running_loop().create_task(self.submit(command))
+            task = start_task(self.submit_own(command), "admitting a voter")
             self._admitting[node.node_id] = task
             task.add_done_callback(lambda _: self._admitting.pop(node.node_id))
 
@@ -758,7 +780,7 @@ class Controller:
                 log.critical(message, damage)
             else:
                 log.error("the metadata log is damaged: %s", damage)
-            self._repairing = asyncio.get_running_loop().create_task(self._repair())
+            self._repairing = start_task(self._repair(), "the repair of the metadata log")
 
     async def _repair(self) -> None:
         try:

@@ -13,6 +13,7 @@ import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
+from itertools import count
 from typing import Generic, TypeVar
 
 from ...protocol.errors import ErrorCode
@@ -21,6 +22,7 @@ from ..log.files import CorruptLog, StorageError
 from ..peers.leaders import partition_of
 from ..replica.partition import Partition
 from ..runtime.steps import Steps
+from ..runtime.tasks import restarting, start_task
 from .node_parts import NodeParts
 from .shard import Shard
 
@@ -164,7 +166,15 @@ class Coordinator(ABC, Generic[ShardT]):
         if shard.is_empty:
             shard.is_loaded = True
         else:
-            shard.loading = self._loop.create_task(self._load(shard))
+            attempts, name = count(), f"loading {partition}"
+
+            async def load() -> None:
+                if next(attempts):  # The last attempt has left the state incomplete.
+                    self._load_again(shard)
+                else:
+                    await self._load(shard)
+
+            shard.loading = start_task(restarting(load, name), name)
         return shard
 
     async def _load(self, shard: ShardT) -> None:

@@ -16,6 +16,7 @@ from ..requests.context import Context
 from ..requests.dispatcher import Dispatcher
 from ..requests.routes import find_route_until
 from ..runtime import process
+from ..runtime.tasks import guarded
 from .connection import Connection
 from .scheduler import Scheduler
 
@@ -103,7 +104,9 @@ class Server:
             await self.admission.open(context.controller)
         for listener in self._listeners:
             await listener.start_serving()
-        self._sweep = self._loop.call_later(SWEEP_INTERVAL_S, self._sweep_connections)
+        self._sweep = self._loop.call_later(
+            SWEEP_INTERVAL_S, guarded(self._sweep_connections, "closing idle connections")
+        )
 
     def connect(self, listener: str = PLAINTEXT) -> asyncio.BufferedProtocol:
         """Return the protocol for a new socket of this listener."""
@@ -181,7 +184,9 @@ class Server:
         self._sweeps += 1
         if self._sweeps % TRIM_EVERY_SWEEPS == 1:  # Also soon after the start.
             self._release_memory()
-        self._sweep = self._loop.call_later(SWEEP_INTERVAL_S, self._sweep_connections)
+        self._sweep = self._loop.call_later(
+            SWEEP_INTERVAL_S, guarded(self._sweep_connections, "closing idle connections")
+        )
 
     def _release_memory(self) -> None:
         closed = self._most_connections - len(self._connections)

@@ -3,6 +3,13 @@
 The next start reads a log only from its checkpoint on, and refuses a log that ends before it. Each
 regular checkpoint also tries again to open the partitions for which the disk was too full, fills
 the reserve of disk space, and forgets idle producers.
+
+First it looks for deleted files. Writes and flushes of an open file still succeed after it has been
+deleted, so nothing else would keep the node from acknowledging records that no start can find.
+
+    what is gone              what the node does
+    the directory of a log    stops, as for a disk that fails; this includes the data directory
+    an active segment         reports damage; the repair begins a new segment, and fills the hole
 """
 
 import asyncio
@@ -11,7 +18,8 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 
 from ..controller.controller import Controller
-from ..log.files import DiskFull, StorageError, StorageFailed
+from ..log.files import CorruptLog, DiskFull, StorageError, StorageFailed
+from ..log.log import Log
 from ..log.offset_checkpoints import OffsetCheckpoints
 from ..log.recovery import Confirmed
 from ..log.topic_partition import TopicPartition
@@ -20,6 +28,8 @@ from ..raft.metadata_log import METADATA_LOG
 from ..replica.manager import ReplicaManager
 from ..replica.store import PartitionStore
 from ..runtime.process import ExpirationClock
+from ..runtime.steps import Steps, finish
+from ..runtime.tasks import start_task
 from .replica_host import ReplicaHost
 
 PRODUCERS_PER_STEP = 100
@@ -57,9 +67,14 @@ class Checkpointer:
         self._is_due = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
 
+    @property
+    def is_started(self) -> bool:
+        """Whether the start has opened the logs, and has called `start`."""
+        return self._task is not None
+
     def start(self) -> None:
         """Start to write checkpoints at regular intervals."""
-        self._task = asyncio.get_running_loop().create_task(self._checkpoint_regularly())
+        self._task = start_task(self._checkpoint_regularly(), "writing checkpoints")
 
     async def stop(self) -> None:
         """Stop the regular checkpoints."""
@@ -74,6 +89,7 @@ class Checkpointer:
     async def checkpoint(self) -> None:
         """Write one regular checkpoint."""
         try:
+            await finish(self._find_deleted_files())
             self._replica_host.retry_unavailable()
             await self._maintain_producers()
             await self._store.save_epochs(self._replicas.partitions.values())
@@ -89,6 +105,30 @@ class Checkpointer:
                 "log",
                 error,
             )
+
+    def check_files(self) -> None:
+        """Look for deleted files without waiting for the next checkpoint."""
+        try:
+            sum(self._find_deleted_files())
+        except StorageFailed as error:
+            self._fail(error)
+
+    def _find_deleted_files(self) -> Steps[None]:
+        self._check_active_segment(self._controller.log)
+        for partition in list(self._replicas.partitions.values()):
+            if not partition.is_removed:
+                self._check_active_segment(partition.log)
+            yield 1
+
+    def _check_active_segment(self, opened: Log) -> None:
+        files, active = self._replicas.files, opened.segments[-1]
+        if files.exists(path := active.path("log")):
+            return
+        for directory in (self._store.data_dir, opened.directory):
+            if not files.is_directory(directory):
+                raise StorageFailed(f"the directory {directory} has been deleted or moved")
+        if active not in opened.suspects:
+            opened.report(CorruptLog(path, 0, "the file is missing"))
 
     async def _maintain_producers(self) -> None:
         """Forget the idle producers, and write the savepoints and snapshots that are due."""

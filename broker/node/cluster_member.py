@@ -48,6 +48,7 @@ from ..replica.fetcher import ReplicaFetcher
 from ..replica.isr_changes import IsrChanges
 from ..replica.manager import ReplicaManager
 from ..runtime.process import WallClock
+from ..runtime.tasks import guarded, start_task
 from .cluster_clock import ClusterClock
 from .faulty_replicas import FaultyReplicas
 from .leaderless import LeaderlessPartitions
@@ -128,7 +129,7 @@ class BrokerSession:
     async def register(self) -> int:
         """Register this broker, start the heartbeats and return its epoch; raises BrokerIdTaken."""
         self.epoch = await self._register()
-        self._heartbeats = asyncio.get_running_loop().create_task(self._send_heartbeats())
+        self._heartbeats = start_task(self._send_heartbeats(), "sending heartbeats")
         return self.epoch
 
     async def leave(self) -> bool:
@@ -318,7 +319,7 @@ class ClusterMember:
     def begin_start(self) -> None:
         """Watch the disk, and log regularly what the start is waiting for."""
         self._watch_disk()  # This node may become the controller before it has registered.
-        self._delay_log = self._loop.create_task(self._log_delays())
+        self._delay_log = start_task(self._log_delays(), "watching the start")
 
     async def finish_start(self) -> None:
         """Wait until this broker can lead, and until a voter with a new disk has its vote."""
@@ -424,9 +425,7 @@ class ClusterMember:
             clock=self._clock if isinstance(self._clock, ClusterClock) else None,
             max_replicas=replicas.files.max_open_logs(),
         )
-        self._changes = IsrChanges(
-            config.node_id, lambda: session.epoch, self._ask, replicas, self._loop
-        )
+        self._changes = IsrChanges(config.node_id, lambda: session.epoch, self._ask, replicas)
         replicas.on_isr_proposal = self._changes.propose
         replicas.lacks_metadata = self._may_lack_metadata
         await session.register()
@@ -440,7 +439,10 @@ class ClusterMember:
         faulty = FaultyReplicas(
             config.node_id, lambda: session.epoch, self._controller, replicas, self._replica_host
         )
-        self._reporting = [self._loop.create_task(each.run()) for each in (leaderless, faulty)]
+        self._reporting = [
+            start_task(leaderless.run(), "reporting log ends"),
+            start_task(faulty.run(), "reporting faulty replicas"),
+        ]
 
     async def leave(self) -> None:
         """Hand over the leadership of this node's partitions to other brokers before a shutdown."""
@@ -518,12 +520,16 @@ class ClusterMember:
             session.is_paused = faults.has_stale_metadata = is_out
             self._update_lease(session)
         pause_s = limit_s / disk_watch.CHECKS
-        self._timers["watch disk"] = self._loop.call_later(pause_s, self._watch_disk)
+        self._timers["watch disk"] = self._loop.call_later(
+            pause_s, guarded(self._watch_disk, "watching the disk")
+        )
 
     def _shrink_isrs_regularly(self) -> None:
         self._replicas.shrink_isrs()
         pause_s = self._config.replica_lag_time_max_ms / 1000 / 2
-        self._timers["shrink ISRs"] = self._loop.call_later(pause_s, self._shrink_isrs_regularly)
+        self._timers["shrink ISRs"] = self._loop.call_later(
+            pause_s, guarded(self._shrink_isrs_regularly, "shrinking ISRs")
+        )
 
 
 async def _cancelled(task: "asyncio.Task[None] | None") -> None:

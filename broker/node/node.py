@@ -1,8 +1,8 @@
 """One node: starts and stops its parts.
 
-`parts.py` has the steps of a start and of a stop. If the disk fails, the node ends at once: without
-further responses, and without a clean marker. `node_process.py` turns signals into these calls, and
-the result into an exit status.
+`parts.py` has the steps of a start and of a stop. If the disk or a background task fails, the node
+ends at once: without further responses, and without a clean marker. `node_process.py` turns signals
+into these calls, and the result into an exit status.
 
 If the metadata log is damaged, the first parts only repair it, and new ones then load it.
 """
@@ -24,6 +24,7 @@ from ..raft.peers import CannotJoinCluster, ForeignDirectory
 from ..raft.raft_log import RaftError
 from ..runtime.events import RecentEvents
 from ..runtime.process import ExpirationClock, WallClock
+from ..runtime.tasks import TaskFailed, supervise
 from ..security.cluster_secret import read_secret
 from ..security.exposure import check_exposure, check_membership
 from .data_dir import CannotLock, data_dir_of
@@ -82,6 +83,7 @@ class Node:
     async def start(self) -> None:
         """Start serving. Raises ConfigError or NodeError if the start is refused."""
         self.stopping = asyncio.get_running_loop().create_future()
+        supervise(self._on_task_failed)
         _check_options(self.config)
         path, is_optional = self.config.cluster_secret_file, self.config.cluster_secret_optional
         self._lasting = Lasting(
@@ -111,7 +113,7 @@ class Node:
             await self.parts.stop(is_clean=False)
             if isinstance(error, _UNUSABLE):
                 raise NodeError(f"data directory {self.data_dir}: {error}") from error
-            if isinstance(error, CannotListen | CannotLock | CannotJoinCluster):
+            if isinstance(error, CannotListen | CannotLock | CannotJoinCluster | TaskFailed):
                 raise NodeError(str(error)) from error
             raise
 
@@ -132,6 +134,9 @@ class Node:
         if not self.stopping.done():
             self.stopping.set_result(failure)
 
+    def _on_task_failed(self, failure: TaskFailed) -> None:
+        self.fail(failure.error if isinstance(failure.error, StorageFailed) else failure)
+
     async def _run_unless_failed(self, work: Coroutine[None, None, bool]) -> bool:
         """Run `work`, which may wait for other nodes forever, until the node fails."""
         working = asyncio.create_task(work)
@@ -145,7 +150,7 @@ class Node:
         )
         if is_ended and self.stopping.done():
             failure = self.stopping.result()
-            has_message = isinstance(failure, CannotJoinCluster)
+            has_message = isinstance(failure, CannotJoinCluster | TaskFailed)
             raise (
                 failure if has_message else NodeError(f"data directory {self.data_dir}: {failure}")
             )

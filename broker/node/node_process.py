@@ -16,6 +16,7 @@ from ...transport.descriptors import raise_descriptor_limit
 from ..config.broker import BrokerConfig
 from ..log.files import StorageError, StorageFailed
 from ..runtime.process import shorten_collections
+from ..runtime.tasks import log_exception
 from .node import Node
 
 OnReady: TypeAlias = Callable[[Node], Iterable[str]]
@@ -48,6 +49,7 @@ async def run_until_stopped(node: Node, on_ready: OnReady | None = None) -> int:
     Calls `on_ready` when clients can use the node.
     """
     node.events.install()
+    asyncio.get_running_loop().set_exception_handler(log_exception)
     if not await _start_unless_signalled(node):
         return 0
     where = f"{node.ports.describe()}, data {node.data_dir}"
@@ -60,7 +62,7 @@ async def run_until_stopped(node: Node, on_ready: OnReady | None = None) -> int:
         return 1
     try:
         await node.stop()
-    except StorageError as error:
+    except (StorageError, FileNotFoundError) as error:  # The directory may have been deleted.
         node.fail(error)
         log.error("unclean shutdown: %s; the next start will run log recovery", error)
         return 1

@@ -32,7 +32,7 @@ from random import Random
 from typing import TYPE_CHECKING, cast
 
 from ...hosting.installation import how_to_install
-from ...protocol.control import Forward, RegisterBroker, SupportedFeature
+from ...protocol.control import Forward, RegisterBroker, StorageReport, SupportedFeature
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
 from ...transport.connector import Connector
@@ -395,8 +395,13 @@ class Parts:
             self.control_security,
             self._problems,
             self.coordinators.describe_windows,
-            lambda: report_storage(self.replicas, self.store, self.controller.damage),
+            self._report_storage,
         )
+
+    def _report_storage(self) -> StorageReport:
+        if self.checkpointer.is_started:
+            self.checkpointer.check_files()
+        return report_storage(self.replicas, self.store, self.controller.damage)
 
     def _secure_connectors(self) -> None:
         """Give the connectors the security of their listeners; raises ConfigError."""

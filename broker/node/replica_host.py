@@ -41,6 +41,7 @@ from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
 from ..replica.store import PartitionIdentity, PartitionStore
 from ..requests.coordinators import Coordinators
+from ..runtime.tasks import start_task
 
 if TYPE_CHECKING:
     from ..repair.replicas import ReplicaRepairs
@@ -297,7 +298,7 @@ class ReplicaHost:
         if name not in self._loads and next(steps, None) is not None:
             if name not in self._replicas.unserved:
                 self._mark_unavailable(name, ErrorCode.KAFKA_STORAGE_ERROR, "it is being loaded")
-            self._loads[name] = asyncio.create_task(self._finish_load(name, steps))
+            self._loads[name] = start_task(self._finish_load(name, steps), "loading a partition")
 
     async def _finish_load(self, name: TopicPartition, steps: Stepwise[None]) -> None:
         try:

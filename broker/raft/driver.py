@@ -26,6 +26,7 @@ from ...protocol.batch import read_header
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import iterate
 from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..runtime.tasks import guarded, start_task
 from .leader import FetchProgress
 from .link import ControllerUnavailable
 from .messages import (
@@ -292,7 +293,7 @@ class RaftDriver:
                 case SaveVote() if self.is_only_voter:
                     effects += effect.then(self._now_ms())
                 case SaveVote() | Append() | Truncate():
-                    self._writing = self._loop.create_task(self._write(effect))
+                    self._writing = start_task(self._write(effect), "writing the metadata log")
                 case SendRequest():
                     self._send(effect)
                 case SendResponse(handle, response, read):
@@ -335,7 +336,7 @@ class RaftDriver:
         kind = (effect.to, type(effect.request))
         if (older := self._sent.get(kind)) is not None:
             older.cancel()
-        task = self._loop.create_task(self._await_response(effect))
+        task = start_task(self._await_response(effect), "a request of Raft")
         self._sent[kind] = task
 
     async def _await_response(self, effect: SendRequest) -> None:
@@ -373,7 +374,7 @@ class RaftDriver:
             self._timer = None
         if deadline_ms is not None and self._raft is not None:
             tick = partial(self._handle, self._raft.tick)
-            self._timer = self._loop.call_at(deadline_ms / 1000, tick)
+            self._timer = self._loop.call_at(deadline_ms / 1000, guarded(tick, "the timer of Raft"))
 
     def _fail(self, error: Exception) -> None:
         """Stop sending messages and report the error, after which the node exits."""

@@ -39,6 +39,7 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..replica.problems import describe_damage
 from ..replica.store import PartitionStore
+from ..runtime.tasks import restarting, start_task
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
 from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start, has_witness, of_old_follower
@@ -115,16 +116,20 @@ class ReplicaRepairs:
         await self._brokers.stop()
 
     def _start(self, key: object, work: Callable[[], Coroutine[None, None, None]]) -> None:
-        async def run() -> None:
+        async def attempt() -> None:
             try:
                 await work()
             except StorageFailed as error:
                 self._replicas.on_failure(error)
+
+        async def run() -> None:
+            try:
+                await restarting(attempt, "the repair of a partition")
             finally:
                 del self._tasks[key]
 
         if key not in self._tasks:
-            self._tasks[key] = self._loop.create_task(run())
+            self._tasks[key] = start_task(run(), "the repair of a partition")
 
     def _find_damaged(self, name: TopicPartition) -> Partition | UnloadedLog | None:
         found = self._replicas.find(*name) or self._replicas.unloaded.get(name)

@@ -34,6 +34,7 @@ from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
 from ..log.segment import Segment
 from ..runtime.process import ExpirationClock
+from ..runtime.tasks import restarting, start_task
 from .deleting import (
     delete_records,
     expired_segments,
@@ -88,14 +89,14 @@ class Housekeeping:
 
     def start(self) -> None:
         """Start to run retention and compaction at regular intervals."""
-        loop = asyncio.get_running_loop()
-        self._tasks.append(loop.create_task(self._delete_regularly(), name="log retention"))
-        self._tasks.append(loop.create_task(self._verify_regularly(), name="log verification"))
-        self._tasks.append(loop.create_task(self._watch_clock(), name="watching the clock"))
+        jobs = {
+            "log retention": self._delete_regularly,
+            "log verification": self._verify_regularly,
+            "watching the clock": self._watch_clock,
+        }
         if self._config.log_cleaner_enable:
-            self._tasks.append(loop.create_task(self._compact_regularly(), name="log compaction"))
-        for task in self._tasks:
-            task.add_done_callback(_log_internal_error)
+            jobs["log compaction"] = self._compact_regularly
+        self._tasks = [start_task(restarting(job, name), name) for name, job in jobs.items()]
 
     async def stop(self) -> None:
         """Stop retention and compaction; no log is being changed on return."""
@@ -243,10 +244,3 @@ class Housekeeping:
         while True:
             await asyncio.sleep(self._config.log_cleaner_backoff_ms / 1000)
             await self.compact_dirty_logs()
-
-
-def _log_internal_error(task: asyncio.Task[None]) -> None:
-    """Log the internal error that ended a task; normally the tasks run until they are cancelled."""
-    if not task.cancelled():
-        message = "%s has stopped until the next start, because of an internal error"
-        log.critical(message, task.get_name(), exc_info=task.exception())

@@ -20,6 +20,7 @@ from ...protocol.control import (
     Refused,
 )
 from ...protocol.errors import ErrorCode
+from ..runtime.tasks import start_task
 from .in_sync import IsrProposal
 from .manager import ReplicaManager
 from .partition import Partition
@@ -44,13 +45,11 @@ class IsrChanges:
         broker_epoch: Callable[[], int],
         send: Send,
         replicas: ReplicaManager,
-        loop: asyncio.AbstractEventLoop,
     ) -> None:
         self._broker_id = broker_id
         self._broker_epoch = broker_epoch
         self._send = send
         self._replicas = replicas
-        self._loop = loop
         self._waiting: dict[Partition, None] = {}
         self._working: asyncio.Task[None] | None = None
 
@@ -58,7 +57,7 @@ class IsrChanges:
         """Send the partition's `isr_proposal` to the controller with the next request."""
         self._waiting[partition] = None
         if self._working is None:
-            self._working = self._loop.create_task(self._work())
+            self._working = start_task(self._work(), "changing ISRs")
 
     async def stop(self) -> None:
         """Stop sending ISR changes to the controller."""

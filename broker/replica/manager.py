@@ -29,6 +29,7 @@ from ..log.log import FlushPoint
 from ..log.topic_partition import TopicPartition
 from ..runtime.process import stopwatch_s
 from ..runtime.refusal_log import RefusalLog
+from ..runtime.tasks import guarded, start_task
 from . import appending, leading
 from .counters import PartitionCounters, add_up
 from .disk_watch import DiskWatch
@@ -245,7 +246,7 @@ class ReplicaManager:
 
     def _start_flushing(self) -> None:
         if self._flushing is None:
-            self._flushing = self._loop.create_task(self._flush_rounds())
+            self._flushing = start_task(self._flush_rounds(), "flushing records")
 
     async def _flush_rounds(self) -> None:
         try:
@@ -346,7 +347,9 @@ class ReplicaManager:
         deadline_ms = self._purgatory.deadline_ms()
         if deadline_ms is not None:
             self._timer_ms = deadline_ms
-            self._timer = self._loop.call_at(deadline_ms / 1000, self._expire)
+            self._timer = self._loop.call_at(
+                deadline_ms / 1000, guarded(self._expire, "timing out requests")
+            )
 
     def _expire(self) -> None:
         self._timer = None
@@ -372,7 +375,9 @@ class ReplicaManager:
         if self._loop.time() >= lease_end_s:
             self._end_lease()
             return
-        self._lease_timer = self._loop.call_at(lease_end_s, self._end_lease)
+        self._lease_timer = self._loop.call_at(
+            lease_end_s, guarded(self._end_lease, "ending the lease")
+        )
         if self.is_suspended:
             self.suspend(is_suspended=False)
 

@@ -14,6 +14,8 @@ from collections.abc import Callable, Coroutine, Generator, Iterable
 from contextlib import suppress
 from typing import Any, TypeAlias, TypeVar
 
+from .tasks import start_task
+
 ENTRIES_PER_STEP = 256
 """An entry is a record, a group or a partition, and takes 2 to 40 µs."""
 STEPS_PER_TURN = 8
@@ -85,7 +87,7 @@ class Background:
                 take_step(work)
             except StopIteration:
                 return None
-        task = asyncio.get_running_loop().create_task(self.finish(work))
+        task = start_task(self.finish(work), "the upkeep of a coordinator")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task

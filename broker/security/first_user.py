@@ -6,16 +6,15 @@ start, and again after each record, such as its own election or the registration
 
 import asyncio
 import logging
-from contextlib import suppress
 from dataclasses import asdict
 
 from ..config.options import shown
 from ..controller.command import CommandResult
 from ..controller.controller import Controller
 from ..controller.features import with_needed_format
-from ..log.files import StorageError
 from ..metadata.image import Image
 from ..metadata.records import UserCredentialChanged
+from ..runtime.tasks import start_task
 from .users import Credentials
 
 log = logging.getLogger("minikafka.security")
@@ -37,13 +36,12 @@ class FirstUser:
     def _try_again(self, *_: object) -> None:
         is_trying = self._attempt is not None and not self._attempt.done()
         if not is_trying and not self._controller.image.has_had_users:
-            self._attempt = asyncio.create_task(self._try())
+            self._attempt = start_task(self._try(), "creating the first user")
 
     async def _try(self) -> None:
         controller = self._controller
-        with suppress(StorageError):  # The controller reports it.
-            if controller.is_active and (await controller.submit(self._command)).records:
-                log.info("created the first user, %s", shown(self._name))
+        if controller.is_active and (await controller.submit_own(self._command)).records:
+            log.info("created the first user, %s", shown(self._name))
 
     def _command(self, image: Image) -> CommandResult:
         if image.has_had_users:

@@ -283,6 +283,14 @@ class ServedNode:
             async with asyncio.timeout(DEADLINE_S):
                 await self.node.stop()
 
+    async def failure(self) -> Exception | None:
+        """Wait until the node fails, end what its process would take with it, and return why."""
+        self._is_stopped = True
+        async with asyncio.timeout(DEADLINE_S):
+            failure = await self.node.stopping
+            await self.node.parts.stop(is_clean=False)
+        return failure
+
     async def close(self) -> None:
         """Close the clients and stop."""
         for client in self._clients:

@@ -1473,6 +1473,13 @@ MUTATIONS = (
         "tests/sim/test_log_start.py",
     ),
     _mutation(
+        "deleted files: a checkpoint does not look for them",
+        "broker/node/checkpointer.py",
+        "            await finish(self._find_deleted_files())\n",
+        "",
+        "tests/broker/node/test_deleted_files.py",
+    ),
+    _mutation(
         "hanging disk: the leader keeps its partitions",
         "broker/node/faulty_replicas.py",
         "if replicas.faults.disk.hangs:",

@@ -1,5 +1,6 @@
 """Retention deletes old segments one by one, without disturbing readers."""
 
+import asyncio
 import os
 from collections.abc import Sequence
 from pathlib import Path
@@ -302,14 +303,21 @@ async def test_a_broken_disk_stops_the_node(tmp_path: Path) -> None:
         assert len(failures) == 1
 
 
-def test_an_internal_error_is_logged(
+def test_retention_starts_again_after_an_internal_error(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def test(loop: SteppedLoop) -> None:
         async with serving(tmp_path) as node:
-            await fill(node, [NOW_MS] * 3)
-            monkeypatch.setattr("minikafka.broker.replica.housekeeping.expired_segments", None)
-            loop.advance(31)
-            await until(lambda: "log retention has stopped until the next start" in caplog.text)
+            await fill(node, [NOW_MS] * 3, retention_ms="1000")
+            with monkeypatch.context() as patch:
+                patch.setattr("minikafka.broker.replica.housekeeping.expired_segments", None)
+                loop.advance(31)
+                await until(lambda: any(each.exc_info for each in caplog.records))
+            partition = node.partition("orders")
+            assert partition.log.log_start_offset == 0
+            for _ in range(5):  # The pause ends, and then the wait for the first check.
+                loop.advance(31)
+                await asyncio.sleep(0)
+            await until(lambda: partition.log.log_start_offset)
 
     run_stepped(test)

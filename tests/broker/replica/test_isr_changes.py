@@ -58,7 +58,6 @@ class Leader:
             lambda: world.brokers[1].epoch,
             self.controller.ask,
             world.brokers[1].replicas,
-            asyncio.get_running_loop(),
         )
         world.brokers[1].replicas.on_isr_proposal = self.changes.propose
         world.fetch(3, rounds=2)
