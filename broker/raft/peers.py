@@ -58,6 +58,7 @@ FIND_CLUSTER_BACKOFF_S = 0.05
 WAIT_FOR_ALL_VOTERS_S = 3.0
 """Time before a majority creates a cluster without the others, which may be loading an old one."""
 _HOW_TO_GROW: Final = "; for more voters, see `minikafka add-voters --help`"
+_HOW_TO_REJOIN: Final = 'see "A node of another cluster" in troubleshooting.md'
 Result = TypeVar("Result")
 
 
@@ -127,6 +128,11 @@ class QuorumConfig:
             how = "standalone"
         is_partial = has_followed and stored == {self.node_id}
         hint = _HOW_TO_GROW if len(stored) == 1 < len(expected) else ""
+        if stored == {self.node_id} and not has_followed:
+            hint += (
+                "; if the other nodes have a cluster already, this directory belongs to another "
+                f"cluster, which this node has founded by itself: {_HOW_TO_REJOIN}"
+            )
         raise ForeignDirectory(
             f"this node was started {how}, but its cluster has "
             f"{'several voters' if is_partial else voter_list(stored)}: start the node with the "
@@ -170,8 +176,9 @@ class Peers:
         if len(ids) < enough:
             return None
         return (
-            f"it belongs to cluster {self._cluster_id()!r}, but the nodes in --voters or "
-            f"--join belong to {ids[0]!r}: correct the addresses, or use another --data-dir"
+            f"it belongs to another cluster, {self._cluster_id()!r}, than the nodes in --voters or "
+            f"--join, which belong to {ids[0]!r}: correct the addresses or --data-dir, or "
+            f"{_HOW_TO_REJOIN}"
         )
 
     def blocked_by(self, leader_id: int) -> str:
@@ -330,7 +337,7 @@ class Peers:
         if len({response.created_ms, self.created_ms()} - {None}) > 1:
             return (
                 f"node {node_id} belongs to another cluster with the same cluster.id, which empty "
-                "nodes have created; keep the data directories of only one of the two"
+                f"nodes have created; {_HOW_TO_REJOIN}"
             )
         return None
 

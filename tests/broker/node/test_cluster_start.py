@@ -93,7 +93,22 @@ async def test_a_node_of_another_cluster_stops_and_the_cluster_continues(tmp_pat
             assert f"{config.data_dir}: " in sentence
             assert f"'{own}'" in sentence
             assert "--data-dir" in sentence
+            assert "another cluster" in sentence
         assert await nodes.leader()
+
+
+async def test_a_node_that_has_founded_its_own_cluster_joins_as_the_manual_says(tmp_path):
+    async with running(tmp_path, 1, 2) as nodes:
+        async with serving(nodes.data_dir(3), node_id=3) as alone:
+            await alone.create("stray")
+        for config in (nodes.config(3), nodes.config(3, join=nodes.control(1))):
+            assert "another cluster" in await refused(config)
+        nodes.data_dir(3).rename(tmp_path / "aside")
+        await nodes.start(3)
+        images = [parts_of(nodes.nodes[each]).controller.image for each in (1, 3)]
+        assert images[0].cluster_id == images[1].cluster_id
+        async with serving(tmp_path / "aside", node_id=3) as alone:
+            assert "stray" in parts_of(alone.node).controller.image.topics
 
 
 @pytest.mark.parametrize(

@@ -214,10 +214,8 @@ async def test_a_joining_node_asks_one_node_after_the_other_for_the_voters() -> 
             await peers.find_voters(DEADLINE_MS)
         foreign = peers.foreign_cluster
         assert foreign is not None
-        assert (
-            "it belongs to cluster 'c', but the nodes in --voters or --join belong to 'd'"
-            in foreign
-        )
+        assert "another cluster, 'c'" in foreign
+        assert "belong to 'd'" in foreign
 
 
 @pytest.mark.parametrize(
