@@ -3,7 +3,7 @@
 import asyncio
 import json
 from collections.abc import Mapping
-from contextlib import suppress
+from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
 import click
@@ -22,10 +22,10 @@ from ..command import Bootstrap
 from ..failure import Failure
 from ..terminal.table import show
 from .cluster_warnings import (
+    QUORUM_TIMEOUT_S,
     cluster_warnings,
     no_controller,
     nodes_down,
-    quorum_if_known,
     redundancy_warnings,
     storage_warnings,
 )
@@ -159,14 +159,20 @@ async def _describe(bootstrap: Bootstrap, with_quorum: bool) -> _State:
             if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
                 raise
             moving = {}  # The rest needs no permission for the cluster.
-        quorum = None
-        if with_quorum:
-            quorum = await admin.describe_quorum()
-        else:
-            with suppress(TimeoutError):
-                quorum = await quorum_if_known(admin)
+        quorum, has_quorum = None, True
+        try:
+            async with asyncio.timeout(None if with_quorum else QUORUM_TIMEOUT_S):
+                quorum = await admin.describe_quorum()
+        except (KafkaError, TimeoutError) as error:
+            if with_quorum:
+                raise
+            has_quorum = not isinstance(error, UnsupportedByCluster)
         cluster, topics = await admin.describe_cluster(), await admin.describe_topics()
         down = await nodes_down(admin, cluster, topics, quorum)
+    if has_quorum:
+        # Except with ZooKeeper, a cluster's description may name any broker that forwards requests.
+        leader_id = None if quorum is None else quorum.leader_id
+        cluster = replace(cluster, controller_id=-1 if leader_id is None else leader_id)
     warnings = [*cluster_warnings(cluster, topics, quorum)]
     return _State(cluster, topics, quorum, down, _under_replicated(topics, moving), warnings)
 
