@@ -9,6 +9,7 @@ from django.apps import apps
 from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 
+from ..tasks.outbox.connection_thread import current_connection_thread
 from ..tasks.outbox.database import MYSQL, TABLE, Database, Execute, Result, first_value
 
 _PARAMETER: Final = re.compile(r"(?<=[ (]):(\w+)")
@@ -60,14 +61,14 @@ class DjangoDatabase(Database):
         """A TestCase runs in `atomic`."""
         return self._connection().in_atomic_block
 
-    def release(self) -> None:
+    def _release(self) -> None:
         """Return this thread's connection to Django's pool, if there is one."""
         if self._connection().settings_dict["OPTIONS"].get("pool"):
-            self.close()
+            self._close()
         else:
             _kept.add(self._connection())
 
-    def close(self) -> None:
+    def _close(self) -> None:
         """Close this thread's connection, unless a TestCase needs it."""
         if not (connection := self._connection()).in_atomic_block:
             _kept.discard(connection)
@@ -87,7 +88,9 @@ class DjangoDatabase(Database):
         with connection.cursor() as cursor:
             execute = partial(_execute, cursor)
             # On MySQL, the isolation level also applies in autocommit, and each row is a statement.
-            if connection.in_atomic_block or (connection.get_autocommit() and self.vendor != MYSQL):
+            # A worker needs the time limits of `_prepare`, while a commit hook has to be fast.
+            needs_atomic = self.vendor == MYSQL or current_connection_thread() is not None
+            if connection.in_atomic_block or (connection.get_autocommit() and not needs_atomic):
                 return work(execute)
             if connection.get_autocommit():
                 with transaction.atomic(self._alias):
@@ -105,7 +108,9 @@ class DjangoDatabase(Database):
 
     def _connection(self) -> BaseDatabaseWrapper:
         """Follow the settings, which a test runner changes."""
-        connection = connections[self._alias]
+        connection, thread = connections[self._alias], current_connection_thread()
+        if thread and thread.follows_timeout and connection.settings_dict["OPTIONS"].get("pool"):
+            connection = self._leave_pool()  # Its other connections may be silent too.
         if (name := connection.settings_dict["NAME"]) != self._database_name:
             self.schema, self._database_name = None, name
         return connection
@@ -119,15 +124,21 @@ class DjangoDatabase(Database):
     def _look_up(self) -> None:
         """Connect past the pool, whose connections may still have the schema of a tenant."""
         usual = self._connection()
-        options = {**usual.settings_dict["OPTIONS"]}
-        options.pop("pool", None)
-        new = type(usual)({**usual.settings_dict, "OPTIONS": options}, self._alias)
-        connections[self._alias] = new  # Receivers of `connection_created` may look here.
+        new = self._leave_pool()
         try:
             self.schema = self._transact(self._current_schema)
         finally:
             connections[self._alias] = usual
             new.close()
+
+    def _leave_pool(self) -> BaseDatabaseWrapper:
+        """Give this thread a connection of its own, also for receivers of `connection_created`."""
+        usual = connections[self._alias]
+        options = {**usual.settings_dict["OPTIONS"]}
+        options.pop("pool", None)
+        new = type(usual)({**usual.settings_dict, "OPTIONS": options}, self._alias)
+        connections[self._alias] = new
+        return new
 
 
 def _execute(cursor: Any, statement: str, /, **values: object) -> Result:

@@ -4,6 +4,8 @@
     publish ──> row in the same table ────────────commit──> relay ──> any topic, in order
 
 database        the table, and what the relay needs of Django or SQLAlchemy to reach it
+connection_thread
+                limits each wait for the database, also on a connection that has fallen silent
 session_outbox  what a queue needs of its option `outbox`
 store           the statements for the jobs of a queue
 relay           sends committed jobs, and deletes their rows

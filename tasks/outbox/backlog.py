@@ -52,15 +52,16 @@ class Backlog:
 
     def keep_counting(self, stop: threading.Event) -> None:
         """Count in this thread until `stop` is set."""
-        while not stop.is_set():
-            try:
-                self.count()
-            except Exception as error:  # noqa: BLE001 - drivers raise their own
-                self._report("the worker cannot count them", error)
-                with contextlib.suppress(Exception):
-                    self._database.close()
-            stop.wait(COUNT_EVERY_S)
-        self._database.close()
+        with self._database.with_time_limit():
+            while not stop.is_set():
+                try:
+                    self.count()
+                except Exception as error:  # noqa: BLE001 - drivers raise their own
+                    self._report("the worker cannot count them", error)
+                    with contextlib.suppress(Exception):
+                        self._database.close()
+                stop.wait(COUNT_EVERY_S)
+            self._database.close()
 
     def count(self) -> None:
         """Update `waiting`, and warn of old rows; raises the errors of the database."""

@@ -59,12 +59,13 @@ class Courier:
 
     def _deliver(self, inbox: SimpleQueue[Entry | None]) -> None:
         taken: list[Entry | None] = []
-        while None not in taken:
-            try:
-                taken = [inbox.get(timeout=IDLE_S)]
-            except Empty:
-                self._relay.close()
-                taken = [inbox.get()]
-            taken += [inbox.get() for _ in range(min(inbox.qsize(), BATCH_ROWS - 1))]
-            self._relay.hand_over([each for each in taken if each is not None])
-        self._relay.close()
+        with self._relay.database.with_time_limit():
+            while None not in taken:
+                try:
+                    taken = [inbox.get(timeout=IDLE_S)]
+                except Empty:
+                    self._relay.close()
+                    taken = [inbox.get()]
+                taken += [inbox.get() for _ in range(min(inbox.qsize(), BATCH_ROWS - 1))]
+                self._relay.hand_over([each for each in taken if each is not None])
+            self._relay.close()

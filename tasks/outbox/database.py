@@ -17,12 +17,14 @@ table. So all statements name the schema in which a new connection finds the tab
 import asyncio
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Future
-from contextlib import closing
+from contextlib import closing, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, Final, NamedTuple, Protocol, TypeVar
+
+from .connection_thread import ConnectionThread, current_connection_thread
 
 TABLE: Final = "minikafka_outbox"
 POSTGRESQL: Final = "postgresql"
@@ -33,6 +35,9 @@ TESTED: Final = (POSTGRESQL, MYSQL, SQLITE)
 
 FROZEN_MS: Final = 10_000
 """After this time, PostgreSQL ends the transaction of a frozen relay, and frees its locks."""
+LOCK_WAIT_MS: Final = 15_000
+"""PostgreSQL has to end a wait for a lock before the relay gives up the connection. Otherwise each
+try would leave one more connection waiting, until the application gets none."""
 LOOKUP_S: Final = 5.0
 """How long an insert waits for a new connection to find the table; the pool may be exhausted."""
 
@@ -44,6 +49,14 @@ APPLICATION_LOOP: Final = ContextVar[asyncio.AbstractEventLoop | None]("loop", d
 """In a thread of the relay, the event loop in which the application has opened its clients."""
 
 T = TypeVar("T")
+
+
+class _OfThread(threading.local):
+    delegate: ConnectionThread | None = None
+    """Within `with_time_limit`, the thread that has the connection of this one."""
+
+
+_own: Final = _OfThread()
 
 
 class Result(NamedTuple):
@@ -75,8 +88,26 @@ class Database(ABC):
     def run(self, work: Callable[[Execute], T]) -> T:
         """Run a transaction, whose statements call the table `$outbox`; raises database errors."""
         if self._lacks_schema:
-            self._look_up()
-        return self._transact(lambda execute: work(partial(self._execute, execute)))
+            self._within_limit(self._look_up)
+        return self._within_limit(
+            partial(self._transact, lambda execute: work(partial(self._execute, execute)))
+        )
+
+    @contextmanager
+    def with_time_limit(self) -> Generator[None]:
+        """During a block, this thread gets TimeoutError if the database does not respond.
+
+        SQLite has no connection that could fall silent, and limits its waits for locks by itself.
+        """
+        if self.vendor != SQLITE:
+            with suppress(RuntimeError):  # The system has no thread left, or Python exits.
+                self._delegate(follows_timeout=False)
+        try:
+            yield
+        finally:
+            thread, _own.delegate = _own.delegate, None
+            if thread is not None:
+                thread.abandon()
 
     def execute(self, statement: str, /, **values: object) -> Result:
         """Run one statement as a transaction."""
@@ -159,13 +190,20 @@ class Database(ABC):
         """In a test, return whether its rows are in a transaction that only this thread sees."""
         return False
 
-    @abstractmethod
     def release(self) -> None:
         """Give this thread's connection back if it belongs to the application's pool."""
+        self._within_limit(self._release)
 
-    @abstractmethod
     def close(self) -> None:
         """Close this thread's connection; the next transaction opens another."""
+        with suppress(TimeoutError):  # That has given up the connection too.
+            self._within_limit(self._close)
+
+    @abstractmethod
+    def _release(self) -> None: ...
+
+    @abstractmethod
+    def _close(self) -> None: ...
 
     @abstractmethod
     def _transact(self, work: Callable[[Execute], T]) -> T:
@@ -182,6 +220,19 @@ class Database(ABC):
     def _look_up(self) -> None:
         """Set `schema` to that in which a new connection finds the table."""
 
+    def _within_limit(self, function: Callable[[], T]) -> T:
+        if (thread := _own.delegate) is None:
+            return function()
+        if thread.is_abandoned:
+            thread = self._delegate(follows_timeout=True)
+        return thread.call(function)
+
+    def _delegate(self, follows_timeout: bool) -> ConnectionThread:
+        thread = ConnectionThread(self._close, follows_timeout)
+        thread.start()
+        _own.delegate = thread
+        return thread
+
     def _loop_of_caller(self) -> asyncio.AbstractEventLoop | None:
         return None
 
@@ -194,8 +245,11 @@ class Database(ABC):
             execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
         if self.vendor == POSTGRESQL:
             execute(f"SET LOCAL idle_in_transaction_session_timeout = {FROZEN_MS}")
+            execute(f"SET LOCAL lock_timeout = {LOCK_WAIT_MS}")
 
     def _execute(self, execute: Execute, statement: str, /, **values: object) -> Result:
+        if (thread := current_connection_thread()) is not None:
+            thread.note_progress()
         table = ".".join(self._quoted(each) for each in (self.schema, self.table) if each)
         return execute(statement.replace("$outbox", table), backend=self.backend, **values)
 

@@ -45,15 +45,16 @@ async def in_threads(*functions: Callable[[threading.Event], None]) -> AsyncGene
 
 def keep_sweeping(relay: Relay | EventRelay, stop: threading.Event) -> None:
     """Sweep in this thread until `stop` is set, through any outage."""
-    while not stop.is_set():
-        try:
-            has_more = relay.sweep(stop)
-            relay.database.release()
-            if has_more:
-                continue
-        except Exception as error:  # noqa: BLE001 - drivers raise their own; the rows stay
-            relay.report("the worker cannot empty the outbox, and keeps trying", error)
-            with contextlib.suppress(Exception):
-                relay.database.close()
-        stop.wait(SWEEP_EVERY_S)
-    relay.close()
+    with relay.database.with_time_limit():
+        while not stop.is_set():
+            try:
+                has_more = relay.sweep(stop)
+                relay.database.release()
+                if has_more:
+                    continue
+            except Exception as error:  # noqa: BLE001 - drivers raise their own; the rows stay
+                relay.report("the worker cannot empty the outbox, and keeps trying", error)
+                with contextlib.suppress(Exception):
+                    relay.database.close()
+            stop.wait(SWEEP_EVERY_S)
+        relay.close()

@@ -27,6 +27,7 @@ from ..outbox.database import (
     APPLICATION_LOOP,
     LOOKUP_S,
     MYSQL,
+    POSTGRESQL,
     SQLITE,
     Database,
     Execute,
@@ -78,10 +79,10 @@ class AlchemyDatabase(Database):
         second.close()
         self._may_have_one_connection = False
 
-    def release(self) -> None:
+    def _release(self) -> None:
         """Do nothing: each transaction has returned its connection."""
 
-    def close(self) -> None:
+    def _close(self) -> None:
         """Close this thread's pool."""
         if (engine := self._engines.pop(_this_thread(), None)) is not None:
             self._call(engine.pool.dispose)
@@ -112,7 +113,7 @@ class AlchemyDatabase(Database):
         try:
             return self._call(partial(self._connect_and_run, engine, work, calls_listeners))
         except Exception:
-            self.close()
+            self._close()
             raise
 
     def _connect_and_run(
@@ -124,25 +125,32 @@ class AlchemyDatabase(Database):
             _in_use.add(connection)
             stack.callback(_in_use.discard, connection)
             stack.enter_context(connection)
-            self._begin(connection, calls_listeners)
+            has_sent_begin = self._begin(connection, calls_listeners)
             result = work(partial(execute_on, connection))
+            if has_sent_begin:
+                connection.exec_driver_sql("COMMIT")
             connection.commit()
             return result
 
-    def _begin(self, connection: sa.Connection, calls_listeners: bool) -> None:
+    def _begin(self, connection: sa.Connection, calls_listeners: bool) -> bool:
+        """Return whether this has sent BEGIN: PostgreSQL's time limits need a transaction."""
         if calls_listeners:
             self._engine.dispatch.engine_connect(connection)
         driver = connection.connection  # Listeners on the class `Engine` must not come first.
         try:
             driver.commit()  # A listener of the pool may have left a transaction open.
-            if getattr(driver, "autocommit", None) is not True:
-                with contextlib.closing(driver.cursor()) as cursor:
+            autocommits = getattr(driver, "autocommit", None) is True
+            with contextlib.closing(driver.cursor()) as cursor:
+                if sends_begin := autocommits and self.vendor == POSTGRESQL:
+                    cursor.execute("BEGIN")
+                if sends_begin or not autocommits:
                     self._prepare(cursor.execute)
         except Exception:
             connection.invalidate()
             raise
         if calls_listeners:
             self._engine.dispatch.begin(connection)
+        return sends_begin
 
     def _call(self, function: Callable[[], T]) -> T:
         with sqlite.without_forks() if self.vendor == SQLITE else contextlib.nullcontext():

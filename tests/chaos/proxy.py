@@ -190,6 +190,15 @@ class FaultyNetwork:
             self.cut(node, other)
             self.cut(other, node)
 
+    def silence(self, source: int, destination: int) -> None:
+        """Cut the open connections of two nodes for ever, as a failover does; new ones work."""
+
+        async def silence() -> None:
+            for pair in (source, destination), (destination, source):
+                self._faults.pop(pair, Faults()).is_cut = True
+
+        self._run(silence())
+
     def corrupt(self, source: int, destination: int) -> None:
         """The next byte that goes this way is another one."""
         self._run(self._set((source, destination), is_corrupting=True))

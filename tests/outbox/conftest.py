@@ -21,8 +21,14 @@ def servers():
         yield Servers(stack)
 
 
+@pytest.fixture
+def route():
+    """Return a function from the URL of a database to the one that the application uses."""
+    return lambda url: url
+
+
 @pytest.fixture(params=CASES)
-def app(request, servers, tmp_path, shared_broker, monkeypatch):
+def app(request, servers, route, tmp_path, shared_broker, monkeypatch):
     kind, driver, set_up, *_ = *request.param.split("-"), "plain"
     server, url = servers.find(driver, tmp_path)
     monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", shared_broker.bootstrap_servers)
@@ -32,9 +38,11 @@ def app(request, servers, tmp_path, shared_broker, monkeypatch):
     calls.clear()
     with ExitStack() as stack:
         if kind == "django":
-            app = DjangoApplication(stack, server, url, set_up)
+            app = DjangoApplication(stack, server, route(url), set_up)
         else:
-            app = AlchemyApplication(stack, server, url, set_up, has_session=kind == "session")
+            app = AlchemyApplication(
+                stack, server, route(url), set_up, has_session=kind == "session"
+            )
         for topic in app.queue.names.topic, app.topic:
             shared_broker.create_topic(topic, 1, configs={"max.message.bytes": "50000"})
         yield app

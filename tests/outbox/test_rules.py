@@ -1,5 +1,6 @@
 """The limits and times of the relays, without a database and by a clock that the tests set."""
 
+import contextlib
 import logging
 import threading
 from unittest import mock
@@ -101,6 +102,7 @@ def test_each_problem_is_logged_once_a_minute_and_as_an_error_if_it_has_a_remedy
 def test_a_sweeper_waits_only_without_rows_and_reconnects_after_an_error():
     own = mock.Mock(is_set=iter([False] * 3 + [True]).__next__)
     own.sweep.side_effect = [True, False, DOWN]
+    own.database.with_time_limit = contextlib.nullcontext
     sweeper.keep_sweeping(own, own)
     assert [name for name, *_ in own.mock_calls] == [
         *("sweep", "database.release"),

@@ -1,0 +1,78 @@
+"""Limits the waits for a database, by leaving each connection to a thread of its own.
+
+After a failover, an old connection may neither respond nor fail. Most drivers then wait for hours,
+and cannot be interrupted. So a relay lets another thread call the driver. If a call is overdue, the
+relay gets TimeoutError, and its next call uses a new thread with a new connection. The old thread
+closes its connection and ends if the driver ever returns.
+
+An overdue transaction may still commit later. That is safe, because each change of the relay names
+the hold or the lease that it expects, and only rows that were sent are deleted.
+"""
+
+import contextlib
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from contextvars import copy_context
+from queue import SimpleQueue
+from typing import Any, Final, TypeVar
+
+from ...client.work.real_time import monotonic_s
+
+RESPONSE_S: Final = 20.0
+"""The limit for connecting and for each statement. A long transaction may take more in all."""
+
+T = TypeVar("T")
+
+
+class ConnectionThread(threading.Thread):
+    """Runs the calls of one other thread, until one of them is overdue."""
+
+    def __init__(self, close: Callable[[], None], follows_timeout: bool = False) -> None:
+        """The thread calls `close` at its end."""
+        super().__init__(name="minikafka connection", daemon=True)
+        self.follows_timeout = follows_timeout
+        self.is_abandoned = False
+        self._close = close
+        self._calls = SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None]()
+        self._caller_context = copy_context()
+        self._deadline_s = 0.0
+
+    def call(self, function: Callable[[], T]) -> T:
+        """Return the result of a function, or raise its error; raises TimeoutError."""
+        result = Future[T]()
+        self.note_progress()
+        self._calls.put((function, result))
+        while not wait([result], self._deadline_s - monotonic_s()).done:
+            if monotonic_s() >= self._deadline_s:
+                self.abandon()
+                raise TimeoutError(
+                    f"the database has not responded for {RESPONSE_S:g} s, so the next try uses a "
+                    "new connection"
+                )
+        return result.result()
+
+    def note_progress(self) -> None:
+        """Let the time limit start again."""
+        self._deadline_s = monotonic_s() + RESPONSE_S
+
+    def abandon(self) -> None:
+        """Let the thread end after its present call."""
+        self.is_abandoned = True
+        self._calls.put(None)
+
+    def run(self) -> None:
+        """Make the calls in this thread."""
+        for function, result in iter(self._calls.get, None):
+            try:
+                result.set_result(self._caller_context.run(function))
+            except BaseException as error:  # noqa: BLE001 - the caller raises it
+                result.set_exception(error)
+        with contextlib.suppress(Exception):
+            self._caller_context.run(self._close)
+
+
+def current_connection_thread() -> ConnectionThread | None:
+    """Return the calling thread if it is one of these."""
+    thread = threading.current_thread()
+    return thread if isinstance(thread, ConnectionThread) else None
