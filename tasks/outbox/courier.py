@@ -6,9 +6,10 @@ It is only a shortcut: workers send whatever it drops.
 import atexit
 import contextlib
 import os
+import sys
 import threading
 from queue import Empty, SimpleQueue
-from typing import Final
+from typing import Any, Final
 
 from ...client.blocking.background_loop import background_loop
 from ...client.lifecycle.process_end import at_end_of_child
@@ -31,7 +32,9 @@ class Courier:
         """By process, because a fork copies no thread. None ends the thread."""
 
     def start(self) -> None:
-        """Start the thread of this process, unless it runs."""
+        """Start the thread of this process, unless it runs or could freeze."""
+        if _could_freeze():
+            return
         inbox, process_id = SimpleQueue[Entry | None](), os.getpid()
         if self._inboxes.setdefault(process_id, inbox) is not inbox:
             return
@@ -69,3 +72,13 @@ class Courier:
                 taken += [inbox.get() for _ in range(min(inbox.qsize(), BATCH_ROWS - 1))]
                 self._relay.hand_over([each for each in taken if each is not None])
             self._relay.close()
+
+
+def _could_freeze() -> bool:
+    """Return whether uWSGI could stop a thread in a transaction, whose locks would then stay.
+
+    Without its option `enable-threads`, other threads run only during a request. And it forks its
+    workers without Python's hooks, so each would inherit the locks of a thread in the master.
+    """
+    uwsgi: Any = sys.modules.get("uwsgi")
+    return hasattr(uwsgi, "has_threads") and not (uwsgi.has_threads and uwsgi.worker_id())

@@ -36,19 +36,19 @@ class Programs:
         self._stack, self._directory, self.log = stack, directory, log
         self._variables = os.environ | variables | {"PATH": str(Path(sys.executable).parent)}
         self._listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        self.socket = self._listener.fileno()
         url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
         self.client = stack.enter_context(httpx.Client(base_url=url, timeout=DEADLINE_S))
 
     def start(self, command: str) -> subprocess.Popen:
-        descriptor = self._listener.fileno()
         with self.log.open("ab") as log:
             process = subprocess.Popen(
-                shlex.split(command.replace("uvicorn", f"uvicorn --fd {descriptor}")),
+                shlex.split(command.replace("uvicorn", f"uvicorn --fd {self.socket}")),
                 cwd=self._directory,
                 env=self._variables,
                 stdout=log,
                 stderr=log,
-                pass_fds=[descriptor],
+                pass_fds=[self.socket],
                 start_new_session=True,
             )
         self._stack.callback(kill, process)
