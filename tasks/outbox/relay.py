@@ -193,11 +193,16 @@ class Relay:
 def wait_for_cluster(
     step: Coroutine[Any, Any, T], renew: Callable[[], None], stop: threading.Event | None
 ) -> T:
-    """Run a step in the background loop, and call `renew` every RENEW_S until it ends."""
-    running = asyncio.run_coroutine_threadsafe(step, background_loop().loop)
+    """Run a step in the background loop, and call `renew` every RENEW_S until it ends.
+
+    The step limits its own waits. If the loop is blocked, this raises KafkaTimeout.
+    """
+    background = background_loop()
+    running = asyncio.run_coroutine_threadsafe(step, background.loop)
     try:
         while not concurrent.futures.wait([running], RENEW_S).done:
             renew()
+            background.run(asyncio.sleep(0))  # Otherwise a deadlock would keep the rows for ever.
             if stop is not None and stop.is_set():
                 raise TimeoutError("the worker stops, and the cluster has not responded")
         return running.result()

@@ -7,11 +7,13 @@ from unittest import mock
 
 import pytest
 
+from minikafka import KafkaTimeout
+from minikafka.client.blocking import background_loop
 from minikafka.tasks.outbox import backlog, connection_thread, database, lease, relay, sweeper
 
 from ..chaos.proxy import FaultyNetwork
 from ..effort import variants
-from ..waiting import block_until
+from ..waiting import DEADLINE_S, block_until
 from .applications import DATABASE_ERRORS, with_cases
 from .set_ups import ASYNCMY, ASYNCPG, MARIADB, PSYCOPG, PSYCOPG2
 
@@ -121,6 +123,23 @@ def test_a_locked_row_leaves_no_connection_waiting(app, sent, monkeypatch):
         operator.exec_driver_sql("ROLLBACK")
         app.drain()
     assert (sent(), app.rows()) == ([1], [])
+
+
+def test_a_relay_stops_renewing_its_hold_if_the_background_loop_is_blocked(monkeypatch):
+    monkeypatch.setattr(relay, "RENEW_S", 0.01)
+    monkeypatch.setattr(background_loop, "SIGNAL_CHECK_S", 0.01)
+    monkeypatch.setattr(background_loop, "STALL_S", 0.05)
+    unblock, renew = threading.Event(), mock.Mock()
+
+    async def block() -> None:
+        unblock.wait(DEADLINE_S)
+
+    try:
+        with pytest.raises(KafkaTimeout):
+            relay.wait_for_cluster(block(), renew, None)
+    finally:
+        unblock.set()
+    assert renew.called
 
 
 def test_the_limit_is_for_each_statement_and_an_overdue_thread_closes_its_connection(monkeypatch):
