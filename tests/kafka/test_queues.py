@@ -14,8 +14,11 @@ from ..tasks.admin.test_admin import (  # noqa: F401
 )
 from ..tasks.admin.test_operating import (  # noqa: F401
     mail,
+    test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts,
     test_a_compaction_and_a_purge_keep_pause_and_cancellations,
+    test_a_job_that_fails_after_its_cancellation_ends_as_cancelled,
     test_a_pause_holds_jobs_and_a_cancelled_one_never_runs,
+    test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite,
     test_a_task_that_pauses_its_worker_gives_the_reason,
     test_only_the_named_retry_or_dead_job_runs,
 )

@@ -4,11 +4,12 @@
     VERSION=new SHARE=True python queue_program.py send NAME...
 
 The name of a job begins with its kind. A worker appends each attempt to a file with the name of its
-version, in the current directory.
+version, in the current directory. It also notes there when it begins to follow a pause.
 """
 
 import os
 import sys
+import threading
 import time
 from datetime import timedelta
 from pathlib import Path
@@ -34,12 +35,25 @@ def work(name: str) -> None:
         raise LookupError(name)
 
 
+def note_pauses(worker: QueueWorker) -> None:
+    was_paused = False
+    while True:
+        is_paused = "operator" in getattr(worker, "pause_causes", ())
+        if is_paused and not was_paused:
+            with Path(VERSION).open("a") as file:
+                file.write(f"{os.getpid()} paused 0\n")
+        was_paused = is_paused
+        time.sleep(0.05)
+
+
 if VERSION == "old" or sys.argv[1] == "send":  # New workers pass these jobs on.
     removed = queue.task(name="removed")(work.func)
 
 if __name__ == "__main__":
     if sys.argv[1] == "work":
-        QueueWorker(queue).run_forever()
+        worker = QueueWorker(queue)
+        threading.Thread(target=note_pauses, args=[worker], daemon=True).start()
+        worker.run_forever()
     later = work.using(run_after=timedelta(seconds=2))
     for each in sys.argv[2:]:
         {"delayed": later, "removed": removed}.get(each.partition("-")[0], work).enqueue(each)

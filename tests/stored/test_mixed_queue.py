@@ -1,10 +1,11 @@
-"""Senders and workers of a release and of this version share a queue, and lose no job."""
+"""Senders and workers of a release and of this version share a queue and its instructions."""
 
 import os
 import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ from ..waiting import DEADLINE_S, block_until
 from .test_upgrade import LATEST, WITHOUT_PAUSES, WITHOUT_REPAIR, unpack
 
 PROGRAM = (sys.executable, Path(__file__).with_name("queue_program.py"))
+COMMAND = Path(sys.executable).with_name("minikafka")
 KINDS = ("quick",) * 30 + ("delayed", "rejected", "removed", "old", "new") + ("slow",) * 4
 SHORT_SESSIONS = [
     f"-cgroup.share.{bound}{name}"
@@ -57,6 +59,12 @@ class Deployment:
                 senders.append(stack.enter_context(self._start(version, "send", *names)))
                 self.sent += names
             assert [each.wait(DEADLINE_S) for each in senders] == [0, 0]
+
+    def operate(self, version: str, verb: str, *arguments: str) -> None:
+        """Run `minikafka queue` of this version."""
+        environment = os.environ | self._environments[version]
+        command = [COMMAND, "queue", verb, "mixed", *arguments]
+        subprocess.run(command, cwd=self._directory, env=environment, check=True)
 
     def attempts(self, outcome: str, *versions: str) -> dict[str, int]:
         """Return the number of the last attempt with this outcome, by the name of its job."""
@@ -111,3 +119,37 @@ def test_an_upgrade_and_its_rollback_lose_no_job(release, share, broker_version,
         rejected = {name for name in both.sent if name.startswith("rejected")}
         block_until(lambda: dead() >= rejected)
         assert dead() == rejected
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("staying", "leaving", "share"), [("old", "new", True), ("new", "old", False)]
+)
+def test_workers_of_both_versions_obey_a_pause_and_a_cancellation(
+    staying, leaving, share, tmp_path
+):
+    """The commands are those of the version that leaves; the other one has to drop the job."""
+    versions = {"old": {"PYTHONPATH": str(unpack(LATEST, tmp_path / "release"))}, "new": {}}
+    with ExitStack() as stack:
+        broker = stack.enter_context(Broker(*SHORT_SESSIONS))
+        stack.enter_context(Queues(broker))
+        queue = Queue("mixed", share=share)
+        common = {"MINIKAFKA_BOOTSTRAP": broker.bootstrap_servers, "SHARE": str(share)}
+        both = Deployment(tmp_path, {name: each | common for name, each in versions.items()})
+        workers = {version: stack.enter_context(both.worker(version)) for version in versions}
+        for version in versions:
+            both.send_until_retried_by(version)
+        both.operate(leaving, "pause")
+        block_until(lambda: all(both.attempts("paused", version) for version in versions))
+        cancelled, *others = jobs = [Job.create("work", [f"quick-later{n}"]) for n in range(30)]
+        queue.enqueue_many(jobs)
+        both.operate(leaving, "cancel", cancelled.id)
+        workers[leaving].terminate()
+        assert workers[leaving].wait(DEADLINE_S) == 0
+        assert both.attempts("done", *versions).keys().isdisjoint(job.args[0] for job in jobs)
+        both.operate(leaving, "resume")
+        both.sent += [job.args[0] for job in others]
+        both.wait_for("quick", "slow", "delayed", staying)
+        stored = partial(broker.records, queue.names.topic)
+        block_until(lambda: cancelled.envelope not in [each.value for each in stored()])
+        assert cancelled.args[0] not in both.attempts("done", *versions)
