@@ -4,13 +4,18 @@ import os
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from urllib.request import urlopen
 
 import pytest
+import sqlalchemy as sa
+from sqlalchemy.orm import Session
 
 from ..chaos.test_shop import Programs
+from ..effort import variants
 from ..stored.test_upgrade import unpack
+from ..tasks.test_guide import PROGRAMS
 from ..tutorials.test_invoices import INVOICES
 from ..tutorials.test_shop import write_the_guide
 from ..waiting import DEADLINE_S
@@ -139,3 +144,24 @@ def test_the_service_of_the_guide_to_django_works_on_each_database(servers, driv
     )
     command = "django", "test", "billing.tests", "--settings=other"
     assert passes(tmp_path, *command, PYTHONPATH=str(INVOICES))
+
+
+@with_cases(*variants([f"session-{e}" for e in ("sqlite", PSYCOPG, MARIADB)], "session-sqlite"))
+def test_the_recipe_enqueues_once_among_concurrent_and_failed_requests(app, sent, request):
+    recipe = {}
+    exec(next(each for each in PROGRAMS if "enqueue_once" in each), recipe)  # noqa: S102
+    with app.engine.begin() as connection:
+        connection.execute(recipe["JOB_NAMES"])
+    request.addfinalizer(lambda: app.sql("DROP TABLE job_names"))
+
+    def handle(number: int, commits: bool = True) -> None:
+        with Session(app.engine) as session:
+            recipe["enqueue_once"](session, f"note-{number}", app.queue.tasks["note"], number)
+            session.execute(sa.text(f"INSERT INTO orders VALUES ({number})"))
+            session.commit() if commits else session.rollback()
+
+    with app.dying_after_commit(), ThreadPoolExecutor(3) as threads:
+        handle(1, commits=False), handle(3, commits=False)
+        list(threads.map(handle, [1, 1, 1, 2, 2]))
+    app.drain()
+    assert (sent(), sorted(app.sql("SELECT number FROM orders"))) == ([1, 2], [1, 1, 1, 2, 2])
