@@ -19,9 +19,9 @@ from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
 from ..client.work.failure_report import drop_outer_frames
-from ..client.work.handler import Pause, Postpone, Retry, current_attempt, decision_of
+from ..client.work.handler import NotCalled, Pause, Postpone, Retry, current_attempt, decision_of
 from ..client.work.service import default_client_id
-from ..tasks.blocked_loop import watched
+from ..tasks.calling import UnknownTask, call_task
 from ..tasks.cluster import Overrides
 from ..tasks.formats import instructions
 from ..tasks.hooks import hook_arguments
@@ -30,7 +30,7 @@ from ..tasks.kit_brokers import are_kit_brokers
 from ..tasks.lifespan import Lifespan, in_lifespan
 from ..tasks.outbox.relay import Relay, never_held_us
 from ..tasks.outbox.store import Entry
-from ..tasks.queue import Queue, UnknownTask
+from ..tasks.queue import Queue
 from ..tasks.task import Task
 from .database import DjangoDatabase
 from .event_loop import shared_loop, using_shared_loop
@@ -138,17 +138,17 @@ class DjangoQueue(Queue):
         return self.may_send()
 
     def _asks_for_later(self, error: BaseException, job: Job) -> bool:
-        """Return whether the task has asked for another call, and gets one."""
+        """Return whether the job gets another call because of a decision, and not a failure."""
         if isinstance(decision := decision_of(error), Retry):
             return current_attempt() < self.limits_of(job.task).max_attempts
-        return isinstance(decision, Pause | Postpone)
+        return isinstance(decision, Pause | Postpone | NotCalled)
 
     def _attempt(self, task: "base.Task[..., Any]", job: Job) -> None:
         result = self._result(task, job, current_attempt())
         signals.task_started.send_robust(type(self._backend), task_result=result)
         context = [base.TaskContext(task_result=result)] if task.takes_context else []
         try:
-            value = watched(task.func(*context, *job.args, **job.kwargs), job.task)
+            value = call_task(job.task, task.func, [*context, *job.args], job.kwargs)
             if is_unfinished(value):  # This way, its queries use the connections of this thread.
                 value = async_to_sync(finish)(value, self.limits_of(job.task).timeout_s)
         except BaseException as error:

@@ -14,6 +14,7 @@ It is built on `Producer` and `Worker`; docs/tasks.md is its guide.
 queue       Queue, which applications declare
 task        Task, which makes jobs
 functions   inspects the function of a task
+calling     calls that function, and recognizes a job for another version of it
 job         one call of a task, and its envelope
 arguments   what JSON can carry
 hooks       what is called for a dead letter
@@ -43,8 +44,9 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from ..client.work.delayed_retries import Limits
     from ..client.work.handler import Pause, Postpone, Reject, Retry, current_attempt
+    from .calling import UnknownTask
     from .job import InvalidJob, Job
-    from .queue import Queue, UnknownTask, current_job
+    from .queue import Queue, current_job
     from .task import Task
     from .worker.queue_worker import QueueWorker
 
@@ -75,7 +77,7 @@ _MODULES = {
     "Reject": "..client.work.handler",
     "Retry": "..client.work.handler",
     "Task": ".task",
-    "UnknownTask": ".queue",
+    "UnknownTask": ".calling",
     "current_attempt": "..client.work.handler",
     "current_job": ".queue",
 }

@@ -5,7 +5,9 @@ import logging
 import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final
+from functools import partial
+from traceback import walk_tb
+from typing import Any, Final, cast
 
 from ..client.options.signatures import signature_of
 from ..client.work.handler import is_generator
@@ -53,6 +55,18 @@ class Parameters:
             )
         if len(self._checked) < MAX_SHAPES:
             self._checked.add(shape)
+
+
+def has_refused_arguments(function: Any, error: TypeError) -> bool:
+    """Return whether Python has raised this error because a call does not fit the function.
+
+    Python begins such a message with the function's name, and has not entered its body. The name
+    rules out the errors of decorators, which may come after the body has run.
+    """
+    inner = _innermost(function)
+    code, name = getattr(inner, "__code__", None), getattr(inner, "__qualname__", None)
+    has_entered = any(frame.f_code is code for frame, _ in walk_tb(error.__traceback__))
+    return not has_entered and str(error).startswith(f"{name}() ")
 
 
 def require_runnable(function: Any) -> None:
@@ -112,6 +126,14 @@ def _source_of(function: Any) -> object:
 
 def _code_of(function: Any) -> Any:
     return getattr(inspect.unwrap(function), "__code__", None)
+
+
+def _innermost(function: Any) -> Any:
+    """Look behind decorators, partials and callable objects."""
+    inner = inspect.unwrap(function)
+    if isinstance(inner, partial):
+        return _innermost(cast("Any", inner).func)
+    return inner if hasattr(inner, "__qualname__") else inspect.unwrap(inner.__call__)
 
 
 def _is_unbound_method(function: Any) -> bool:

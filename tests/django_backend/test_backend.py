@@ -201,6 +201,18 @@ def test_a_task_that_asks_for_a_later_attempt_has_not_failed(queues, queue, here
     assert {each.task for each in results} == {here(project.wait)}
 
 
+def test_a_job_with_a_new_argument_has_not_failed(queues, queue):
+    statuses = []
+
+    def receive(task_result, **_):
+        statuses.append(task_result.status)
+
+    signals.task_finished.connect(receive)
+    tasks = project.hang, project.fail  # The first is async, and the second takes a context.
+    queue.enqueue_many(Job.create(each.module_path, [], {"added": 1}) for each in tasks)
+    assert (queues.run(queue), statuses) == ((0, 2, 0), ["READY"] * 2)
+
+
 def configured(**options):
     """Return the settings for a backend with these options."""
     backend = {"BACKEND": BACKEND, "QUEUES": [], "OPTIONS": {"partitions": 1, **options}}

@@ -1,0 +1,47 @@
+"""Calls the function of a task, and tells a job for another version of it from a failure.
+
+During a deployment, a job may have arguments that this worker's function does not take. A signature
+cannot show that for certain, because a decorator may add or remove arguments. So the worker makes
+the call, and then looks at its TypeError.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from inspect import iscoroutine
+
+from ..client.work.handler import NotCalled
+from .blocked_loop import watched
+from .functions import has_refused_arguments
+
+
+class UnknownTask(LookupError, NotCalled):
+    """A worker does not have the task of a job, or its function does not take the job's arguments.
+
+    The job is offered to the workers again for about a day, which uses none of its attempts.
+    """
+
+
+def call_task(
+    name: str, function: Callable[..., object], args: Sequence[object], kwargs: Mapping[str, object]
+) -> object:
+    """Return the task's result or awaitable; the call or the awaitable may raise UnknownTask."""
+    try:
+        result = watched(function(*args, **kwargs), name)
+    except TypeError as error:
+        _raise_if_refused(name, function, error)
+        raise
+    return _awaited(name, function, result) if iscoroutine(result) else result
+
+
+async def _awaited(name: str, function: object, result: Awaitable[object]) -> object:
+    """An async decorator passes the arguments on only when it is awaited."""
+    try:
+        return await result
+    except TypeError as error:
+        _raise_if_refused(name, function, error)
+        raise
+
+
+def _raise_if_refused(name: str, function: object, error: TypeError) -> None:
+    if has_refused_arguments(function, error):
+        text = f"the task {name!r} of this worker does not take the job's arguments: {error}"
+        raise UnknownTask(text) from None
