@@ -11,7 +11,7 @@ modules for TLS and SASL are imported on use.
 
 import asyncio
 import contextlib
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Callable
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -39,6 +39,7 @@ CONNECT_TIMEOUT_MS: Final = 4000
 """Timeout for each address of a host, because a network that drops packets returns no error."""
 TLS_TIMEOUT_MS: Final = 6000
 """The additional time for the handshake of TLS."""
+TIMEOUT_STEP_S: Final = 0.25
 DIAGNOSIS_TIMEOUT_MS: Final = 10_000
 
 P = TypeVar("P", bound=asyncio.BaseProtocol)
@@ -178,7 +179,7 @@ class Connector:
 
         async def attempt(address: str, timeout_s: float) -> P:
             try:
-                async with asyncio.timeout(timeout_s):
+                async with _timeout_in_steps(timeout_s):
                     return (await loop.create_connection(protocol, address, port, **tls))[1]
             except OSError as error:
                 if refusal := self.tls_refusal(error, host, port):
@@ -206,6 +207,29 @@ class Connector:
 
 
 PLAINTEXT: Final = Connector()
+
+
+@contextlib.asynccontextmanager
+async def _timeout_in_steps(timeout_s: float) -> AsyncGenerator[None]:
+    """Act like `asyncio.timeout`, but count a blocked turn of the event loop as one short step.
+
+    Connecting takes several turns, so a program whose turns take a second could never connect.
+    """
+    loop = asyncio.get_running_loop()
+
+    def step(left_s: float) -> None:
+        nonlocal timer
+        if left_s <= 0:
+            limit.reschedule(loop.time())
+        else:
+            timer = loop.call_later(min(left_s, TIMEOUT_STEP_S), step, left_s - TIMEOUT_STEP_S)
+
+    async with asyncio.timeout(None) as limit:
+        timer = loop.call_later(min(timeout_s, TIMEOUT_STEP_S), step, timeout_s - TIMEOUT_STEP_S)
+        try:
+            yield
+        finally:
+            timer.cancel()
 
 
 def _protocol_name(*, has_tls: bool, has_sasl: bool) -> str:
