@@ -20,6 +20,7 @@ progress          how far a group of either kind has come
 deleting          deletes finished records, and no others at the same offsets
 runners           run it in the event loop, in threads or in processes
 handler_process   one such process
+starts            lets a runner wait, immediately before a call, until the record may start
 quiet             when a loop may wait longer, because it has nothing to do
 stalls            the warning about a partition that only waits for retries
 supervisor        keeps it running when delayed jobs or dead letters cannot be written

@@ -33,6 +33,9 @@ _NOT_RUN: Final[tuple[type, ...]] = (
 )
 _UNFINISHED: Final[Any] = (CoroutineType, *_NOT_RUN, Future, asyncio.Future, Coroutine)
 
+Ask = Callable[[], None]
+"""Called immediately before the handler; it may block, or raise NotStarted (see starts)."""
+
 
 def worker_context() -> Context:
     """Return the context with which each call starts: that of the caller, in attempt 1."""
@@ -131,10 +134,16 @@ class ThreadCall:
         self._waiting: Future[tuple[object, BaseException | None]] | None = None
 
     def __call__(
-        self, record: ConsumerRecord, attempt: int, timeout_s: float | None = None
+        self,
+        record: ConsumerRecord,
+        attempt: int,
+        timeout_s: float | None = None,
+        ask: Ask | None = None,
     ) -> object:
         """Call the handler, and return its result when it is done; raises its exception."""
         context = _context_of(self._context, attempt)
+        if ask is not None:
+            ask()
         result = context.run(self._handler, record)
         if result is None or not is_unfinished(result):
             return result

@@ -34,7 +34,7 @@ from typing import Final, cast
 
 from ..lifecycle.signals import STOP_SIGNALS, OwnHandler
 from ..record import ConsumerRecord
-from .calls import HandlerCall
+from .calls import Ask, HandlerCall
 from .failure_report import FailureReport, drop_frames, report_of
 from .handler import (
     CannotStartHandler,
@@ -116,14 +116,18 @@ class HandlerProcess:
             self.start_error = error
 
     def __call__(
-        self, record: ConsumerRecord, attempt: int = 1, timeout_s: float | None = None
+        self,
+        record: ConsumerRecord,
+        attempt: int = 1,
+        timeout_s: float | None = None,
+        ask: Ask | None = None,
     ) -> object:
         """Process a record in the child and return the result; raises the exceptions in `handler`.
 
         The result is None unless `needs_results` is set.
         """
         timeout_s = timeout_s or self._timeout_s
-        connection = self._send(pickle.dumps((record, attempt)))
+        connection = self._send(pickle.dumps((record, attempt)), ask)
         self._is_busy = True
         try:
             if self._is_abandoned:  # while the record was being sent
@@ -155,7 +159,7 @@ class HandlerProcess:
         """Stop the child, which is idle."""
         self._end()
 
-    def _send(self, data: bytes | None) -> Connection:
+    def _send(self, data: bytes | None, ask: Ask | None = None) -> Connection:
         """Send to a child that is ready; replace one that has exited while it was idle."""
         status = ""
         for _ in range(START_ATTEMPTS):
@@ -163,6 +167,8 @@ class HandlerProcess:
                 _, connection = self._child or self._start()
                 if not self._is_ready:
                     self._wait_until_ready(connection)
+                if ask is not None:  # Only now, because a new child may take long to start.
+                    ask()
                 if data is not None:
                     connection.send_bytes(data)
                 return connection

@@ -114,6 +114,10 @@ class Pauses(Generic[W]):
             self._probes[work] = now_s
         return work
 
+    def forbids(self, work: W) -> bool:
+        """While paused, return whether a record that was taken must not start; a probe may."""
+        return self.is_requested or (self._is_outage and work not in self._probes)
+
     def is_alone(self, work: W) -> bool:
         """Return whether another record has succeeded since this one first raised Pause."""
         return work.pauses > 0 and work.outage < self._outage

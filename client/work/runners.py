@@ -34,6 +34,7 @@ from typing import Final, Protocol
 from ..network.network import Signal
 from ..record import ConsumerRecord
 from .calls import (
+    Ask,
     ThreadCall,
     end_if_forked,
     finish,
@@ -44,6 +45,7 @@ from .calls import (
 from .handler import ATTEMPT, CannotStartHandler, Handler, is_generator, may_be_async
 from .in_flight import Work
 from .real_time import monotonic_s
+from .starts import Starts
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,25 +177,27 @@ def make_runner(
     handler: Handler,
     timeout_s: float | None,
     finished: Finished,
+    starts: Starts | None = None,
     *,
     needs_results: bool = False,
 ) -> Runner:
     """Return the runner for `concurrency`; call this in the running event loop.
 
+    With `starts`, the runner asks it immediately before each call.
     Without `needs_results`, the result of a handler in another process is dropped there.
     """
     call = partial(ThreadCall, handler, worker_context(), asyncio.get_running_loop(), timeout_s)
     match concurrency:
         case Inline():
-            return TaskRunner(handler, 1, timeout_s, finished)
+            return TaskRunner(handler, 1, timeout_s, finished, starts)
         case Tasks(count):
-            return TaskRunner(handler, count, timeout_s, finished)
+            return TaskRunner(handler, count, timeout_s, finished, starts)
         case Threads(count):
-            return ThreadRunner(call, count, count, finished)
+            return ThreadRunner(call, count, count, finished, starts)
         case Pool(least, most):
-            return ThreadRunner(call, least, most, finished)
+            return ThreadRunner(call, least, most, finished, starts)
         case ThreadPerRecord(most):
-            return ThreadRunner(call, 0, most, finished, is_thread_per_record=True)
+            return ThreadRunner(call, 0, most, finished, starts, is_thread_per_record=True)
         case Processes(count):
             # Imported only here, because importing multiprocessing takes long.
             from .handler_process import HandlerProcess
@@ -201,7 +205,7 @@ def make_runner(
             def child() -> HandlerProcess:
                 return HandlerProcess(handler, timeout_s, needs_results=needs_results)
 
-            return ThreadRunner(child, count, count, finished)
+            return ThreadRunner(child, count, count, finished, starts)
 
 
 TURN_S: Final = 0.01
@@ -213,12 +217,18 @@ class TaskRunner:
     """Runs a handler in tasks of the event loop."""
 
     def __init__(
-        self, handler: Handler, count: int, timeout_s: float | None, finished: Finished
+        self,
+        handler: Handler,
+        count: int,
+        timeout_s: float | None,
+        finished: Finished,
+        starts: Starts | None = None,
     ) -> None:
         """Call this in the running event loop; `timeout_s` stops only a handler that awaits."""
         self._handler = handler
         self._timeout_s = timeout_s
         self._finished = finished
+        self._starts = starts
         self._loop = asyncio.get_running_loop()
         self._queue: deque[Work] = deque()
         self._idle: list[asyncio.Future[None]] = []
@@ -281,7 +291,7 @@ class TaskRunner:
 
     async def _serve(self) -> None:
         """Process records in one task, until it is cancelled or a call changes its context."""
-        task = asyncio.current_task()
+        task, starts = asyncio.current_task(), self._starts
         turn_ends_s = monotonic_s() + TURN_S
         # A handler may catch the cancellation, or leave one behind that is meant for itself.
         while task is not None and not task.cancelling():
@@ -298,6 +308,9 @@ class TaskRunner:
                 ATTEMPT.set(work.failures + 1)
             error = None
             try:
+                # Asking first saves the usual call the cost of a coroutine.
+                if starts is not None and not starts.may_call(work, work.began_s):
+                    await starts.wait_in_task(work)
                 result = self._handler(work.record)
                 if result is not None and is_unfinished(result):
                     result = await finish(result, work.timeout_s or self._timeout_s)
@@ -331,7 +344,9 @@ class Call(Protocol):
     def start_error(self) -> CannotStartHandler | None:
         """Why the child process has not started when this object was created."""
 
-    def __call__(self, record: ConsumerRecord, attempt: int, timeout_s: float | None) -> object:
+    def __call__(
+        self, record: ConsumerRecord, attempt: int, timeout_s: float | None, ask: Ask | None
+    ) -> object:
         """Return the handler's result, or raise its error; `timeout_s` replaces the usual limit."""
 
     def abandon(self) -> None:
@@ -350,6 +365,7 @@ class ThreadRunner:
         minimum: int,
         maximum: int,
         finished: Finished,
+        starts: Starts | None = None,
         *,
         is_thread_per_record: bool = False,
     ) -> None:
@@ -358,6 +374,7 @@ class ThreadRunner:
         self._minimum = minimum
         self._maximum = maximum
         self._finished = finished
+        self._starts = starts
         self._is_thread_per_record = is_thread_per_record
         self._loop = asyncio.get_running_loop()
         self._queue: SimpleQueue[Work | None] = SimpleQueue()
@@ -456,8 +473,9 @@ class ThreadRunner:
                 while (work := self._queue.get()) is not None:
                     error = None
                     work.began_s = monotonic_s()
+                    ask = self._starts and partial(self._starts.wait_in_thread, work)
                     try:
-                        work.result = call(work.record, work.failures + 1, work.timeout_s)
+                        work.result = call(work.record, work.failures + 1, work.timeout_s, ask)
                     except BaseException as failure:  # noqa: BLE001 - SystemExit too
                         end_if_forked(process_id, failure)
                         error = failure

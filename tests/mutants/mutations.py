@@ -64,6 +64,9 @@ FAILED_JOB = f"{STORE_FIRST}::test_a_failed_job_is_finished_only_when_its_copy_i
 RUNNING_JOB = f"{STORE_FIRST}::test_a_running_job_is_neither_acknowledged_nor_deleted"
 NEW_TOPIC = f"{STORE_FIRST}::test_the_progress_in_a_deleted_topic_deletes_no_job_of_the_new_one"
 ENDINGS = "tests/queue_sim/test_endings.py"
+LATE_SEED = (
+    "tests/queue_sim/test_seeds.py::test_the_first_seed_with_late_workers_finds_no_violation"
+)
 RELAY = "tests/outbox/test_relay.py"
 EVENT_ORDER = (
     "tests/outbox/test_event_order.py"
@@ -1892,8 +1895,8 @@ MUTATIONS = (
     _mutation(
         "operators: a worker starts jobs although it has never read the channel",
         "tasks/worker/channel_watch.py",
-        "return self._has_read",
-        "return True",
+        "return None if self._has_read else",
+        "return None if True else",
         f"{OPERATORS}::test_without_a_leader_of_the_channel_only_a_worker_that_has_read_it_goes_on",
     ),
     _mutation(
@@ -1949,16 +1952,37 @@ MUTATIONS = (
     _mutation(
         "operators: a cancelled job runs",
         "client/work/dispatcher.py",
-        "self._drop_cancelled(work)",
-        "runner.run(work)",
+        "self.policy.is_cancelled(work)\n            or (",
+        "(",
         f"{OPERATORS}::test_a_cancelled_job_never_starts_again",
     ),
     _mutation(
         "operators: a worker trusts old instructions",
-        "tasks/worker/channel_watch.py",
+        "tasks/worker/job_policy.py",
         "TRUST_S: Final = 1.5",
         "TRUST_S: Final = 60",
         f"{OPERATORS}::test_a_suspended_worker_reads_the_channel_before_its_next_job",
+    ),
+    _mutation(
+        "starts: a job that waits asks about the present, so a slow worker never starts it",
+        "client/work/starts.py",
+        "if now_s > self._woken_s + self._answer_lasts_s:",
+        "if True:",
+        f"{LATE_SEED}[block_event_loops]",
+    ),
+    _mutation(
+        "starts: the forwarder asks about the present, so a slow worker never forwards",
+        "client/work/forwarder.py",
+        "self._policy.is_informed(ready_s)",
+        "self._policy.is_informed(monotonic_s())",
+        f"{LATE_SEED}[block_event_loops]",
+    ),
+    _mutation(
+        "starts: a job counts as ready from its fetch, so a thawed worker does not read first",
+        "client/work/dispatcher.py",
+        "self.policy.is_informed(ready_s)",
+        "self.policy.is_informed(work.admitted_s)",
+        f"{LATE_SEED}[instruct_frozen_workers]",
     ),
     _mutation(
         "operators: a cancellation expires before its job",

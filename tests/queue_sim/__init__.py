@@ -15,6 +15,7 @@ episodes      deployments, failing starts, rolling restarts, and jobs that wait 
 endings       checks hooks and receipts
 ticks         decides which ticks of a schedule must become jobs
 operators     pauses the queue and cancels jobs, and checks that workers obey
+starts        makes workers slow, frozen or late with a child, and checks what they start
 faults        what can go wrong: with workers, with brokers, and with topics
 seeds         draws a story from a seed
 """

@@ -28,7 +28,7 @@ def check_start(stage: Stage, job: JobHistory, attempt: int) -> None:
         stage.violation(f"deadly: {job} has killed {len(job.starts_s)} workers, and starts again")
         job.kind = Kind.REJECTED  # Otherwise the run may never end.
     if job.is_suspect and job.due_s is not None:
-        waited_s = stage.loop.now_s - max(job.due_s, stage.calm_from_s)
+        waited_s = stage.loop.now_s - max(job.due_s, stage.calm_from_s, stage.quick_from_s)
         if waited_s > SUSPECT_WAIT_S:
             stage.violation(f"starved: {job} has waited for {waited_s:.0f} s")
     is_running = any(job in each.running for each in stage.programs.values())

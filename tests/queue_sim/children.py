@@ -3,25 +3,49 @@
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from unittest.mock import patch
 
 from minikafka.client.work import dispatcher, handler_process
-from minikafka.client.work.handler import CannotStartHandler
+from minikafka.client.work.handler import CannotStartHandler, HandlerDied
 from minikafka.client.work.runners import Processes, TaskRunner, make_runner
+
+from ..sim.process import PROCESS
+from .stage import Stage
 
 START_S = 0.5
 
 
 class Children(TaskRunner):
-    """They need time to start, and then enter the lifespan; a job waits for that."""
+    """They need time to start, and then enter the lifespan; a job waits for that.
 
-    def __init__(self, concurrency, handler, timeout_s, finished) -> None:
+    After a child has died, the next job waits for a new one, and only then asks whether it may
+    start, as in `HandlerProcess`.
+    """
+
+    def __init__(self, stage: Stage, concurrency, handler, timeout_s, finished, starts) -> None:
         async def call(record):
             await self.wait_until_ready()
-            return await handler(record)
+            if self._dead_count:
+                await self._replace_child()
+            await starts.wait_in_task(self._tasks[asyncio.current_task()])
+            try:
+                return await handler(record)
+            except HandlerDied:
+                self._dead_count += 1
+                raise
 
         super().__init__(call, concurrency.count, timeout_s, finished)
+        self._restart_s = stage.setup.child_restart_s
+        self._program = stage.programs[PROCESS.get().host]
+        self._dead_count = 0
         self._has_started = asyncio.create_task(self._start(handler))
+
+    async def _replace_child(self) -> None:
+        self._dead_count -= 1
+        self._program.starting_children += 1
+        await asyncio.sleep(self._restart_s)
+        self._program.starting_children -= 1
 
     async def wait_until_ready(self) -> None:
         if not await asyncio.shield(self._has_started):
@@ -37,11 +61,11 @@ class Children(TaskRunner):
 
 
 @contextmanager
-def simulated_children() -> Iterator[None]:
+def simulated_children(stage: Stage) -> Iterator[None]:
     """Within a `with` block, `Processes` means these children."""
 
     def make(concurrency, *arguments, needs_results):
-        maker = Children if isinstance(concurrency, Processes) else make_runner
+        maker = partial(Children, stage) if isinstance(concurrency, Processes) else make_runner
         return maker(concurrency, *arguments)
 
     with (

@@ -5,11 +5,14 @@ faults widen such gaps: `lose_writes` and `replace_topic_before_deletion`.
 """
 
 import asyncio
-from collections.abc import Callable, Sequence
+import math
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from random import Random
 
 from minikafka.protocol.api import ApiKey
 
+from ..sim.process import NETWORK_CONTEXT
 from .history import GUILTY, JobHistory
 from .programs import Program, SenderProgram, WorkerProgram
 from .stage import LOCK_S, log
@@ -24,6 +27,8 @@ ASKS_FOR_PROGRESS: Moment = (
 )
 CHECKS_THE_TOPIC: Moment = (*ASKS_FOR_PROGRESS, {ApiKey.METADATA})
 FROZEN_S = 3.0
+CATCH_UP_S = 0.5
+"""The time in which a worker that was late reads the channel, and starts the jobs that waited."""
 
 # Faults of one worker
 
@@ -45,10 +50,48 @@ async def stop(worker: WorkerProgram, random: Random) -> None:
 
 async def pause(worker: WorkerProgram, random: Random) -> None:
     """Suspend the process, sometimes for longer than its locks and sessions last."""
+    await freeze(worker, random.choice((0.5, 3, LOCK_S + 3)))
+
+
+async def freeze(worker: WorkerProgram, length_s: float) -> None:
+    """Suspend the process. It stays responsive, unless its jobs may be waiting for a reading."""
+    stage, now_s = worker.stage, worker.stage.loop.now_s
+    if now_s < max(stage.calm_from_s, worker.thawed_s + CATCH_UP_S, worker.responsive_from_s):
+        worker.responsive_from_s = now_s + length_s + CATCH_UP_S
     worker.process.pause()
-    await asyncio.sleep(random.choice((0.5, 3, LOCK_S + 3)))
+    await asyncio.sleep(length_s)
     log.info("%s continues", worker)
     worker.process.resume()
+    worker.thawed_s = stage.loop.now_s
+
+
+async def slow_down(worker: WorkerProgram, random: Random) -> None:
+    """Block the worker's event loop in each of its next turns."""
+    with slow_loop(worker, random.choice((0.3, 1, 2))):
+        await asyncio.sleep(random.choice((3, 8)))
+
+
+@contextmanager
+def slow_loop(worker: WorkerProgram, turn_s: float) -> Iterator[None]:
+    """In a `with` block, each turn takes this long, as beside a task that makes blocking calls."""
+    loop, process = worker.stage.loop, worker.process
+
+    async def block() -> None:
+        while True:
+            process.pause()
+            loop.call_later(turn_s, process.resume, context=NETWORK_CONTEXT)
+            await asyncio.sleep(0)
+
+    worker.is_slow, worker.responsive_from_s = True, math.inf
+    worker.stage.quick_from_s = math.inf
+    blocking = process.create_task(block())
+    try:
+        yield
+    finally:
+        log.info("%s is quick again", worker)
+        blocking.cancel()
+        worker.is_slow, worker.thawed_s = False, loop.now_s + turn_s
+        worker.responsive_from_s = worker.stage.quick_from_s = worker.thawed_s + CATCH_UP_S
 
 
 async def lose_writes(program: Program, random: Random) -> None:
@@ -156,7 +199,7 @@ async def delete(world: QueueWorld, topic: str) -> None:
         job.may_be_deleted = True
 
 
-WORKER_FAULTS = (kill, vanish, stop, pause, lose_writes)
+WORKER_FAULTS = (kill, vanish, stop, pause, slow_down, lose_writes)
 CLUSTER_FAULTS = (
     kill_broker,
     stop_broker,

@@ -60,6 +60,8 @@ class JobHistory:
     may_be_deleted: bool = False
     """Whether it may have been in a topic when that was deleted."""
     starts_s: list[float] = field(default_factory=list)
+    responsive_starts_s: list[float] = field(default_factory=list)
+    """The starts on workers that have to obey an instruction in time."""
     successes: int = 0
     is_dead_letter: bool = False
     hook_calls: int = 0

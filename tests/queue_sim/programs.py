@@ -64,6 +64,8 @@ class Program:
         """Called for each request that the program sends."""
         self.loses_writes = False
         """If set, a connection hangs from its next Produce request on; the others still work."""
+        self.lost_requests: set[ApiKey] = set()
+        """The same for these kinds of requests."""
         self.hanging: set[Transport] = set()
         stage.programs[self.host] = self
 
@@ -74,7 +76,7 @@ class Program:
         """Return whether a request leaves the host."""
         api = ApiKey(int.from_bytes(request[4:6]))
         self.on_request(api)
-        if self.loses_writes and api is ApiKey.PRODUCE:
+        if api in self.lost_requests or (self.loses_writes and api is ApiKey.PRODUCE):
             self.hanging.add(transport)
         return transport not in self.hanging
 
@@ -147,6 +149,11 @@ class WorkerProgram(Program):
         self.has_vanished = False
         self.started_s = math.inf
         self.killed_s = -math.inf
+        self.is_slow = False
+        """Whether each turn of its event loop takes long."""
+        self.starting_children = 0
+        self.responsive_from_s = 0.0
+        self.thawed_s = -math.inf
         slots = (Processes if stage.setup.has_children else Tasks)(stage.setup.slots)
         self._worker = QueueWorker(self.queue, concurrency=slots)
         self._workers = [self._worker]
@@ -158,7 +165,12 @@ class WorkerProgram(Program):
     def is_working(self) -> bool:
         """Whether the worker has started, and nothing keeps it from taking jobs."""
         is_hindered = self.process.is_dead or self.process.is_paused or self.loses_writes
-        return self.started_s < math.inf and not is_hindered and not self.is_stopping
+        return self.started_s < math.inf and not (is_hindered or self.is_slow or self.is_stopping)
+
+    @property
+    def pause_causes(self) -> dict[str, str]:
+        """What pauses the worker of the first queue."""
+        return self._worker.pause_causes
 
     def stop(self) -> None:
         """Stop the worker, as SIGTERM does."""
@@ -209,6 +221,8 @@ class WorkerProgram(Program):
         log.info("%s starts attempt %d", job, attempt)
         check_start(self.stage, job, attempt)
         job.starts_s.append(loop.now_s)
+        if loop.now_s >= self.responsive_from_s:
+            job.responsive_starts_s.append(loop.now_s)
         job.due_s = None
         self.running.append(job)
         if job.duration_s:

@@ -3,11 +3,14 @@
 import re
 import subprocess
 import sys
+from itertools import count
 
 import pytest
 
 from .. import effort
 from ..sim.test_world import ROOT, SEARCH_TIMEOUT_S
+from .seeds import theme_of
+from .starts import block_event_loops, instruct_frozen_workers
 
 SEEDS = effort.rounds("MINIKAFKA_QUEUE_SEEDS", 4)
 
@@ -24,6 +27,13 @@ def search(*options: str) -> list[str]:
 
 def test_no_seed_finds_a_violation():
     assert len(search("--seeds", str(SEEDS))) == SEEDS
+
+
+@pytest.mark.parametrize("episode", [block_event_loops, instruct_frozen_workers])
+def test_the_first_seed_with_late_workers_finds_no_violation(episode):
+    seed = next(n for n in count(1) if (theme := theme_of(n)) and episode in theme.episodes)
+    [result] = search("--first", str(seed), "--seeds", "1")
+    assert episode.__name__ in result
 
 
 @pytest.mark.long

@@ -7,6 +7,7 @@ What the other workers do is no excuse, except for the jobs that they hold:
     is busy or stops                    start within MAX_WAIT_S
     was killed                          start within AFTER_KILL_S
     is silent, with open connections    wait for a timeout
+    is slow, or starts a child          wait until that is over
 
 A job that is close to its limit of deliveries runs alone, so its worker does not count as idle.
 A job may wait longer after an old worker has had it, and so may a retry for room in a window.
@@ -63,12 +64,13 @@ class WaitCheck:
         }
         for worker in world.all_workers:
             has_slot = len(worker.running) < world.setup.slots and worker.host not in with_suspects
-            if worker.is_working and has_slot:
+            if worker.is_working and has_slot and not worker.starting_children:
                 self._idle_from_s.setdefault(worker, now_s)
             else:
                 self._idle_from_s.pop(worker, None)
             until_s = worker.killed_s + (AFTER_SILENCE_S if worker.has_vanished else AFTER_KILL_S)
-            if not worker.process.is_dead and (worker.process.is_paused or worker.loses_writes):
+            is_silent = worker.process.is_paused or worker.is_slow or worker.loses_writes
+            if not worker.process.is_dead and (is_silent or worker.starting_children):
                 until_s = now_s + AFTER_KILL_S
             self._holds_until_s[worker.host] = max(self._holds_until_s.get(worker.host, 0), until_s)
 

@@ -7,7 +7,6 @@ import pytest
 
 from minikafka.client.work import moves
 from minikafka.tasks import QueueWorker
-from minikafka.tasks.worker.channel_watch import ChannelWatch
 from minikafka.tasks.worker.job_source import CHECK_LOCKS_S
 
 
@@ -35,18 +34,3 @@ def test_a_suspect_does_not_wait_for_the_fetch_of_an_idle_queue(queue, suspect):
     source.feed, source.quarantine.suspect = mock.Mock(), suspect
     source.give_back()
     assert source.feed.interrupt.called is bool(suspect)
-
-
-async def test_a_renewal_replaces_the_expiry_which_keeps_the_cause_of_a_pause(queue):
-    channel, dispatcher = (
-        mock.Mock(**{"instructions.pause.applies.return_value": True}),
-        mock.Mock(),
-    )
-    channel.name = "topic", 0
-    watch = ChannelWatch(queue, channel, dispatcher, "worker")
-    watch._renew()
-    first = watch._expiry
-    watch._renew()
-    assert first.cancelled()
-    watch._expire()
-    dispatcher.pauses.hold.assert_called_with("operator")

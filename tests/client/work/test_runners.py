@@ -174,7 +174,7 @@ class Calls:
         self.made += 1
         return self
 
-    def __call__(self, record: ConsumerRecord, attempt: int, timeout_s: float | None) -> None:
+    def __call__(self, record: ConsumerRecord, attempt: int, timeout_s: float | None, ask) -> None:
         self.threads.append(threading.current_thread())
         self.go.wait(DEADLINE_S)
         if self.error is not None:

@@ -1,0 +1,66 @@
+"""Lets a task or a thread wait, immediately before its call, until its record may start.
+
+    ready for the call ──> ask the rule ──yes──> call the handler
+                             ^   ├──no──> NotStarted
+                      `wake` └───┘ not yet
+
+The rule is `Dispatcher._may_call`. It gets the moment at which the call was ready, and that moment
+stays the same while the record waits. If each question were about the present, an event loop that
+is always late would never have an answer that is new enough. The record keeps its slot meanwhile.
+"""
+
+import asyncio
+import threading
+from collections.abc import Callable
+
+from .in_flight import Work
+from .real_time import monotonic_s
+
+Rule = Callable[[Work, float], bool]
+"""Gets a record and the moment at which its call was ready; returns False for "not yet"."""
+
+
+class NotStarted(Exception):
+    """The rule has refused the call, and has set `Work.began_s` to 0, as it is during a wait."""
+
+
+class Starts:
+    """The records of one runner that are about to start."""
+
+    def __init__(self, may_call: Rule, answer_lasts_s: float) -> None:
+        """`may_call` is called in any thread, and raises NotStarted for "no"."""
+        self.may_call = may_call
+        self._answer_lasts_s = answer_lasts_s
+        self._for_threads, self._for_tasks = threading.Event(), asyncio.Event()
+        self._woken_s = 0.0
+        """When the first task has continued after the last `wake`."""
+
+    def wait_in_thread(self, work: Work) -> None:
+        """Block until the handler has to be called; raises NotStarted."""
+        ready_s = work.began_s = monotonic_s()
+        news = self._for_threads  # Taken before the question, so that no `wake` is missed.
+        while not self.may_call(work, ready_s):
+            work.began_s = 0.0
+            news.wait()
+            news, work.began_s = self._for_threads, monotonic_s()
+
+    async def wait_in_task(self, work: Work) -> None:
+        """Return when the handler has to be called; raises NotStarted."""
+        ready_s = work.began_s = monotonic_s()
+        while not self.may_call(work, ready_s):
+            work.began_s = 0.0
+            await self._for_tasks.wait()
+            now_s = work.began_s = monotonic_s()
+            # All tasks are woken at once, but each runs only when those before it have stopped
+            # blocking the loop. A task that has waited long for its turn is ready only now.
+            self._woken_s = self._woken_s or now_s
+            if now_s > self._woken_s + self._answer_lasts_s:
+                ready_s = now_s
+
+    def wake(self) -> None:
+        """Let the waiting records ask again; call this in the event loop."""
+        events = self._for_threads, self._for_tasks
+        self._for_threads, self._for_tasks = threading.Event(), asyncio.Event()
+        self._woken_s = 0.0
+        for event in events:
+            event.set()
