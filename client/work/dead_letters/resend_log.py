@@ -20,6 +20,7 @@ from typing import Any, Final, NamedTuple
 
 from ...record import ConsumerRecord
 
+LOG_SUFFIX: Final = ".resend-log"
 BLOCK_OFFSETS: Final = 1024
 """The letters of a batch are in one block of this many offsets, with one bit for each."""
 

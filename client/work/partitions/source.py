@@ -35,7 +35,7 @@ from typing import Final
 from ....protocol.topic_partition import TopicPartition
 from ...consume.session import RebalanceListener
 from ...consumer import Consumer
-from ..dead_letters.resending import LOG_SUFFIX
+from ..dead_letters.resend_log import LOG_SUFFIX
 from ..dispatcher import (
     LAST_COMMIT_S,
     RETIRE_AFTER_S,
