@@ -3,6 +3,7 @@
 names         the topics and the group of a task queue
 attempts      the headers of a job that has run before
 instructions  the pauses, cancellations and retries that operators have asked for
+hook_log      for which dead letters the hooks were sent
 receipts      how finished jobs have ended
 ticks         how far each schedule has come
 

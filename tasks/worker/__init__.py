@@ -10,7 +10,7 @@ delayed_retries  retries that wait in the cluster, as delayed jobs
 channel_watch    follows the pauses, cancellations and retries of operators
 channel_rewrite  deletes those that no longer apply
 scheduler        sends the ticks of schedules
-hook_sender      sends the jobs that call hooks; hook_log has the format of its progress
+hook_sender      sends the jobs that call hooks
 receipt_writer   writes the receipts of finished jobs
 topic_writer     the producer of these two
 upkeep           sets the configs of topic and group, and deletes finished jobs
