@@ -15,13 +15,13 @@ A write only moves forward: it lowers neither the start offset nor a delivery co
 finished record. So a request that arrives late or twice takes no acknowledgement back.
 """
 
-from base64 import urlsafe_b64encode
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
 from operator import attrgetter
 from typing import NamedTuple
 
+from ...protocol.api.read_share_group_state import FINISHED_STATES, coordinator_key
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import NO_EPOCH
 
@@ -39,8 +39,7 @@ class SharePartitionKey(NamedTuple):
     @property
     def coordinator_key(self) -> str:
         """The key in FindCoordinator, whose hash chooses the partition of the internal topic."""
-        topic_id = urlsafe_b64encode(self.topic_id).rstrip(b"=").decode()
-        return f"{self.group_id}:{topic_id}:{self.partition}"
+        return coordinator_key(*self)
 
 
 class DeliveryState(IntEnum):
@@ -54,9 +53,6 @@ class DeliveryState(IntEnum):
     ARCHIVED = 4
 
 
-_FINISHED = (DeliveryState.ACKNOWLEDGED, DeliveryState.ARCHIVED)
-
-
 class StateBatch(NamedTuple):
     """Records with the same `DeliveryState` and delivery count; `last_offset` is included."""
 
@@ -68,7 +64,7 @@ class StateBatch(NamedTuple):
     @property
     def progress(self) -> tuple[int, int]:
         """Of two batches for a record, the one with more progress counts, or else the first."""
-        if self.delivery_state in _FINISHED:
+        if self.delivery_state in FINISHED_STATES:
             return DeliveryState.ARCHIVED, 0
         return self.delivery_state, self.delivery_count
 
@@ -96,7 +92,9 @@ class ShareState(NamedTuple):
 
     def summary(self) -> ShareSummary:
         """Return the state with a count in place of the batches."""
-        count = sum(last - first + 1 for first, last, kind, _ in self.batches if kind in _FINISHED)
+        count = sum(
+            last - first + 1 for first, last, kind, _ in self.batches if kind in FINISHED_STATES
+        )
         return ShareSummary(self.state_epoch, self.leader_epoch, self.start_offset, count)
 
     def initialized(self, state_epoch: int, start_offset: int) -> "ShareState | ErrorCode":

@@ -2,6 +2,7 @@
 
 topic           manages topics
 topic_copy      copies a topic to another cluster
+queue_copy      its output for a task queue
 topic_reassign  moves partitions
 group           manages consumer groups and share groups
 transaction     lists transactions, and aborts those that hang

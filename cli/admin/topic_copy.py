@@ -11,9 +11,13 @@ the destination.
 The producer stops at the first record that the destination refuses. So the records written since
 the progress was saved are the next ones of the source, and a copy resumes after as many records. It
 compares the last one, because the source may have deleted some of them meanwhile.
+
+The topic of a task queue stands for all that the queue owns, and has a copy of its own (see
+queue_copy). Only the offsets of other groups take the same way.
 """
 
 from collections.abc import Container, Iterable, Mapping, Sequence
+from contextlib import AsyncExitStack
 from typing import Final, NamedTuple
 
 import click
@@ -28,9 +32,12 @@ from ...client.produce.delivery import Delivery
 from ...client.producer import Producer
 from ...client.record import ConsumerRecord
 from ...protocol.api.describe_configs import ConfigSource
+from ...protocol.claims import is_task_name
 from ...protocol.errors import ErrorCode
 from ...protocol.topic_partition import TopicPartition
 from ...registry.topic import TOPIC as SCHEMAS_TOPIC
+from ...tasks.admin.copying import NewOffsets
+from ...tasks.formats.names import owned_by
 from .. import command
 from ..client_config import ClientConfig, client_config_option, config_of
 from ..command import Bootstrap
@@ -39,6 +46,7 @@ from ..records.in_flight import InFlight
 from ..terminal import completion
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from ..terminal.table import counted
+from .queue_copy import checked_queue, copy_queue
 
 COPY_GROUP: Final = "minikafka-copy"
 MAX_RECORD_BYTES: Final = 100 << 20
@@ -90,14 +98,18 @@ def copy(
     an interrupted copy, or to add the records written since. Until the last copy has finished,
     nothing else may write to the topics at the destination.
 
+    The topic of a task queue, minikafka-queue.NAME, stands for the whole queue: its jobs in all
+    states, its pause, schedules and hooks. Stop its workers first.
+
     \b
     Examples:
       minikafka topic copy orders payments --to kafka.example.com:9092
       minikafka topic copy orders --to-client-config cloud.properties
+      minikafka topic copy minikafka-queue.mail --to kafka.example.com:9092
     """
     sides = _sides(bootstrap, destination, config_of(context, "--to-client-config"))
     with progress_reporter() as reporter:
-        command.run_until_terminated(_copy(*sides, sorted(set(names)), reporter))
+        command.run_until_terminated(_copy_all(*sides, sorted(set(names)), reporter))
 
 
 def _sides(
@@ -196,6 +208,46 @@ Copies = dict[TopicPartition, PartitionCopy]
 Records = dict[TopicPartition, ConsumerRecord]
 
 
+async def _copy_all(
+    bootstrap: Bootstrap, destination: Bootstrap, names: list[str], reporter: ProgressReporter
+) -> None:
+    queues = [name for name in names if is_task_name(name)]
+    owned = {name for each in queues for name in owned_by(each)}
+    if queues:
+        await _copy_queues(bootstrap, destination, queues, reporter)
+    if plain := [name for name in names if name not in owned]:
+        await _copy(bootstrap, destination, plain, reporter)
+
+
+async def _copy_queues(
+    bootstrap: Bootstrap, destination: Bootstrap, topics: list[str], reporter: ProgressReporter
+) -> None:
+    """Check all queues before the first one is written."""
+    async with (
+        await command.connect_admin(bootstrap) as source,
+        await command.connect_admin(destination) as target,
+        AsyncExitStack() as stack,
+    ):
+        await _source_cluster_id(source, target, bootstrap, destination)
+        checking = (checked_queue(each, bootstrap, destination) for each in topics)
+        for queue in [await stack.enter_async_context(each) for each in checking]:
+            offsets = await copy_queue(queue, reporter)
+            groups = await _committed(source, list(offsets))
+            others = {e: found for e, found in groups.items() if e.name not in queue.owned.groups}
+            if count := await _commit(target, others, offsets, reporter):
+                reporter.say(f"copied the offsets of {counted(count, 'other group')}")
+
+
+async def _source_cluster_id(
+    source: AdminClient, target: AdminClient, bootstrap: Bootstrap, destination: Bootstrap
+) -> str:
+    """Raises Failure if the destination has the same one."""
+    cluster_id = (await source.describe_cluster()).cluster_id or ""
+    if cluster_id == (await target.describe_cluster()).cluster_id:
+        raise Failure(f"{destination} and {bootstrap} are the same cluster")
+    return cluster_id
+
+
 async def _copy(
     bootstrap: Bootstrap, destination: Bootstrap, names: list[str], reporter: ProgressReporter
 ) -> None:
@@ -218,9 +270,7 @@ async def _copy(
         await command.connect_admin(destination) as target,
         await command.connect(consumer),
     ):
-        cluster_id = (await source.describe_cluster()).cluster_id or ""
-        if cluster_id == (await target.describe_cluster()).cluster_id:
-            raise Failure(f"{destination} and {bootstrap} are the same cluster")
+        cluster_id = await _source_cluster_id(source, target, bootstrap, destination)
         configs = await _create_topics(source, target, names)
         timestamp_types = {name: options[TIMESTAMP_TYPE] for name, options in configs.items()}
         compacted = {
@@ -380,7 +430,10 @@ def _parse_progress(saved: OffsetAndMetadata, topic: str, source_id: str) -> Cop
 
 
 async def _commit(
-    target: AdminClient, groups: Groups, copies: Copies, reporter: ProgressReporter
+    target: AdminClient,
+    groups: Groups,
+    copies: Mapping[TopicPartition, PartitionCopy | NewOffsets],
+    reporter: ProgressReporter,
 ) -> int:
     """Set the offsets of each group at the destination, but never back; return how many groups."""
     count = 0

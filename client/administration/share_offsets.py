@@ -1,7 +1,7 @@
 """The start offsets of share groups, as the AdminClient reads and changes them (KIP-932).
 
-A share group has finished all records before its start offset. The three requests go to the
-coordinator of the group.
+A share group has finished all records before its start offset. The requests for these offsets go to
+the coordinator of the group. Only the share coordinator tells which later records are finished.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -27,8 +27,18 @@ from ...protocol.api.describe_share_group_offsets import (
     DescribeShareGroupOffsetsResponsePartition,
     DescribeShareGroupOffsetsResponseTopic,
 )
+from ...protocol.api.find_coordinator import SHARE_GROUP
+from ...protocol.api.read_share_group_state import (
+    FINISHED_STATES,
+    ReadShareGroupStateRequest,
+    ReadShareGroupStateRequestPartition,
+    ReadShareGroupStateRequestTopic,
+    ReadShareGroupStateResponse,
+    coordinator_key,
+)
 from ...protocol.topic_partition import TopicPartition
 from ..group.coordinator import Coordinator
+from ..network.network import Network
 from ..network.outcome import Outcome, partition_outcome, raise_first, topic_outcome
 from ..network.reactions import ADMIN_GROUP
 from .groups import group_outcome
@@ -89,6 +99,39 @@ async def describe(
         for group in response.groups
         for topic in group.topics
         for each in topic.partitions
+    }
+
+
+async def finished_offsets(
+    network: Network, group_id: str, name: TopicPartition, topic_id: bytes, timeout_ms: int
+) -> set[int]:
+    """Return the finished offsets above the start offset, which the group's window limits.
+
+    This needs the permission ClusterAction. The request has the leader epoch that is stored, so it
+    fences no leader.
+    """
+    stored = (await describe(Coordinator(network, group_id), [name], timeout_ms))[name]
+    wanted = ReadShareGroupStateRequestPartition(
+        partition=name.partition, leader_epoch=stored.leader_epoch
+    )
+    topic = ReadShareGroupStateRequestTopic(topic_id=topic_id, partitions=[wanted])
+
+    def outcomes(response: ReadShareGroupStateResponse) -> Iterable[Outcome]:
+        for each in response.results[0].partitions:
+            yield partition_outcome(*name, each.error_code, each.error_message)
+
+    response = await _request(
+        Coordinator(network, coordinator_key(group_id, topic_id, name.partition), SHARE_GROUP),
+        ReadShareGroupStateRequest(group_id=group_id, topics=[topic]),
+        ReadShareGroupStateResponse,
+        outcomes,
+        timeout_ms,
+    )
+    return {
+        offset
+        for batch in response.results[0].partitions[0].state_batches
+        if batch.delivery_state in FINISHED_STATES
+        for offset in range(batch.first_offset, batch.last_offset + 1)
     }
 
 

@@ -14,6 +14,7 @@ from typing import Final, TypeVar
 from ...protocol.api import api_name
 from ...protocol.api.find_coordinator import (
     GROUP,
+    SHARE_GROUP,
     TRANSACTION,
     FindCoordinatorRequest,
     FindCoordinatorResponse,
@@ -28,7 +29,7 @@ from ..network.reactions import FIND_COORDINATOR, Reaction, Reactions
 T = TypeVar("T")
 
 _FIRST_VERSION_WITH_KEY_LIST: Final = 4
-_KINDS: Final = {GROUP: "group", TRANSACTION: "transactional id"}
+_KINDS: Final = {GROUP: "group", TRANSACTION: "transactional id", SHARE_GROUP: "share partition"}
 
 
 class Coordinator:

@@ -1,12 +1,22 @@
 """ReadShareGroupState (key 84): read the state of share partitions.
 
-Brokers send it to the share coordinator; clients do not.
+Brokers send it to the share coordinator. So does `topic copy`, to find a queue's finished jobs.
 
     v0  share groups (KIP-932)
 """
 
+from base64 import urlsafe_b64encode
+
 from ..codec import array, field, message, struct
 from ..primitives import INT8, INT16, INT32, INT64, STRING, UUID
+
+FINISHED_STATES = (2, 4)
+"""The values of `delivery_state` for records that are acknowledged or archived."""
+
+
+def coordinator_key(group_id: str, topic_id: bytes, partition: int) -> str:
+    """Return the key of a share partition in FindCoordinator."""
+    return f"{group_id}:{urlsafe_b64encode(topic_id).rstrip(b'=').decode()}:{partition}"
 
 
 @struct

@@ -6,4 +6,6 @@ retries    finds the retries that are to run now
 letters    resends dead letters, except those of cancelled jobs
 admin      reads all that from a cluster, writes instructions, and purges queues
 operating  pauses and resumes a queue, and cancels or retries one job
+stored     reads all unfinished jobs of a task queue, or deletes all that it owns
+copying    copies a task queue to another cluster
 """

@@ -320,3 +320,28 @@ def test_the_roles_cover_pauses_and_cancellations_also_for_a_worker_without_alte
     assert minikafka("acl", "add", "--user=app", *deny).status == 0
     mail.enqueue_many(map(task.job, range(3)))
     asyncio.run(work())  # A worker that may not read the channel still works.
+
+
+def test_a_copy_into_a_queue_needs_two_roles_and_an_operator_deletes_it(
+    secured, grant, as_app, minikafka, broker, tmp_path
+):
+    def allow(*options: str) -> None:
+        assert minikafka("acl", "add", "--user=app", *options).status == 0
+
+    def topics() -> list[str]:
+        with sync.AdminClient(**secured.client_options) as admin:
+            return admin.list_topics()
+
+    (plain := tmp_path / "plain.properties").write_text("security.protocol=PLAINTEXT\n")
+    broker.produce(topic := "minikafka-queue.mail", b"job")
+    copy = "topic", "copy", topic, "-b", broker.bootstrap_servers, f"--client-config={plain}"
+    copy += "--to", secured.bootstrap_servers, f"--to-client-config={tmp_path}/app.properties"
+    for role in "--producer", "--worker", "--operator":
+        outcome = minikafka(*copy)
+        assert (outcome.status, "may not" in outcome.err, topics()) == (1, True, ["mails"])
+        allow(role, "--queue=mail")
+    assert [minikafka(*copy)[::2] for _ in range(2)] == [(0, "")] * 2
+    assert minikafka("acl", "delete", "--user=app", "--all").status == 0
+    allow("--operator", "--queue=*")
+    assert as_app("queue", "delete", "mail", "--yes")[0]["deleted"]
+    assert topics() == ["mails"]

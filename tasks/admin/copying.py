@@ -1,0 +1,325 @@
+"""Copies a whole task queue to another cluster.
+
+    check both sides ──> create topics ──> delete an earlier copy ──> write records ──> translate
+
+Only unfinished jobs are written, so a new group at the destination starts at the first record, and
+no position of a worker has to move. The records get new offsets and topic ids. These are in:
+
+    the channel          the retries of operators, and the copy of a pause     translated
+    the resend log       which letters were resent                             translated
+    the hook log         the checkpoints                                       translated
+    a dead letter        the place of its record, which only identifies it     kept
+    a resent job         its letter, for an interrupted resend                 kept
+
+Each run replaces the earlier one, because jobs move and end while the source is in use. So nothing
+is resumed, and two rules keep it from deleting or repeating a job:
+
+- Each copied job has the header MARK. The destination must have no job without it.
+- The channel notes where the last copy began (`Import`). No job from there on must have left.
+"""
+
+from array import array
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from itertools import groupby
+from typing import Any, Final, NamedTuple
+
+from ...client.admin import ConfigResource, NewTopic
+from ...client.administration.configs import ConfigSource
+from ...client.administration.durability import keep_all
+from ...client.administration.permissions import DENIED
+from ...client.administration.side_topics import KEEP_ALL, SideTopic, ensure_topic
+from ...client.copies import Copier, CopyProducer
+from ...client.delay.steps import CHANNEL
+from ...client.produce.accumulator import record_bytes
+from ...client.producer import CompressionName
+from ...client.record import ConsumerRecord, ProducerRecord
+from ...client.work.dead_letters.resend_log import BLOCK_OFFSETS, Batch, Claim, ResendLog
+from ...protocol.errors import ErrorCode, KafkaError
+from ...protocol.topic_partition import TopicPartition
+from ..channel import send_instructions
+from ..formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEnds, parse_checkpoint
+from ..formats.instructions import Import
+from .stored import Records, StoredQueue
+
+MARK: Final = "minikafka-copied", b""
+"""The first header of a copied job; the last ones have a meaning in steps and letters."""
+BATCH_BYTES: Final = 256 << 10
+
+
+class NewOffsets:
+    """The offsets that the records of one partition have got in the copy."""
+
+    def __init__(self, start: int) -> None:
+        """`start` is the end of the partition at the destination, before the copy."""
+        self.start = start
+        # For each run of records without a gap: the offset after it, on both sides.
+        self._old_ends, self._new_ends = array("q", [-1]), array("q", [start])
+
+    def add(self, old: int, new: int) -> None:
+        """Note the next record."""
+        if (old, new) == (self._old_ends[-1], self._new_ends[-1]):
+            self._old_ends.pop()
+            self._new_ends.pop()
+        self._old_ends.append(old + 1)
+        self._new_ends.append(new + 1)
+
+    def translate(self, offset: int) -> int:
+        """Return the new offset of the first record at or after an old one, or else the end."""
+        run = bisect_right(self._old_ends, offset)
+        if run == len(self._old_ends):
+            return self._new_ends[-1]
+        return max(self._new_ends[run] - (self._old_ends[run] - offset), self._new_ends[run - 1])
+
+
+class CopyResult(NamedTuple):
+    """The jobs of both sides by state, and the offsets of the copied records."""
+
+    source: Counter[str]
+    destination: Counter[str]
+    offsets: Mapping[TopicPartition, NewOffsets]
+    has_source_changed: bool
+
+
+class QueueDestination(StoredQueue):
+    """The queue at the destination, which `copy` replaces with that of `source`."""
+
+    def __init__(self, source: StoredQueue, **options: Any) -> None:
+        """`source` is started, and the options are those of a `QueueAdmin`."""
+        super().__init__(source.owned.jobs, **options)
+        self.source = source
+        self._copier = Copier(self._new_producer)
+        self._new: dict[TopicPartition, NewOffsets] = {}
+        self._new_topics: list[SideTopic] = []
+
+    async def check(self) -> None:
+        """Load both sides, and write nothing; raises ValueError or KafkaError for an obstacle."""
+        source = self.source
+        await source.load()
+        if self.owned.jobs not in source.topics:
+            text = f"the source has no topic {self.owned.jobs!r}"
+            raise KafkaError.of(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text)
+        self._new_topics = await self._wanted_topics()
+        try:
+            await self.load()
+            self._check_share_groups()
+            await self._check_unused()
+            await self._check_topics()
+        except KafkaError as error:
+            raise KafkaError.of(error.code, f"at the destination: {error}") from error
+
+    async def copy(self, on_progress: Callable[[int, int], None]) -> CopyResult:
+        """Copy what `check` has loaded; `on_progress` gets the offsets done, and their total."""
+        try:
+            await self._create_topics()
+            await self._clear()
+            counts = await self._copy_jobs(on_progress)
+            await self._copy_bookkeeping()
+        finally:
+            await self._copier.close()
+        await self.load()
+        found = Counter[str]()
+        for name in self._with_jobs(self):
+            async for records in self.read(name):
+                found += self.count(records)
+        copied = self.source.job_offsets
+        await self.source.load()
+        return CopyResult(counts, found, self._new, self.source.job_offsets != copied)
+
+    def _check_share_groups(self) -> None:
+        group = self.source.group
+        may_share = self.source.has_share_groups if group is None else group.is_share
+        if may_share and not self.has_share_groups:
+            raise ValueError(
+                f"queue {self.name!r} needs share groups with dead letters (Apache Kafka 4.4, "
+                "share.version=2), which the destination lacks. Enable them, or first run the "
+                f"workers at the source with Queue({self.name!r}, share=False)"
+            )
+
+    async def _check_unused(self) -> None:
+        """Raise ValueError unless all that the copy would delete is an unused earlier copy."""
+        queue = f"queue {self.name!r} at the destination"
+        remedy = "To replace it, run `minikafka queue delete` there"
+        if self.worker_count:
+            raise ValueError(f"{queue} has running workers: stop them first")
+        last = self.instructions.last_import
+        if last is not None and last.source != self._source_id:
+            last = None
+        starts = sum(each.start for each in self.job_offsets.values())
+        if last is not None and starts + self.finished_count > last.start:
+            raise ValueError(f"{queue} was used since its copy, so jobs would run again. {remedy}")
+        for name in self.job_offsets:
+            async for records in self.read(name):
+                jobs = (each for each in records if self.state_of(each) != "resent")
+                if any(last is None or MARK not in each.headers for each in jobs):
+                    raise ValueError(f"{queue} has jobs that are not from this source. {remedy}")
+
+    async def _check_topics(self) -> None:
+        for wanted in self._new_topics:
+            found = self.topics.get(wanted.name)
+            if found is not None and len(found.partitions) < wanted.partition_count:
+                raise ValueError(
+                    f"topic {wanted.name!r} has {wanted.partition_count} partitions at the source, "
+                    f"but {len(found.partitions)} at the destination: add partitions there"
+                )
+        names = {self.owned.delayed, *self.source.topics, *self.topics}
+        cleared = {name.topic for name in await self._to_clear()}
+        await self.require(dict.fromkeys(sorted(names), ("read", "write")))
+        await self.require(dict.fromkeys(cleared, ("delete",)))
+        try:
+            if missing := sorted(names - self.topics.keys()):
+                await self.create_topics([NewTopic(e, 1) for e in missing], validate_only=True)
+        except KafkaError as error:
+            if error.code in DENIED:  # Other errors may be those of the default configs.
+                raise
+
+    async def _wanted_topics(self) -> list[SideTopic]:
+        """Return the source's topics, as durable as the destination allows."""
+        topics = self.source.topics
+        found = await self.source.describe_configs([*map(ConfigResource.topic, topics)])
+        wanted: list[SideTopic] = []
+        for name in filter(topics.__contains__, self.owned):
+            entries = found[ConfigResource.topic(name)].values()
+            own = (each for each in entries if each.source == ConfigSource.DYNAMIC_TOPIC_CONFIG)
+            tuning = {each.name: each.value or "" for each in own}
+            needed = {key: tuning.pop(key) for key in KEEP_ALL if key in tuning}
+            sources = () if name == self.owned.jobs else [self.owned.jobs]
+            wanted.append(SideTopic(name, sources, len(topics[name].partitions), needed, tuning))
+        return wanted
+
+    async def _create_topics(self) -> None:
+        network = self._require_running()
+        for each in self._new_topics:
+            await ensure_topic(network, each, self._timeout_ms)
+            await network.topic_with(each.name, each.partition_count - 1, self._timeout_ms)
+        # Retention would delete jobs with old timestamps before a worker repairs the topic.
+        await keep_all(network, self.owned.jobs, self._timeout_ms)
+
+    async def _to_clear(self) -> dict[TopicPartition, int]:
+        """Return the ends of what a copy replaces. In the other topics, later records prevail."""
+        ends = {name: self.offsets[name].stop for name in self._with_jobs(self)}
+        channel = TopicPartition(self.owned.delayed, CHANNEL)
+        kept = await self._kept(self.topics, [channel.topic])
+        ends[channel] = kept.get(channel, range(0)).stop
+        return {name: end for name, end in ends.items() if end}
+
+    async def _clear(self) -> None:
+        """Delete only below the offsets that `check` has seen: a job may have arrived since."""
+        ends = await self._to_clear()
+        start = sum(each.stop for each in self.job_offsets.values())
+        self._new = {e: NewOffsets(self.offsets.get(e, range(0)).stop) for e in self.source.offsets}
+        # The note comes first. Otherwise, the deletion would look like a worker's after a crash.
+        note = Import(self._source_id, start).encoded()
+        await send_instructions(self._options(), self.owned.jobs, [note])
+        if ends:
+            await self.delete_records(ends)
+        await self.look()
+
+    async def _copy_jobs(self, on_progress: Callable[[int, int], None]) -> Counter[str]:
+        source, counts, done = self.source, Counter[str](), 0
+        names = self._with_jobs(source)
+        total = sum(len(source.offsets[name]) for name in names)
+        for name in names:
+            offsets = source.offsets[name]
+            async for records in source.read(name):
+                if records:
+                    await self._write([_marked(each) for each in records])
+                    counts += source.count(records)
+                    on_progress(done + records[-1].offset + 1 - offsets.start, total)
+            done += len(offsets)
+        return counts
+
+    async def _copy_bookkeeping(self) -> None:
+        source, owned = self.source, self.owned
+        if owned.schedules in source.topics:
+            async for records in source.read(TopicPartition(owned.schedules, 0)):
+                await self._write(records)
+        if owned.resend_log in source.topics and owned.letters in source.topics:
+            for entry in self._resend_entries():
+                await self._copier.write(ProducerRecord(owned.resend_log, entry, partition=0))
+        await self._copy_hook_log()
+        instructions = source.instructions.translated(
+            lambda step, offset: self._translate(owned.delayed, step, offset)
+        )
+        await send_instructions(self._options(), owned.jobs, instructions)
+
+    def _resend_entries(self) -> Iterator[bytes]:
+        """Yield results without claims, which mark the resent letters at their new offsets."""
+        source, letters = self.source, self.owned.letters
+        log, empty = ResendLog(self.topics[letters].id), ResendLog(b"")
+        for batch in source.resent.beyond(empty):
+            name = TopicPartition(letters, batch.partition)
+            unpurged = (each for each in batch.offsets if each in source.offsets[name])
+            for new in map(self._new[name].translate, unpurged):
+                log.add(Batch(name.partition, new // BLOCK_OFFSETS).with_only([new]))
+        return (log.result(Claim(-1, each, []), each) for each in log.beyond(empty))
+
+    async def _copy_hook_log(self) -> None:
+        name = TopicPartition(self.owned.hooks, 0)
+        if self.checkpoint is not None:
+            # Its hooks would run for the copied letters. No worker looks beyond one that is so old.
+            barrier = Checkpoint(frozenset(), 0, TopicEnds("", {})).encoded()
+            await self._copier.write(ProducerRecord(name.topic, barrier, CHECKPOINT_KEY, (), 0, 0))
+        if name in self.source.offsets:
+            async for records in self.source.read(name):
+                await self._write([self._with_new_checkpoint(each) for each in records])
+
+    def _with_new_checkpoint(self, record: ConsumerRecord) -> ConsumerRecord:
+        """Translate a record of the hook log. A mark names its job by an id, which stays."""
+        if record.key != CHECKPOINT_KEY or (old := parse_checkpoint(record.value)) is None:
+            return record
+        ends, letters = old.ends, self.source.topics.get(self.owned.letters)
+        if letters is not None and ends.topic_id == letters.id.hex():
+            offsets = {n: self._translate(letters.name, n, end) for n, end in ends.offsets.items()}
+            ends = TopicEnds(self.topics[letters.name].id.hex(), offsets)
+        # This is too early for a mark that is not written yet, which only costs a longer read.
+        first_mark = self._translate(record.topic, 0, old.first_mark)
+        return record._replace(value=old._replace(first_mark=first_mark, ends=ends).encoded())
+
+    async def _write(self, records: Records) -> None:
+        """Write records of one partition in order, and note their new offsets."""
+        for is_large, some in groupby(records, _is_large):
+            old = list(some)
+            copies = map(_copy_of, old)
+            if is_large:  # It may fit only alone, or with another codec.
+                places = [await self._copier.write(each) for each in copies]
+            else:
+                producer = await self._copier.producer()
+                sent = [await producer.send(*each) for each in copies]
+                await producer.flush()
+                errors = [each.exception() for each in sent]  # Otherwise the producer logs each.
+                if any(errors):
+                    raise next(filter(None, errors))
+                places = [each.result() for each in sent]
+            new = self._new[TopicPartition(*old[0][:2])]
+            for record, place in zip(old, places, strict=True):
+                new.add(record.offset, place.offset)
+
+    def _translate(self, topic: str, partition: int, offset: int) -> int:
+        return self._new[TopicPartition(topic, partition)].translate(offset)
+
+    def _with_jobs(self, side: StoredQueue) -> list[TopicPartition]:
+        """Return the partitions of jobs, letters and receipts."""
+        return [*side.job_offsets, *(e for e in side.offsets if e.topic == self.owned.receipts)]
+
+    @property
+    def _source_id(self) -> str:
+        return self.source.topics[self.owned.jobs].id.hex()
+
+    def _new_producer(self, codec: CompressionName) -> CopyProducer:
+        return CopyProducer(codec, **self._options(), batch_size_bytes=BATCH_BYTES, linger_ms=0)
+
+
+def _marked(record: ConsumerRecord) -> ConsumerRecord:
+    return record if MARK in record.headers else record._replace(headers=(MARK, *record.headers))
+
+
+def _is_large(record: ConsumerRecord) -> bool:
+    return record_bytes(record.key, record.value, record.headers) > BATCH_BYTES
+
+
+def _copy_of(record: ConsumerRecord) -> ProducerRecord:
+    return ProducerRecord(
+        record.topic, record.value, record.key, record.headers, record.partition, record.timestamp
+    )

@@ -1,0 +1,398 @@
+"""`topic copy` of a task queue, and `queue delete`. tests/kafka also copies to Apache Kafka."""
+
+import asyncio
+import contextlib
+import json
+import signal
+import subprocess
+import sys
+import uuid
+from collections import Counter
+from collections.abc import Iterator
+from datetime import timedelta
+
+import pytest
+
+from minikafka import NewTopic, ShareConsumer, TopicPartition, sync
+from minikafka.client.blocking.background_loop import background_loop
+from minikafka.client.delay.steps import PARKED
+from minikafka.client.work.runners import Tasks
+from minikafka.tasks import Job, Queue, QueueWorker, Reject, Retry, current_attempt
+from minikafka.tasks.admin.stored import StoredQueue
+from minikafka.tasks.formats.names import owned_by
+from minikafka.tasks.sending import close_senders
+from minikafka.tasks.worker import hook_sender
+from minikafka.testing import Broker
+from minikafka.transport.connector import PLAINTEXT
+
+from ...waiting import DEADLINE_MS, DEADLINE_S, block_until, until
+from ..conftest import Command, Outcome
+
+HOUR = timedelta(hours=1)
+KILLED_COPY = """
+import itertools, os, signal, sys
+from minikafka.cli import main
+from minikafka.tasks.admin.copying import QueueDestination
+
+write, numbers = QueueDestination._write, itertools.count(1)
+
+async def write_and_die(self, records):
+    await write(self, records)
+    if next(numbers) == int(sys.argv[1]):
+        os.kill(os.getpid(), signal.SIGKILL)
+
+QueueDestination._write = write_and_die
+sys.exit(main.run(sys.argv[2:]))
+"""
+
+
+class Shop:
+    """A queue on one cluster. The argument of a job tells its first call how to end."""
+
+    def __init__(self, minikafka: Command, servers: str, name: str, **options) -> None:
+        self._minikafka, self.servers, self.name = minikafka, servers, name
+        options = {"partitions": 1, "keep_done": HOUR, "enqueue_timeout_s": DEADLINE_S} | options
+        self.queue = Queue(name, bootstrap_servers=servers, **options)
+        self.owned = owned_by(self.queue.names.topic)
+        self.calls: list[str] = []
+        self.is_mended = False
+        self.task = self.queue.task(self._order, name="order")
+        self.task.on_dead(lambda job, _: self.calls.append(f"hook of {job.args[0]}"))
+
+    async def _order(self, what: str) -> None:
+        self.calls.append(what)
+        if what.startswith("reject") and not self.is_mended:
+            raise Reject
+        if what.startswith("retry") and current_attempt() == 1:
+            raise Retry(after_s=HOUR.total_seconds())
+        if what == "endless" and not self.is_mended:
+            await asyncio.Event().wait()
+
+    def command(self, *arguments: str) -> list[dict]:
+        outcome = self._minikafka(*arguments, "-b", self.servers, "-o", "json")
+        assert outcome.status == 0, outcome.err
+        return [json.loads(line) for line in outcome.out.splitlines()]
+
+    def copy_to(self, other: "Shop") -> Outcome:
+        return self._minikafka(*self.copy_arguments(other))
+
+    def copy_arguments(self, other: "Shop") -> tuple[str, ...]:
+        return "topic", "copy", self.owned.jobs, "-b", self.servers, "--to", other.servers
+
+    def jobs(self) -> list[tuple]:
+        fields = "state", "job_id", "arguments", "attempt", "error", "time_ms"
+        found = (e for e in self.command("queue", "jobs", self.name) if e["state"] != "parked")
+        return sorted(tuple(map(each.get, fields)) for each in found)
+
+    def figures(self) -> dict:
+        [state] = self.command("queue", "show", self.name)
+        fields = "paused_since_ms", "paused_until_ms", "schedules", "delayed", "parked", "dead"
+        return {each: state[each] for each in fields}
+
+    def topics(self) -> set[str]:
+        with sync.AdminClient(bootstrap_servers=self.servers) as admin:
+            return {each for each in admin.list_topics() if self.name in each}
+
+    def work(self, *expected: str) -> Counter[str]:
+        """Run a worker until it has made these calls and no job waits; return all its calls."""
+
+        async def work() -> None:
+            options = {"connector": PLAINTEXT, "request_timeout_ms": DEADLINE_MS}
+            stored = StoredQueue(self.owned.jobs, bootstrap_servers=self.servers, **options)
+            async with asyncio.timeout(DEADLINE_S), stored, self.working():
+                await until(lambda: Counter(self.calls) >= Counter(expected))
+                while (await stored.describe_queue(self.owned.jobs, 0)).waiting:
+                    await asyncio.sleep(0.02)
+
+        self.calls.clear()
+        asyncio.run(work())
+        return Counter(self.calls)
+
+    @contextlib.asynccontextmanager
+    async def working(self, **options):
+        worker = QueueWorker(self.queue, concurrency=Tasks(2), commit_interval_ms=20, **options)
+        async with worker:
+            running = asyncio.create_task(worker.run())
+            yield worker
+        await running
+
+    @contextlib.contextmanager
+    def running_worker(self) -> Iterator[None]:
+        working, background = self.working(), background_loop()
+        background.run(working.__aenter__())
+        try:
+            block_until(lambda: self.command("queue", "show", self.name)[0]["workers"])
+            yield
+        finally:
+            background.run(working.__aexit__(None, None, None))
+
+    def acknowledge(self, **endings: str) -> None:
+        """End waiting jobs as a worker that dies would, and release the others."""
+
+        async def acknowledge() -> None:
+            options = {"group_id": self.owned.jobs, "acknowledgement_mode": "explicit"}
+            consumer = ShareConsumer(self.owned.jobs, bootstrap_servers=self.servers, **options)
+            async with asyncio.timeout(DEADLINE_S), consumer:
+                while endings:
+                    for records in (await consumer.getmany(100)).values():
+                        for record in records:
+                            what = Job.parse(record.value).args[0]
+                            consumer.acknowledge(record, endings.pop(what, "release"))
+                    await consumer.commit()
+
+        asyncio.run(acknowledge())
+
+
+@pytest.fixture(scope="module")
+def there() -> Iterator[str]:
+    with Broker() as broker:
+        yield broker.bootstrap_servers
+
+
+@pytest.fixture
+def new_shop(minikafka, monkeypatch, request):
+    monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
+    name = uuid.uuid4().hex
+
+    def new(servers: str, **options) -> Shop:
+        shop = Shop(minikafka, servers, name, **options)
+        request.addfinalizer(lambda: close_senders(shop.queue.cluster))
+        return shop
+
+    return new
+
+
+@pytest.fixture
+def old(new_shop, shared_broker) -> Shop:
+    return new_shop(shared_broker.bootstrap_servers)
+
+
+@pytest.fixture
+def new(new_shop, there) -> Shop:
+    return new_shop(there)
+
+
+def fill(shop: Shop) -> None:
+    """Give a queue jobs in all states, at offsets that a copy cannot keep."""
+    enqueue, name = shop.task.enqueue, shop.name
+    enqueue("reject, purged"), enqueue("retry, early")
+    shop.work("hook of reject, purged", "retry, early")
+    shop.command("queue", "purge", name, "--dead", "--yes")
+    shop.command("queue", "retry", name)
+    resent, hurried = enqueue("reject, resent"), enqueue("retry, hurried")
+    _, discarded = enqueue("reject, dead"), enqueue("reject, discarded")
+    hooks = (f"hook of reject, {each}" for each in ("resent", "dead", "discarded"))
+    shop.work("retry, early", "retry, hurried", *hooks)
+    shop.is_mended = True
+    shop.command("queue", "retry", name, resent.id)
+    enqueue("retry, later")
+    shop.work("reject, resent", "retry, later")
+    shop.command("queue", "retry", name, hurried.id)
+    later = shop.task.using(run_after=HOUR)
+    later.enqueue("delayed")
+    for job in later.enqueue("cancelled"), enqueue("cancelled"), discarded:
+        shop.queue.cancel(job.id)
+    shop.queue.enqueue_many(map(shop.task.job, ("waiting", "accepted", "crashed", "waiting")))
+    shop.acknowledge(accepted="accept", crashed="reject")
+    with sync.Producer(bootstrap_servers=shop.servers) as producer:
+        producer.send(shop.owned.delayed, b"parked", partition=PARKED)
+    shop.command("queue", "pause", name, "--for=1d")
+
+
+@pytest.mark.starts_process
+@pytest.mark.long_except("2")
+@pytest.mark.parametrize("writes", [1, 2, 6])
+def test_a_killed_copy_is_repeated_and_workers_then_do_what_they_would_at_the_source(
+    old, new, writes
+):
+    for shop in old, new:
+        shop.task.schedule(cron="0 0 29 2 *", args=["tick"])
+    fill(old)
+    assert old.topics() == set(old.owned), "a queue owns no topic that this test lacks"
+    killed = [sys.executable, "-P", "-c", KILLED_COPY, str(writes), *old.copy_arguments(new)]
+    assert subprocess.run(killed, timeout=DEADLINE_S, check=False).returncode == -signal.SIGKILL
+
+    status, out, err = old.copy_to(new)
+    assert (status, err) == (0, "")
+    titles, source, destination = (line.split() for line in out.splitlines()[-3:])
+    assert source[1:] == destination[1:]
+    assert dict(zip(titles, source[1:], strict=True)) == {
+        **{"WAITING": "2", "DELAYED": "1", "RETRYING": "2", "PARKED": "1", "DEAD": "2"},
+        **{"CANCELLED": "3", "FINISHED": "2", "PAUSED": "yes", "SCHEDULES": "1", "HOOKS": "1"},
+    }
+    # At the source, a search cannot tell that the first of these is finished.
+    assert new.jobs() == [each for each in old.jobs() if each[2] != '"accepted"']
+    assert new.figures() == old.figures()
+
+    new.is_mended = True
+    expected = "waiting", "waiting", "retry, hurried", "hook of crashed"
+    for shop in new, old:
+        shop.command("queue", "resume", shop.name)
+        assert shop.work(*expected) == Counter(expected)
+        shop.command("dead-letters", "resend", shop.owned.letters)
+        assert shop.work("reject, dead", "crashed") == Counter(["reject, dead", "crashed"])
+
+
+def test_jobs_that_a_consumer_group_has_finished_behind_a_long_one_stay_finished(
+    new_shop, shared_broker, there
+):
+    old, new = (
+        new_shop(each, share=False, keep_done=None)
+        for each in (shared_broker.bootstrap_servers, there)
+    )
+    old.queue.enqueue_many(map(old.task.job, ("first", "endless", "short", "short")))
+
+    async def interrupt_the_long_job() -> None:
+        async with old.working(stop_timeout_s=0) as worker:
+            await until(lambda: worker.statistics.done == 3)
+
+    asyncio.run(interrupt_the_long_job())
+    assert old.copy_to(new).status == 0
+    new.is_mended = True
+    assert new.work("endless") == Counter(["endless"])
+
+
+def test_a_copy_beside_a_worker_warns_and_the_next_one_replaces_it(old, new):
+    old.task.enqueue("early")
+    assert old.copy_to(new).status == 0
+    with old.running_worker():
+        block_until(lambda: old.calls)
+        status, _, err = old.copy_to(new)
+    assert (status, err[:8]) == (0, "warning:")
+    old.task.enqueue("late")
+    assert old.copy_to(new)[::2] == (0, "")
+    assert new.work("late") == Counter(["late"])
+
+
+def test_other_groups_continue_at_the_same_job_and_other_topics_are_copied_too(
+    old, new, minikafka, shared_broker
+):
+    name, plain = TopicPartition(old.owned.jobs, 0), uuid.uuid4().hex
+    old.queue.enqueue_many(map(old.task.job, ("gone", "seen", "x" * 500_000)))
+    shared_broker.produce(plain, b"event")
+    with sync.AdminClient(bootstrap_servers=old.servers) as admin:
+        admin.delete_records({name: 1})
+        admin.alter_group_offsets("audit", {name: 2})
+    assert minikafka(*old.copy_arguments(new), plain, old.owned.delayed).status == 0
+    with sync.AdminClient(bootstrap_servers=new.servers) as admin:
+        assert admin.list_group_offsets("audit", [name])[name].offset == 1
+        assert plain in admin.list_topics()
+    assert new.jobs() == old.jobs()
+
+
+@pytest.mark.long
+def test_a_job_that_dies_again_at_its_old_offset_is_dead_and_calls_its_hook(old, new):
+    job = old.task.enqueue("reject")
+    old.work("hook of reject")
+    assert old.copy_to(new).status == 0
+    new.command("queue", "retry", new.name, job.id)
+    assert new.work("hook of reject") == Counter(["reject", "hook of reject"])
+    assert [each[:2] for each in new.jobs()] == [("dead", job.id)]
+
+
+@pytest.mark.long
+def test_a_hook_that_only_the_destination_has_had_is_not_called_for_copied_letters(old, new):
+    old.queue.on_dead_hooks.clear()
+    old.task.enqueue("reject")
+    old.work("reject")
+    new.work()
+    assert old.copy_to(new).status == 0
+    assert new.work() == Counter()
+    new.task.enqueue("crashed")
+    new.acknowledge(crashed="reject")
+    assert new.work("hook of crashed") == Counter(["hook of crashed"])
+
+
+def assert_refused(old: Shop, new: Shop, cause: str) -> None:
+    def ends() -> dict:
+        with sync.AdminClient(bootstrap_servers=new.servers) as admin:
+            topics = admin.describe_topics(sorted(names)) if (names := new.topics()) else ()
+            places = [(e.name, partition.index) for e in topics for partition in e.partitions]
+            return admin.list_offsets(dict.fromkeys(places, -1))
+
+    before = ends()
+    status, out, err = old.copy_to(new)
+    assert (status, out, err.count("\n"), cause in err) == (1, "", 1, True), err
+    assert ends() == before
+
+
+@pytest.mark.long_except("False-0")
+@pytest.mark.parametrize("delay_h", [0, 1])
+@pytest.mark.parametrize("was_copied", [False, True])
+def test_a_destination_with_jobs_of_its_own_is_refused(old, new, was_copied, delay_h):
+    old.task.enqueue("ours")
+    if was_copied:
+        assert old.copy_to(new).status == 0
+    new.task.using(run_after=delay_h * HOUR).enqueue("theirs")
+    assert_refused(old, new, "queue delete")
+
+
+def test_a_copy_that_was_used_is_replaced_only_after_its_deletion(old, new):
+    old.task.enqueue("once")
+    with new.running_worker():
+        assert_refused(old, new, "workers")
+    assert old.copy_to(new).status == 0
+    assert new.work("once") == Counter(["once"])
+    assert_refused(old, new, "queue delete")
+    new.command("queue", "delete", new.name, "--yes")
+    assert old.copy_to(new).status == 0
+
+
+def test_a_missing_queue_the_same_cluster_and_too_few_partitions_are_refused(
+    new_shop, shared_broker, new
+):
+    old = new_shop(shared_broker.bootstrap_servers, partitions=2)
+    assert_refused(old, new, old.owned.jobs)
+    old.task.enqueue("ours")
+    assert_refused(old, old, "same cluster")
+    with sync.AdminClient(bootstrap_servers=new.servers) as admin:
+        admin.create_topics([NewTopic(new.owned.jobs, 1)])
+    assert_refused(old, new, "partitions")
+
+
+def test_the_bookkeeping_in_a_copy_by_another_tool_is_not_misread(old, new, shared_broker):
+    old.task.enqueue("reject"), old.task.enqueue("retry, old")
+    old.work("hook of reject", "retry, old")
+    old.command("queue", "retry", old.name)
+    old.work("retry, old")
+    mirror(shared_broker, old, new)
+    new.task.enqueue("retry, new")
+    assert new.work("retry, new") == Counter(["retry, new"])
+    new.task.enqueue("crashed")
+    new.acknowledge(crashed="reject")
+    assert new.work("hook of crashed") == Counter(["hook of crashed"])
+    assert [each[2:4] for each in new.jobs() if each[0] == "retrying"] == [('"retry, new"', 2)]
+
+
+def mirror(broker: Broker, old: Shop, new: Shop) -> None:
+    """Copy the records as MirrorMaker does, but none of the marks that compaction may remove."""
+    with (
+        sync.AdminClient(bootstrap_servers=old.servers) as source,
+        sync.AdminClient(bootstrap_servers=new.servers) as target,
+        sync.Producer(bootstrap_servers=new.servers) as producer,
+    ):
+        for topic in source.describe_topics(sorted(old.topics())):
+            target.create_topics([NewTopic(topic.name, len(topic.partitions))])
+            for e in broker.records(topic.name):
+                if topic.name != old.owned.hooks or e.key == b"checkpoint":
+                    producer.send(e.topic, e.value, e.key, e.headers, e.partition, e.timestamp)
+
+
+def test_a_queue_is_deleted_with_all_that_it_owns_but_not_unasked_or_beside_a_worker(
+    old, minikafka
+):
+    old.task.enqueue("retry")
+    delete = "queue", "delete", old.name, "-b", old.servers
+    assert minikafka(*delete).status == 2  # There is no terminal.
+    assert minikafka(*delete, "--dry-run", "--yes").status == 0
+    with old.running_worker(), sync.AdminClient(bootstrap_servers=old.servers) as admin:
+        block_until(lambda: {e.group_id for e in admin.list_groups()} >= set(old.owned.groups))
+        assert minikafka(*delete, "--yes").status == 1
+    with sync.AdminClient(bootstrap_servers=old.servers) as admin:
+        admin.create_topics([NewTopic(each, 1) for each in set(old.owned) - old.topics()])
+        [result] = old.command("queue", "delete", old.name, "--yes")
+        assert (result["topics"], result["deleted"]) == (sorted(old.owned), True)
+        left = [*admin.list_topics(), *(each.group_id for each in admin.list_groups())]
+    assert [each for each in left if old.name in each] == []
+    assert minikafka(*delete, "--yes").status == 1
+    assert minikafka("queue", "delete", "a.b", "-b", old.servers, "--yes").status == 2
