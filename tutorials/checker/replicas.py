@@ -70,6 +70,12 @@ class Replicas(World):
     HARD_CASES = (
         # Only a replica that is not in sync is alive.
         "1, 3, fence C, learn A, write A, fetch B A, fetch B A, fence B, fence A, learn C",
+        # A leader has never seen its follower's last epoch (KIP-279). The reader's code decides
+        # whether B or C leads first.
+        "2, 3, write A, fetch C A, fence A, write B, fence B, learn B, fetch B C",
+        "2, 3, write A, fetch B A, fence A, write C, fence C, learn C, fetch C B",
+        # One question about an epoch is not enough: the logs have no epoch in common.
+        "2, 3, skip_failovers A, fetch B A",
         # A record is acknowledged while a follower joins.
         "3, 3, fence C, learn A, learn C, fetch C A, propose A C, decide A, write A, fetch B A,"
         "fetch B A",
@@ -213,6 +219,16 @@ class Replicas(World):
                 "A proposal has the epochs that the leader knew. What does may_change expect?",
             )
 
+    def skip_failovers(self, _: Move) -> None:
+        """Begin with the logs [0a 2c] and [1b 3d]. A story that leads there would be too long."""
+        records = [self.new_record(epoch) for epoch in range(4)]
+        self.tell("After three failovers, A leads again. B has led in between, and is not in sync.")
+        self._change(leader_epoch=3, in_sync={"A"})
+        for name, log in (("A", records[1::2]), ("B", records[::2])):
+            self._brokers[name].log = log[:1]
+            self._read(name, self._partition)
+            self._brokers[name].log = log
+
     def check_rules(self, hint: str = "") -> None:
         """Test the invariant. A move that can break it calls this at once, with its own hint."""
         for name in sorted(self._partition.in_sync):
@@ -236,10 +252,16 @@ class Replicas(World):
         in_sync = self._partition.in_sync
         for other in sorted(in_sync - {name}):
             yield from self._catch_up(other, name)
+            expect(
+                me.ends.get(other) == len(me.log),  # Only a fenced broker fails to fetch.
+                f"No progress: {name} has to wait for {other}, which is in sync but fenced.",
+                self._outdated_hint,
+            )
         expect(
             len(in_sync) < MIN_IN_SYNC or me.high_watermark == len(me.log),
             f"No progress: all in-sync replicas have {me.log[-1]}, but it is not acknowledged.",
-            "What is the leader still waiting for? The high watermark is a number of records.",
+            self._outdated_hint
+            or "What is the leader still waiting for? The high watermark is a number of records.",
         )
         if self.part == 5 and (other := min({*self.names} - in_sync, default=None)):
             yield Move("learn", other)

@@ -79,6 +79,8 @@ class Search:
             return None
         if not 1 <= part <= len(self._world.PARTS) or size not in self._world.SIZES:
             return None
+        if text in self._world.HARD_CASES:
+            return schedule
         kinds, names = self._world.PARTS[part - 1].weights, [*NAMES[:size]]
         for kind, node, other, _ in {*moves} - {SETTLE}:
             needs_other = kind in ("ask", "fetch", "propose")

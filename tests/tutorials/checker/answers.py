@@ -12,6 +12,16 @@ SLOWEST = "min(me.ends[each] for each in replicas)"
 BOTH = "me.in_sync | me.proposed"
 IS_CURRENT = "proposal.partition_epoch == current.partition_epoch"
 JOINS_AT = "max(me.high_watermark, me.epoch_start)"
+KIP_101 = """
+def truncation_point(me, leader_log):
+    return min(len(me.log), sum(each.epoch <= me.log[-1].epoch for each in leader_log if me.log))
+#"""
+ASKS_ONCE = """
+def truncation_point(me, leader_log):
+    asked = me.log[-1].epoch if me.log else -1
+    found = max((each.epoch for each in leader_log if each.epoch <= asked), default=-1)
+    return min(sum(each.epoch <= found for each in log) for log in (me.log, leader_log))
+#"""
 
 MISTAKES: dict[str, tuple] = {
     "votes-twice": (9, 1, " or me.disk.voted_for not in (None, request.sender)", ""),
@@ -77,6 +87,13 @@ MISTAKES: dict[str, tuple] = {
     "truncates-to-leaders-end": (10, 2, "while end > 0", "while False"),
     "truncates-one-record": (10, 2, "while end > 0", "if end > 0"),
     "compares-values": (10, 2, "].epoch", "].value"),
+    "keeps-a-newer-epoch": (10, 2, ".epoch != leader_log", ".epoch < leader_log"),
+    "truncates-as-in-kip-101": (10, 2, "# --- Part 3", KIP_101),
+    "truncates-as-in-kip-101-under-c": (
+        *(10, 2, "# --- Part 3", KIP_101),
+        *("min(in_sync & alive", "max(in_sync & alive"),
+    ),
+    "asks-only-once": (10, 2, "# --- Part 3", ASKS_ONCE),
     "truncates-everything": (10, 2, "return end\n", "return 0\n"),
     "shrinks-on-its-own": (10, 3, BOTH, "me.proposed or me.in_sync"),
     "forgets-the-joiner": (10, 3, BOTH, "me.in_sync"),
@@ -84,6 +101,10 @@ MISTAKES: dict[str, tuple] = {
     "obeys-a-zombie": (10, 4, IS_CURRENT, "True"),
     "compares-leaders": (10, 4, IS_CURRENT, "proposal.leader == current.leader"),
     "compares-leader-epochs": (10, 4, ".partition_epoch", ".leader_epoch"),
+    "readmits-a-fenced-broker": (
+        *(10, 4, IS_CURRENT),
+        "proposal[1] == current[1] and len(proposal.in_sync ^ current.in_sync) == 1",
+    ),
     "never-changes": (10, 4, IS_CURRENT, "False"),
     "joins-at-once": (10, 5, JOINS_AT, "0"),
     "joins-at-old-watermark": (10, 5, JOINS_AT, "me.high_watermark"),

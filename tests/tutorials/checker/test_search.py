@@ -9,6 +9,7 @@ from minikafka.tutorials.stages import with_function_of
 
 from ... import effort
 from .answers import CORRECT, MISTAKES, mistaken
+from .verdicts import contradicts_its_table
 
 MAX_STEPS = 15
 
@@ -27,7 +28,13 @@ def story_of(chapter: int, source: str | bytes, last_failure: str = "") -> Story
 
 
 @pytest.mark.long_except(
-    "vote-*", "never-[vec]*", "commits-old-*", "joins-at-old-*", "waits-for-a-*"
+    "vote-*",
+    "never-[vec]*",
+    "commits-old-*",
+    "joins-at-old-*",
+    "waits-for-a-*",
+    "*-kip-*",
+    "asks-*",
 )
 @pytest.mark.parametrize("name", MISTAKES)
 def test_a_mistake_gets_a_short_story_and_a_hint(name: str):
@@ -36,6 +43,7 @@ def test_a_mistake_gets_a_short_story_and_a_hint(name: str):
     assert story.schedule.startswith(f"{part},")
     assert 1 <= len(story.steps[1:]) <= MAX_STEPS
     assert "?" in story.hint
+    assert not contradicts_its_table(story)
 
 
 @pytest.mark.parametrize("name", CORRECT)
@@ -51,10 +59,19 @@ def test_each_naive_function_breaks_a_rule(chapter: int, name: str):
     assert story_of(chapter, with_function_of(naive(chapter), solved(chapter), name)).hint
 
 
-def test_the_last_failure_is_played_first():
-    source = mistaken("commits-old-epoch")
-    first = story_of(9, source)
-    (again,) = search(9, source, first.schedule)
+def test_a_fenced_broker_that_is_in_sync_again_is_blamed_on_the_controller():
+    schedule = "4, 3, propose A B, crash C, settle A"
+    story = story_of(10, mistaken("obeys-a-zombie"), schedule)
+    assert story.schedule == schedule
+    assert not contradicts_its_table(story)
+    assert "may_change" in story.hint
+
+
+@pytest.mark.parametrize(("chapter", "name"), [(9, "commits-old-epoch"), (10, "asks-only-once")])
+def test_the_last_failure_is_played_first(chapter: int, name: str):
+    source = mistaken(name)
+    first = story_of(chapter, source)
+    (again,) = search(chapter, source, first.schedule)
     assert again.steps == first.steps
 
 
