@@ -119,6 +119,7 @@ def test_a_file_that_is_opened_for_synchronous_writes_needs_no_fsync(file: Path)
 
 IS_SAFE = "high_watermark(log) > offset"
 COPIES = "[log.follower_ends.get(each, 0) > offset for each in in_sync]"
+ALL_COPIES = "[end > offset for end in log.follower_ends.values()]"
 COPY = "read_entries(BytesIO(entries)):\n        log.append(batch)"
 MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (1, "read_entries", "    file.seek(0)\n", "", "the same file again"),
@@ -213,11 +214,15 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (8, "high_watermark", "min([log.next_offset", "max([log.next_offset", "'plums' is lost."),
     (8, "wait_for_replicas", IS_SAFE, f"all({COPIES}[-1:])", "'figs' is lost."),
     (8, "wait_for_replicas", IS_SAFE, f"2 * sum({COPIES}) >= len(in_sync)", "'plums' is lost."),
+    (8, "wait_for_replicas", IS_SAFE, f"sum({ALL_COPIES}) >= len(in_sync)", "'plums' is lost."),
+    (8, "wait_for_replicas", IS_SAFE, f"{IS_SAFE} and all({ALL_COPIES})", "not acknowledged"),
     (8, "wait_for_replicas", "(log) > offset", "(log) >= offset", "'plums' is lost."),
+    (8, "wait_for_replicas", "(log) > offset", "(log) != offset", "'figs' is lost."),
     (8, "wait_for_replicas", "return changed.wait_for", "return 1 or min", "'plums' is lost."),
     (8, "end_of_epoch", "Fields(epoch=found,", "Fields(epoch=asked,", "for epoch 0"),
     (8, "end_of_epoch", "if each <= asked", "if each < asked", "for epoch 1"),
     (8, "end_of_epoch", "if each > asked]", "if each == asked + 1]", "for epoch 1 are [(1, 4)]"),
+    (8, "truncate_to_leader", "max(log.epochs)", "min(log.epochs)", "'figs' is lost."),
     (8, "truncate_to_leader", "while log.epochs:", "while False:", "'melons' is lost."),
     (8, "truncate_to_leader", "end_of_epoch(log, theirs.epoch).end", "log.next_offset", "lost."),
     (8, "truncate_to_leader", "log.truncate(end)", "return log.truncate(end)", "ask again"),

@@ -175,11 +175,12 @@ def acknowledged_records_survive(broker: ReaderBroker) -> None:
             WATERMARK_HINT,
         )
         pair.kill_follower()
-        for _ in range(2):  # The retry finds the record in the leader's log.
-            request = pair.producer.request("plums", timeout_ms=SHORT_TIMEOUT_MS)
+        # The retry finds its record in the leader's log, and the figs are above the high watermark.
+        for value in ("plums", "plums", "figs"):
+            request = pair.producer.request(value, timeout_ms=SHORT_TIMEOUT_MS)
             response = pair.leader.ask(request, ACKS_HINT)
             if produced(response).error_code == 0:
-                pair.producer.note_response("plums", response)
+                pair.producer.note_response(value, response)
                 break
         pair.expect_all_on_follower()
 
@@ -189,14 +190,16 @@ def all_followers_are_awaited(broker: ReaderBroker) -> None:
     with _another(broker) as leader:
         leader.restart("--in-sync", 2, 3)
         producer = Producer(leader, Story(leader, TOPIC, ACKS_HINT))
-        leader.ask(fetch_request(TOPIC, 0, follower=4))
-        for end, value, fast, slow in ((1, "plums", 2, 3), (2, "figs", 3, 2)):
+        # The followers 4 and 5 are not in sync. In the second round, 4 is behind.
+        for end, value, fast, slow, other in ((1, "plums", 2, 3, 4), (2, "figs", 3, 2, 5)):
             request = producer.request(value, timeout_ms=SHORT_TIMEOUT_MS)
             leader.ask(request, ACKS_HINT)
-            leader.ask(fetch_request(TOPIC, end, follower=fast))
+            for follower in (fast, other):
+                leader.ask(fetch_request(TOPIC, end, follower=follower))
             if produced(leader.ask(request, ACKS_HINT)).error_code == 0:
                 story = (
                     f"The followers 2 and 3 are in sync, but only {fast} copies {value!r}.",
+                    f"Follower {other}, which is not in sync, copies it, too.",
                     f"{value!r} is acknowledged at offset {end - 1}, with acks=all.",
                     f"The leader fails, and follower {slow} replaces it.",
                 )
@@ -275,12 +278,14 @@ def follower_keeps_what_is_safe(broker: ReaderBroker) -> None:
     hint = "Delete only the batches that the leader does not have: it may fail at any moment."
     with _pair(broker, hint) as pair, socket.create_server((HOST, 0)) as network:
         pair.follow_and_write("apples")
+        pair.fail_over()  # The logs get two epochs in common.
+        pair.follow_and_write("figs")
         pair.kill_follower()
         _write_while_alone(pair, "plums")
         pair.fail_over()
         pair.follow(f"{HOST}:{network.getsockname()[1]}")
         _relay_until_fetch(network, pair)
-        pair.story.note("A starts as the follower and truncates its log, but has not fetched yet.")
+        pair.story.note("B starts as the follower and truncates its log, but has not fetched yet.")
         pair.expect_all_on_follower()
 
 
