@@ -17,12 +17,16 @@ a folder of yours, and press Shift+Enter in each cell.
 
 If your question is how to survive a burst of requests, or how large a pool of workers should be,
 read this chapter and then [chapter 11](11_two_labs.ipynb), which measures both.
+
+A **broker** is the server in the middle. **Producers** send it **records**, which other systems
+call messages or events. The broker stores them, and **consumers** read them. A **topic** is a named
+collection of records, here `orders`:
 """
 
 # %%
 try:
     from minikafka.tutorials.classroom import Broker, run_worker, wait_for_assignment
-    from minikafka.tutorials.pictures import show_hierarchy, show_lag, show_system
+    from minikafka.tutorials.pictures import show_hierarchy, show_lag, show_overview
     from minikafka.tutorials.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -31,15 +35,13 @@ import time
 from datetime import timedelta
 from itertools import count
 
-show_system()
+show_overview()
 
 # %% [markdown]
 """
-A **broker** is the server in the middle. **Producers** (left) send it **records**, which other
-systems call messages or events. The broker stores them, and **consumers** (right) read them. A
-**topic** is a named collection of records. The later chapters explain the inside of the picture.
-
-This is where the records are stored, from the outside in:
+A **cluster** consists of several brokers. A topic is spread over them in **partitions**, each of
+which is an ordered log of records. On disk, a partition is a row of files, its **segments**. This
+picture shows them from the outside in, with the numbers of the records in each segment:
 """
 
 # %%
@@ -47,9 +49,7 @@ show_hierarchy()
 
 # %% [markdown]
 """
-A **cluster** consists of brokers. A topic is spread over them in **partitions**, each of which is
-an ordered log of records. On disk, a partition is a row of files, its **segments**; the picture
-shows the numbers of their records. Other brokers can also keep copies of a partition (chapter 8).
+Other brokers can also keep copies of a partition (chapter 8). One broker is enough for now.
 
 This cell starts a broker, and connects a producer to it. Each experiment gets a new topic, so you
 can run a cell as often as you like.
@@ -388,7 +388,8 @@ While they wait, they are stored in the broker, and survive a restart of the wor
 - **No tasks.** Kafka has no delayed records, and a consumer group has no retries or dead letters.
   Libraries build them from additional topics, as `tasks/queue.py::Queue` does.
 
-In [chapter 1](01_a_log_is_a_file.ipynb), you start to build the broker that you have just used.
+In [chapter 1](01_a_log_is_a_file.ipynb), you start to build the broker that you have just used. Or
+go straight to [chapter 11](11_two_labs.ipynb), which is about queues and pools of workers.
 
 ## Exercises
 

@@ -2,9 +2,9 @@
 """
 # 1. A log is a file
 
-A message broker receives messages from some programs and delivers them to others. Its central data
-structure is a log: a file to which bytes are only appended. In this chapter you write such a log.
-By the end of chapter 8, it has grown into a broker that programs made for Apache Kafka can use.
+A message broker receives messages from some programs and delivers them to others. In chapters 1 to
+8 you write one, which programs made for Apache Kafka can use. This chapter starts the finished
+broker, takes it apart, and finds a file at its centre. Then you write the code for this file.
 
 You need to know Python, but not Kafka. If you have never used a broker, begin with
 [chapter 0](00_use_it.ipynb).
@@ -23,6 +23,7 @@ try:
         check_chapter,
         disk_directory,
         load_my_broker,
+        start_small_broker,
         use_solution,
     )
 except ImportError as error:
@@ -34,16 +35,62 @@ from io import BytesIO
 
 # %% [markdown]
 """
-## The system
+## The finished broker
 
 A [record](../docs/glossary.md#log) is a piece of data that a program wants to keep, such as an
 order. Programs that write records are **producers**, and programs that read them are **consumers**.
 A [topic](../docs/glossary.md#log) is a named collection of records, here `orders`. It is divided
-into [partitions](../docs/glossary.md#log), such as `orders-0` and `orders-1`. Each partition is a
-log.
+into [partitions](../docs/glossary.md#log), such as `orders-0` and `orders-1`.
 
-This picture returns in every chapter, with the chapter's part in orange. You do not have to
-understand the other parts yet.
+[small_broker.py](small_broker.py) is what you will have after chapter 8: one file that needs only
+Python's standard library. This cell starts it, and writes four records with confluent-kafka, a
+client made for Apache Kafka. Then it kills the broker, starts it again, and reads them:
+"""
+
+# %%
+FRUIT = [b"apples", b"fig", b"blackcurrants", b"pears"]
+
+small = start_small_broker()
+options = {"bootstrap.servers": small.bootstrap_servers, "log_level": 0}  # do not log the crash
+producer = confluent_kafka.Producer(options)
+for fruit in FRUIT:
+    producer.produce("orders", fruit, partition=0)
+    producer.flush(10)  # waits until the broker has stored the record
+
+small.kill()  # like kill -9
+small.start()
+
+consumer = confluent_kafka.Consumer({**options, "group.id": "kitchen"})
+consumer.assign([confluent_kafka.TopicPartition("orders", partition=0, offset=0)])
+for record in consumer.consume(len(FRUIT), timeout=20):
+    print(f"record {record.offset()}: {record.value()}")
+consumer.close()
+
+# %% [markdown]
+"""
+The client works as it does with Kafka, and the records have survived the crash.
+
+## Take it apart
+
+Where were the records while the broker was not running? Look into its directory:
+"""
+
+# %%
+for path in sorted(small.data_dir.glob("orders-*/*.log")):
+    content = path.read_bytes()
+    print(f"{path.relative_to(small.data_dir)}: {len(content)} bytes")
+    for fruit in FRUIT:
+        if fruit in content:
+            print(f"    {fruit} is at byte {content.index(fruit)}")
+
+# %% [markdown]
+"""
+There is no database. Each partition is a file, its *log*, and each record was appended to its end.
+The rest of the broker is built around this file: it finds records in it (chapters 2 and 3), lets
+clients write and read it (chapters 4 to 7), and copies it to other brokers (chapter 8).
+
+This picture of a whole cluster returns in later chapters, with the chapter's part in orange. You do
+not have to understand the other parts yet.
 """
 
 # %%
@@ -74,7 +121,6 @@ def make_entry(offset, body):
     return struct.pack(">qi", offset, len(body)) + body
 
 
-FRUIT = [b"apples", b"fig", b"blackcurrants", b"pears"]
 entries = [make_entry(offset, body) for offset, body in enumerate(FRUIT)]
 for entry in entries:
     print(entry)
@@ -150,8 +196,8 @@ browser on the left, and drag its tab to the right edge of the window. Save the 
 a cell that uses it.
 
 The routine code is given. The functions that hold the idea of a chapter are yours: they only have a
-docstring and a `raise`. You may add imports and functions of your own. Later
-chapters add their code to your file, and keep yours.
+docstring and a `raise`. You may add imports and functions of your own. Later chapters add their
+code to your file, and keep yours. You can still return to this chapter and run it again.
 
 `ENTRY_START` packs and unpacks the two numbers before a body, and `ENTRY_START.size` is 12:
 
@@ -263,9 +309,8 @@ for size in (75, 74, 60, 58, 40, 5):
 """
 ## The full broker
 
-minikafka is a complete broker. The next cell starts one in its own process and on a free port, and
-writes three records with confluent-kafka, a client made for Apache Kafka. `flush` of this client
-waits until all records are acknowledged.
+minikafka is a complete broker, which the chapters call the *full broker*. The next cell starts one
+in its own process and on a free port, and writes three records with the same client as before.
 """
 
 # %%

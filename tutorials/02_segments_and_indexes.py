@@ -2,12 +2,15 @@
 """
 # 2. Segments and indexes
 
+**At the end of this chapter,** your log continues after a crash in the middle of a write, and finds
+any record without reading those before it.
+
 The log of chapter 1 has three problems. After a restart it does not know which entries are in its
 file. To find offset 4,000,000, a program has to read all entries before it. And old records cannot
 be deleted, because a file cannot be shortened at its beginning.
 
-In this chapter, your broker gets log recovery and an index. You then see how a full broker divides
-a log into several files, and how it deletes old records.
+You solve the first two with log recovery and an index. You then see how a full broker divides a log
+into several files, and how it deletes old records.
 """
 
 # %%

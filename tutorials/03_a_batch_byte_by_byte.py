@@ -2,13 +2,13 @@
 """
 # 3. A record batch, byte by byte
 
+**At the end of this chapter,** your broker stores records in Kafka's own format, and notices a
+damaged byte. A tool for Kafka's files can read yours.
+
 Clients do not send single records. They collect several records in a
 [batch](../docs/glossary.md#log). The same bytes are sent over the network, written to the log,
 copied to other brokers and delivered to consumers. The broker does not have to convert them, and
 this is one reason why it is fast.
-
-In this chapter, your broker learns to write and read Kafka's batches. At the end, a tool for
-Kafka's files can read yours.
 """
 
 # %%
@@ -233,8 +233,9 @@ def is_intact(batch: bytes) -> bool:
     ...
 ```
 
-It gets whatever a crash has left in a file: perhaps only a few bytes, or zeros. Then make use of
-it in your `read_entries`, which has to stop at a damaged batch as it does at a torn write.
+It gets whatever a crash has left in a file: perhaps only a few bytes, or zeros. The checksum does
+not cover `magic`, and clients cannot read a batch in which it is wrong. Then call `is_intact` in
+your `read_entries`, which has to stop at a damaged batch as it does at a torn write.
 
 <details><summary>Solution</summary>
 

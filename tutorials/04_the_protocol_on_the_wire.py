@@ -2,9 +2,11 @@
 """
 # 4. Kafka's protocol on the wire
 
+**At the end of this chapter,** your file is a server. A client made for Apache Kafka connects to
+it, and lists its topics.
+
 A client and a [broker](../docs/glossary.md#cluster) communicate over a TCP connection. The client
-sends a request, and the broker sends a response. In this chapter your file becomes a program that
-Kafka's clients can connect to: it lists its topics.
+sends a request, and the broker sends a response. You first do this by hand, with a plain socket.
 """
 
 # %%

@@ -2,9 +2,11 @@
 """
 # 5. Producing: acks and retries
 
+**At the end of this chapter,** a real producer writes to your broker. A record that it sends twice
+is stored once, even if the broker crashes in between.
+
 A producer needs to know that its records are stored. This sounds simple, but a response can get
-lost, and then the producer has to guess. In this chapter your broker stores the records of real
-clients, and recognises a record that arrives twice.
+lost, and then the producer has to guess.
 """
 
 # %%

@@ -2,9 +2,11 @@
 """
 # 6. Consuming: offsets and long polling
 
+**At the end of this chapter,** a real consumer reads from your broker, and gets each new record as
+soon as it is stored. Your own code then does all that you saw at the start of chapter 1.
+
 In many message queues, reading a message removes it. In a log, records stay where they are, and
-each consumer only remembers the offset at which it continues. In this chapter your broker returns
-its records to real clients, and lets them wait for new ones.
+each consumer only remembers the offset at which it continues.
 """
 
 # %%

@@ -2,10 +2,13 @@
 """
 # 7. Consumer groups and rebalancing
 
+**At the end of this chapter,** several consumers share the records of your broker. One takes over
+when another fails, and continues at the offset that the other has committed.
+
 If one consumer is too slow, several can share the work: each reads a part of the records, and if
 one fails, the others take over its part. These consumers are a
-[consumer group](../docs/glossary.md#consumer). In this chapter, your broker learns to store how far
-a group has read, and to distribute the work among its members.
+[consumer group](../docs/glossary.md#consumer). The broker has to store how far a group has read,
+and to distribute the work among its members.
 """
 
 # %%

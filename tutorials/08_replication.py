@@ -2,9 +2,12 @@
 """
 # 8. Replication: in-sync replicas and the high watermark
 
+**At the end of this chapter,** two of your brokers keep the same log. You kill one under load, the
+other replaces it, and no acknowledged record is lost.
+
 Until now, each record was stored on one machine. If its disk fails, the records are lost, even if
 they were flushed. Therefore Kafka stores copies on several brokers, which form a
-[cluster](../docs/glossary.md#cluster). In this chapter, your broker learns to copy another one.
+[cluster](../docs/glossary.md#cluster). Your broker first learns to copy another one.
 Then you watch it lose records in three ways, and you prevent each of them as Kafka does.
 """
 
@@ -703,35 +706,33 @@ check("8.2", (acks_1_ms, acks_all_ms))
 ```
 </details>
 
-**3.** An old leader returns. Write a function that finds the offset from which it has to delete its
-records. It receives the epochs of the records in both logs, such as `[0, 0, 0, 0]` for the old
-leader and `[0, 0, 0, 1, 1]` for the new one. Two records with the same offset and epoch are the
-same.
+**3.** A partition has five replicas, and `min.insync.replicas=2`. The producers use `acks=all`, and
+the controller runs on other machines. How many of the five brokers can be down while producers
+still write? And how many of their disks can fail at the same moment, at any time, without the loss
+of an acknowledged record?
 """
 
-
 # %%
-def first_different(old, new): ...  # your code
+brokers_down = ...  # your answer
+failed_disks = ...
 
-
-check("8.3", first_different)
+check("8.3", (brokers_down, failed_disks))
 
 # %% [markdown]
 """
 <details><summary>Solution</summary>
 
+The leader accepts records as long as two replicas are in sync. But a record that it acknowledges
+then is on only two disks:
+
 ```python
-def first_different(old, new):
-    offset = 0
-    while offset < min(len(old), len(new)) and old[offset] == new[offset]:
-        offset += 1
-    return offset
+brokers_down = 5 - 2
+failed_disks = 2 - 1
 
-
-check("8.3", first_different)
+check("8.3", (brokers_down, failed_disks))
 ```
 
-The brokers do not send the epoch of each record. A table with the first offset of each epoch is
-enough, as in `LeaderEpochs`.
+So `min.insync.replicas` trades one number for the other. With 3, both would be two. More replicas
+raise only the first number.
 </details>
 """

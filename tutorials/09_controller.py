@@ -2,6 +2,9 @@
 """
 # 9. Electing a controller: majorities and Raft
 
+**At the end of this chapter,** machines that run your code agree on one leader and one log,
+although they crash and their messages are lost or late.
+
 When a leader fails, an in-sync replica becomes the new leader (chapter 8). But which component
 decides this? If two replicas both thought that they were the leader, they would assign the same
 offsets to different records. So there must be exactly one decision, and a single machine must not
@@ -14,7 +17,7 @@ are separate machines. In minikafka, the brokers elect the controller, and it is
 (Do not confuse the controller with the group coordinator of chapter 7, which only manages consumer
 groups. The [glossary](../docs/glossary.md#easily-confused) lists more pairs of this kind.)
 
-In this chapter, you write this election: eight functions, about 40 lines in all. A checker plays
+You write this election: eight functions, which have 31 lines in our solution. A checker plays
 thousands of crashes and late messages against them, and tells you the shortest story that it finds
 in which they fail. Allow two to three hours. You do not need your broker of chapters 1 to 8.
 """
@@ -523,36 +526,39 @@ check("9.1", may_fail)
 Four voters tolerate as many failures as three, so clusters have an odd number of voters.
 </details>
 
-**2.** A candidate asks a voter for its vote. The voter may only agree if the log of the candidate
-is at least as up to date as its own. Here, a log is a list with the epoch of each record: `[1, 1,
-4]` has two records of epoch 1 and one of epoch 4. The log with the newer epoch at its end is more
-up to date. If these epochs are equal, the longer log is. Complete the function.
+**2.** Five voters have these logs, and B is the leader of epoch 2:
+
+```text
+A [1a 1b 1c]    B [1a 2d 2e]    C [1a 2d]    D [1a 1b]    E [1a]
+```
+
+B crashes and starts again. Which voters can win the next election? And which ones could win it if E
+had copied `2d` before the crash?
 """
 
-
 # %%
-def may_vote(own, candidate):
-    """Return whether a voter with the log `own` may vote for a candidate."""
-    ...  # your code
+can_win = ...  # your answer, such as {"A", "B"}
+can_win_later = ...  # if E has [1a 2d]
 
-
-check("9.2", may_vote)
+check("9.2", (can_win, can_win_later))
 
 # %% [markdown]
 """
 <details><summary>Solution</summary>
 
+A candidate needs three votes, including its own, from voters whose logs are not ahead of its log.
+From behind to ahead, the order is E, D, A, C, B. With the copy, it is D, A, then C and E, then B:
+
 ```python
-def may_vote(own, candidate):
-    return (candidate[-1:], len(candidate)) >= (own[-1:], len(own))
+can_win = {"A", "B", "C"}
+can_win_later = {"B", "C", "E"}
 
-
-check("9.2", may_vote)
+check("9.2", (can_win, can_win_later))
 ```
 
-The length alone is not enough. A voter with the log `[1, 2, 2]` may have been a leader of epoch 2
-that could not reach the others, so its last two records were never committed. A record of epoch 3
-was committed without it. `broker/raft/raft.py::Raft` makes the same comparison.
+At first A can win with the votes of D and E, and then `2d` is deleted. Once three voters have `2d`,
+every possible winner has it. That is why B may commit it then, and not earlier. `2e` can be lost in
+both cases.
 </details>
 
 **3.** Two of three voters fail. Which voter is the leader half a minute later? Write your

@@ -2,10 +2,13 @@
 """
 # 10. Failover: when a broker fails
 
+**At the end of this chapter,** your rules replace a failed leader without losing an acknowledged
+record. Then you kill two brokers of a running cluster, and find every such record again.
+
 This chapter combines the previous two: the controller notices that a broker has failed, and
-appoints new leaders. You write the rules that make this safe, in about 20 lines, and the checker of
-chapter 9 searches for a record that they lose. Kafka itself had some of the mistakes that it finds.
-Then you kill two brokers of a running cluster. Allow two hours.
+appoints new leaders. You write the rules that make this safe: six functions, which have 11 lines in
+our solution. The checker of chapter 9 searches for a record that they lose. Kafka itself had some
+of the mistakes that it finds. Allow two hours.
 """
 
 # %%
@@ -161,7 +164,9 @@ def truncation_point(me: Replica, leader_log: list[Record]) -> int:
 
 A follower learns the high watermark later than the leader, so records above its own may be
 acknowledged. If it deletes them and then has to lead, they are lost. Kafka put leader epochs into
-its logs to correct this (KIP-101).
+its logs to correct this (KIP-101). Its first rule only asked where the follower's last epoch ends
+on the leader. That keeps a record of an epoch that the leader has never seen, and KIP-279 corrected
+it: a follower keeps only what is the same in both logs.
 
 This puts the solution into your file, and keeps a copy of the file:
 
@@ -655,32 +660,33 @@ and stops leading partitions, which a Kafka broker would not do. No acknowledged
 when a second broker returns, the cluster continues.
 </details>
 
-**3.** Which replica can become the leader? Complete the function. `replicas` is a list of broker
-ids, `in_sync` and `alive` are sets of them. If several can lead, choose the first in the list.
+**3.** A leads, and A, B and C are in sync. A producer writes `apples` with `acks=all`. After the
+response, A loses its connections to B, C and the controller, but producers still reach it. At once,
+they send it `figs` with `acks=1` and `plums` with `acks=all`. The controller appoints B, and later
+A returns as a follower. A producer repeats each record until it is acknowledged. Which records does
+A acknowledge? Which ones are in the log at the end?
 """
 
-
 # %%
-def new_leader(replicas, in_sync, alive):
-    """Return the id of the new leader, or None if the partition has to wait."""
-    ...  # your code
+acknowledged_by_a = ...  # your answer, such as {"apples", "figs", "plums"}
+in_the_log = ...
 
-
-check("10.3", new_leader)
+check("10.3", (acknowledged_by_a, in_the_log))
 
 # %% [markdown]
 """
 <details><summary>Solution</summary>
 
 ```python
-def new_leader(replicas, in_sync, alive):
-    return next((each for each in replicas if each in in_sync and each in alive), None)
+acknowledged_by_a = {"apples", "figs"}
+in_the_log = {"apples", "plums"}
 
-
-check("10.3", new_leader)
+check("10.3", (acknowledged_by_a, in_the_log))
 ```
 
-If no replica is both in sync and alive, the partition waits. Another replica could lead it at once,
-but acknowledged records would be lost (`unclean.leader.election.enable=true`, chapter 8).
+A is a zombie. It acknowledges the figs alone, so their producer never repeats them. For the plums
+it waits for B and C, which it cannot remove without the controller, so their producer tries again
+with B. When A returns, it deletes both records, and copies the plums from B. The figs were
+acknowledged and are lost: that is the risk of `acks=1`.
 </details>
 """

@@ -1,6 +1,9 @@
 # %% [markdown]
 """
-# 12. Transactions: all records or none
+# 12. Transactions: all records or none (optional)
+
+**At the end of this chapter,** a program can crash halfway through a transfer, and consumers see
+either the whole transfer or nothing of it. No other chapter needs this one.
 
 Alice sends Bob 10 euros. For a program, these are two records: -10 for Alice and +10 for Bob. If it
 crashes between the two, the money is gone. In this chapter you stop a program at this moment, look

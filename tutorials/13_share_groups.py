@@ -1,6 +1,9 @@
 # %% [markdown]
 """
-# 13. Share groups: more workers than partitions
+# 13. Share groups: more workers than partitions (optional)
+
+**At the end of this chapter,** twenty workers share one partition, and the record of a failed
+worker goes to another one. No other chapter needs this one.
 
 A shop writes a record for each e-mail that it has to send. The e-mails pile up, so you start twenty
 workers. But the topic has only one partition. How can you have more workers than partitions? In

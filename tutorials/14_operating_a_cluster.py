@@ -1,10 +1,13 @@
 # %% [markdown]
 """
-# 14. Operating a cluster
+# 14. Operating a cluster (optional)
+
+**At the end of this chapter,** you have added a broker to a cluster, restarted all its nodes and
+damaged a file, without losing a record. No other chapter needs this one.
 
 A cluster runs for years. In that time it needs more machines and new versions, and its disks wear
-out. In this chapter you do an operator's work on real nodes: you add a broker, restart all of them
-and damage a file. After each step, you look for every record that was acknowledged.
+out. In this chapter you do an operator's work on real nodes. After each step, you look for every
+record that was acknowledged.
 
 You need replication (chapter 8) and failover (chapter 10). We begin with three brokers, and a topic
 with three replicas of each partition:

@@ -1,6 +1,9 @@
 # %% [markdown]
 """
-# 15. Changing a schema
+# 15. Changing a schema (optional)
+
+**At the end of this chapter,** you can add a field to your records while old consumers keep
+running, and a change that would break them is refused. No other chapter needs this one.
 
 To a broker, a record is only bytes. Producers and consumers have to agree on its fields and their
 types, the **schema**. But they belong to different teams and are upgraded on different days, and

@@ -1,5 +1,6 @@
 """Pictures that return in several chapters.
 
+show_overview()                   producers, a broker with a topic, and consumers
 show_system("log")                the parts of a cluster, with one of them highlighted
 show_hierarchy()                  cluster, brokers, topics, partitions and segments
 show_sequence(["client", "broker"], [(0, 1, "Fetch"), (1, 0, "records")])
@@ -48,6 +49,23 @@ class Bar(NamedTuple):
     start_s: float
     end_s: float | None
     color: str
+
+
+def show_overview() -> Figure:
+    """Return a picture of producers, a broker with one topic, and consumers."""
+    axes = _new_axes(7, 2, (0, 70), (0, 20))
+    _draw_box(axes, (20, 1, 30, 18), "", is_on=False)
+    axes.text(21, 16.5, "broker", fontsize=9, weight="bold")
+    _draw_box(axes, (22, 4, 26, 10.5), "", is_on=False, fill=PALE)
+    axes.text(23, 12, "topic orders", fontsize=9, weight="bold")
+    for number in range(4):
+        _draw_box(axes, (23 + 6.1 * number, 5.5, 5.6, 4.5), "record", is_on=False)
+    for height in (5, 14):
+        _draw_box(axes, (1, height - 2, 11, 4), "producer", is_on=False)
+        _draw_arrow(axes, (12, height), (22, 9.5), BLUE)
+        _draw_arrow(axes, (48, 9.5), (58, height), BLUE)
+        _draw_box(axes, (58, height - 2, 11, 4), "consumer", is_on=False)
+    return _finished(axes)
 
 
 def show_system(part: str = "") -> Figure:

@@ -121,12 +121,12 @@ def with_solution(text: str, task: str) -> str:
 def with_function_of(finished: str, text: str, task: str) -> str:
     """Return a reader's file with one function of a finished file; raises CannotEdit."""
     try:
-        theirs = _functions(text).get(task)
+        theirs = functions_in(text).get(task)
     except SyntaxError as error:
         raise CannotEdit(f"it has a syntax error in line {error.lineno}") from error
     if theirs is None:
         raise CannotEdit(f"it has no function {task} that is yours to write")
-    ours = _functions(finished).get(task)
+    ours = functions_in(finished).get(task)
     if ours is None:
         raise CannotEdit(f"it lacks the chapter of {task}")
     lines = text.splitlines(keepends=True)
@@ -179,7 +179,7 @@ def _without_tasks(chapter: int) -> list[Line]:
 def _lines() -> list[Line]:
     """Return the lines of the finished broker from its first section on."""
     source = FINISHED.read_text(encoding="utf-8")
-    functions = _functions(source)
+    functions = functions_in(source)
     bodies = {
         number: (chapter, task)
         for chapter, tasks in TASKS.items()
@@ -201,7 +201,7 @@ def _lines() -> list[Line]:
     return lines
 
 
-def _functions(source: str) -> dict[str, ast.FunctionDef]:
+def functions_in(source: str) -> dict[str, ast.FunctionDef]:
     """Return the functions and methods of a file, by names such as "Log.append"."""
     module = ast.parse(source)
     classes = [(f"{each.name}.", each) for each in module.body if isinstance(each, ast.ClassDef)]

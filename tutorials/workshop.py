@@ -6,6 +6,7 @@
     finish_chapter(5)      replace my_broker.py by the finished one of chapter 5, and keep a copy
     load_my_broker()       import my_broker.py in its current state, and return the module
     broker = MyBroker()    run my_broker.py on a free port
+    start_small_broker()   run the finished broker of chapter 8 in the same way
     disk_directory()       create a directory that is removed when the kernel exits
 
     check("5.1", answer)   test the solution of an exercise
@@ -41,8 +42,11 @@ from .checks.functions import import_file
 from .checks.missing import Missing
 from .checks.programs import ReaderBroker
 from .course_copy import LANGUAGES
+from .exercises.replaced import REPLACED
 from .language import translated, translated_html
 from .stages import (
+    CHAPTERS,
+    FINISHED,
     TASKS,
     CannotEdit,
     add_chapter,
@@ -56,17 +60,17 @@ from .stages import (
 MY_BROKER: Final = Path("my_broker.py")
 DISK: Final = "/var/tmp"
 EXERCISE_LIMIT_S: Final = 10.0
-BATCHES_FROM: Final = 3
-"""The first chapter in which a log accepts only batches."""
 
 _language = "en"
+_chapter = CHAPTERS[-1]
+"""The chapter of this notebook. The reader's file may have later ones."""
 
 
 def begin_chapter(chapter: int) -> None:
     """Give the reader's file the code of a chapter, except for the functions that are tasks."""
+    global _chapter
+    _chapter = chapter
     try:
-        if chapter < BATCHES_FROM and has_chapter(_read() or "", BATCHES_FROM):
-            raise CannotEdit("it contains later chapters, and rejects the entries of this one")
         _say(prepare(file_of(chapter), chapter))
     except CannotEdit as error:
         _say(
@@ -187,7 +191,7 @@ def _replace(file: Path, text: str) -> str:
 
 def load_my_broker() -> Any:
     """Import the reader's file again: an import statement would return its earlier state."""
-    return import_file(MY_BROKER.resolve())
+    return import_file(MY_BROKER.resolve(), _chapter)
 
 
 def disk_directory() -> Path:
@@ -211,6 +215,14 @@ class MyBroker(ReaderBroker):
         self.start()
 
 
+def start_small_broker() -> ReaderBroker:
+    """Start small_broker.py, with its data in a temporary directory; it ends with the kernel."""
+    broker = ReaderBroker(FINISHED, disk_directory())
+    atexit.register(broker.kill)
+    broker.start()
+    return broker
+
+
 def check(exercise: str, answer: Any) -> None:
     """Print whether the solution of an exercise is right, such as "5.1"; if not, what is wrong."""
     parts = cast(dict[str, Any], answer).values() if isinstance(answer, dict) else answer
@@ -219,9 +231,12 @@ def check(exercise: str, answer: Any) -> None:
         return
     chapter, _, number = exercise.partition(".")
     tests = importlib.import_module(f"{__package__}.exercises.chapter_{chapter.zfill(2)}")
+    is_function = callable(cast(object, answer))
     try:
-        with _time_limit() if callable(cast(object, answer)) else contextlib.nullcontext():
-            getattr(tests, f"exercise_{number}")(answer)
+        with _time_limit() if is_function else contextlib.nullcontext():
+            is_replaced = is_function and exercise in REPLACED
+            test: Any = REPLACED[exercise] if is_replaced else getattr(tests, f"exercise_{number}")
+            test(answer)
     except Missing as missing:
         _say(f"Not yet: {missing.summary()}")
     except (Exception, _TimeIsUp) as error:  # noqa: BLE001 (raised by the reader's code)

@@ -58,10 +58,10 @@ nav:
           - 9 Electing a controller: tutorials/09_controller.md
           - 10 Failover: tutorials/10_failover.md
           - 11 Queues and thread pools: tutorials/11_two_labs.md
-          - 12 Transactions: tutorials/12_transactions.md
-          - 13 Share groups: tutorials/13_share_groups.md
-          - 14 Operating a cluster: tutorials/14_operating_a_cluster.md
-          - 15 Changing a schema: tutorials/15_changing_a_schema.md
+          - 12 Transactions (optional): tutorials/12_transactions.md
+          - 13 Share groups (optional): tutorials/13_share_groups.md
+          - 14 Operating a cluster (optional): tutorials/14_operating_a_cluster.md
+          - 15 Changing a schema (optional): tutorials/15_changing_a_schema.md
           - Interview questions: tutorials/interview_questions.md
           - The small broker: tutorials/small_broker.md
           - Which value to choose: tutorials/choosing_values.md
@@ -152,10 +152,10 @@ nav:
       - 9 컨트롤러 선출: tutorials/ko/09_controller.md
       - 10 페일오버: tutorials/ko/10_failover.md
       - 11 큐와 스레드 풀: tutorials/ko/11_two_labs.md
-      - 12 트랜잭션: tutorials/ko/12_transactions.md
-      - 13 공유 그룹: tutorials/ko/13_share_groups.md
-      - 14 클러스터 운영하기: tutorials/ko/14_operating_a_cluster.md
-      - 15 스키마 바꾸기: tutorials/ko/15_changing_a_schema.md
+      - 12 트랜잭션 (선택): tutorials/ko/12_transactions.md
+      - 13 공유 그룹 (선택): tutorials/ko/13_share_groups.md
+      - 14 클러스터 운영하기 (선택): tutorials/ko/14_operating_a_cluster.md
+      - 15 스키마 바꾸기 (선택): tutorials/ko/15_changing_a_schema.md
       - 용어집: glossary.ko.md
       - 면접 질문: tutorials/ko/interview_questions.md
       - 어떤 값을 고를까: tutorials/ko/choosing_values.md

@@ -9,6 +9,7 @@ python -m tests.tutorials.notebooks --write     write all, with their new output
 python -m tests.tutorials.notebooks --pause 8   wait 8 s before each cell, as a reader does
 python -m tests.tutorials.notebooks --twice     run each cell twice
 python -m tests.tutorials.notebooks --again     run the cells once more after the exercises
+python -m tests.tutorials.notebooks --finished  start with the files of the finished course
 
 Solutions (the Python blocks inside <details>) also run, after their exercise. Their output is not
 stored. `check` has to accept them, and to reject the unfinished code above them. Nor is the output
@@ -27,6 +28,8 @@ from typing import Any, Final
 
 import jupytext
 import nbformat
+
+from minikafka.tutorials.workshop import file_of, finished
 
 Notebook = Any
 Cell = Any
@@ -124,7 +127,12 @@ def check_output(cell: Cell, *, is_solution: bool) -> None:
 
 
 def run(
-    notebook: Notebook, *, pause_s: float = 0.0, twice: bool = False, again: bool = False
+    notebook: Notebook,
+    *,
+    pause_s: float = 0.0,
+    twice: bool = False,
+    again: bool = False,
+    is_finished: bool = False,
 ) -> None:
     """Run all cells and solutions, and store the output of the cells in `notebook`.
 
@@ -138,6 +146,9 @@ def run(
     if again:
         everything.cells += second_round(notebook)
     with tempfile.TemporaryDirectory() as directory:
+        for chapter in (8, 9, 10) if is_finished else ():
+            file = Path(directory, file_of(chapter))
+            file.write_text(finished(file, chapter)[0], encoding="utf-8")
         NotebookClient(
             everything,
             timeout=CELL_TIMEOUT_S,
@@ -181,16 +192,18 @@ def is_current(notebook: Notebook, path: Path) -> bool:
     return path.exists() and cells_of(nbformat.read(path, 4)) == cells_of(notebook)
 
 
-def make(source: Path, *, write: bool, pause_s: float, twice: bool, again: bool) -> bool:
+def make(
+    source: Path, *, write: bool, pause_s: float, twice: bool, again: bool, is_finished: bool
+) -> bool:
     """Run a chapter, print the result, and return whether it passed.
 
-    A run without pauses and repetitions writes the notebook if `write` or if the source changed.
+    A plain run in an empty folder writes the notebook if `write` or if the source changed.
     """
     from nbclient.exceptions import CellExecutionError, DeadKernelError
 
     path, notebook, began = source.with_suffix(".ipynb"), read(source), time.monotonic()
     try:
-        run(notebook, pause_s=pause_s, twice=twice, again=again)
+        run(notebook, pause_s=pause_s, twice=twice, again=again, is_finished=is_finished)
     except (
         CellExecutionError,
         DeadKernelError,
@@ -201,7 +214,7 @@ def make(source: Path, *, write: bool, pause_s: float, twice: bool, again: bool)
         return False
     took_s = time.monotonic() - began
     remark = ""
-    if not pause_s and not twice:
+    if not (pause_s or twice or is_finished):
         if took_s > GOAL_S and not again:
             remark = f", which is more than {GOAL_S:.0f}"
         if write or not is_current(notebook, path):
@@ -221,6 +234,7 @@ def main() -> int:
     )
     parser.add_argument("--twice", action="store_true", help="run each cell twice")
     parser.add_argument("--again", action="store_true", help="repeat the cells after the exercises")
+    parser.add_argument("--finished", action="store_true", help="start with the finished files")
     options = parser.parse_args()
     wanted = {number.zfill(2) for number in options.chapters}
     chosen = [path for path in sources() if not wanted or path.stem[:2] in wanted]
@@ -231,6 +245,7 @@ def main() -> int:
             pause_s=options.pause,
             twice=options.twice,
             again=options.again,
+            is_finished=options.finished,
         )
         for source in chosen
     ]

@@ -19,7 +19,12 @@ from minikafka.tutorials.checks import functions, programs
 from minikafka.tutorials.checks.check import PROGRAM_CHECKS, check
 from minikafka.tutorials.checks.missing import Missing
 from minikafka.tutorials.stages import CHAPTERS, RUNS_FROM, TASKS, stage, unsolved, with_solution
-from minikafka.tutorials.workshop import begin_chapter, disk_directory, finish_chapter
+from minikafka.tutorials.workshop import (
+    begin_chapter,
+    disk_directory,
+    finish_chapter,
+    load_my_broker,
+)
 
 from ..waiting import DEADLINE_S
 
@@ -120,6 +125,8 @@ def test_a_file_that_is_opened_for_synchronous_writes_needs_no_fsync(file: Path)
 IS_SAFE = "high_watermark(log) > offset"
 COPIES = "[log.follower_ends.get(each, 0) > offset for each in in_sync]"
 ALL_COPIES = "[end > offset for end in log.follower_ends.values()]"
+ALL_JOINED = "self.members.keys() <= self.next_members.keys()"
+ONE_JOINED = "not self.members or self.members.keys() & self.next_members.keys()"
 COPY = "read_entries(BytesIO(entries)):\n        log.append(batch)"
 MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (1, "read_entries", "    file.seek(0)\n", "", "the same file again"),
@@ -134,6 +141,7 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (2, "Log.read", "max(max_bytes, end - start)", "max_bytes", "the whole entry 1"),
     (2, "Log.read", "not 0 <= offset < self.next_offset", "offset < 0", "has no offset 3"),
     (2, "Log.read", "not 0 <= offset < self", "offset >= self", "has no offset -1"),
+    (2, "Log.read", "offset < self.next_offset", "offset != self.next_offset", "has no offset 4"),
     (3, "encode_record", "varint(len(value))", "bytes([len(value)])", "format"),
     (3, "encode_record", "return varint(len(record)) + record", "return record", "format"),
     (3, "encode_record", "varint(offset_delta)", "varint(0)", "have the offsets [0, 0]"),
@@ -147,6 +155,8 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
         "milliseconds since 1970",
     ),
     (3, "is_intact", "checksum(file.read())", "checksum(batch)", "is_intact"),
+    (3, "is_intact", "start.magic == 2 and ", "", "field magic"),
+    (3, "is_intact", "start.checksum == ", "start.checksum <= ", "field checksum"),
     (3, "is_intact", "len(batch) < HEADER_BYTES", "False", "See line"),
     (3, "is_intact", " and start.checksum == checksum(file.read())", "", "a changed byte"),
     (3, "read_entries", "if not is_intact(body):", "if False:", "a changed byte"),
@@ -175,6 +185,13 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (5, "producer_of", "key = header.producer_id, ", "key = ", "'pears' is lost."),
     (5, "append_once", "producer in log.producers", "log.producers.get(producer)", "twice"),
     (5, "append_once", "producer in log.producers", "False", "'apples' is stored twice."),
+    (
+        5,
+        "append_once",
+        "in log.producers:",
+        "in [*log.producers][-1:]:",
+        "'plums' is stored twice.",
+    ),
     (5, "append_once", "producer is not None and ", "", "is not a retry"),
     (6, "fetch", "any(each.entries", "all(each.entries", AtTheEnd("in one partition")),
     (6, "fetch", "each in found)", "each in found[:1])", AtTheEnd("Look at all")),
@@ -193,6 +210,7 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (7, "committed_offset", "in batches for", "in [*batches][::-1] for", "[1] in the field offset"),
     (7, "Group.join", "(is_complete, member.timeout_s)", "(is_complete)", AtTheEnd("JoinGroup")),
     (7, "Group.join", "changed.wait_for(is_complete, member.timeout_s)", "pass", "does not wait"),
+    (7, "Group.join", ALL_JOINED, ONE_JOINED, "only one of two members"),
     (7, "Group.join", "if self.generation == generation:", "if True:", "It starts once"),
     (7, "Group.check", "self.remove(each)", "pass", AtTheEnd("session timeout")),
     (7, "Group.check", "return UNKNOWN_MEMBER\n", "return NO_ERROR\n", "error 25"),
@@ -299,7 +317,7 @@ def test_a_broken_file_is_named_and_leaves_no_process(
     ("chapter", "written", "expected"),
     [
         (1, None, "Yours to write: read_entries"),
-        (2, 3, "Rename the file"),
+        (2, 3, "Continue with it"),
         (6, 2, "lacks the functions of chapter 5"),
         (6, 5, "has the given code of chapter 6"),
         (6, 6, "Continue with it"),
@@ -318,6 +336,23 @@ def test_a_chapter_begins_with_the_file_that_is_there(
     monkeypatch.chdir(file.parent)
     begin_chapter(chapter)
     assert expected in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("later", [stage(3), unsolved(5), stage(8)], ids=["3", "5-begun", "8"])
+def test_a_reader_can_return_to_a_finished_chapter(
+    later: str, file: Path, monkeypatch: pytest.MonkeyPatch
+):
+    file.write_text(later)
+    monkeypatch.chdir(file.parent)
+    begin_chapter(2)
+    assert all(check(2, file))
+    for offset, body in enumerate((b"apples", b"figs")):
+        log = load_my_broker().Log(file.with_name("fruit.log"))
+        with log.file:
+            assert log.append(body) == offset
+    begin_chapter(3)
+    assert not load_my_broker().is_intact(b"apples")
+    assert file.read_text() == later
 
 
 def test_readers_measure_fsync_on_a_disk(monkeypatch: pytest.MonkeyPatch):

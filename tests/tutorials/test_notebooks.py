@@ -48,6 +48,18 @@ def test_the_notebook_was_run_from_top_to_bottom_without_an_error(source: Path):
     assert kinds <= {"stream", "display_data", "execute_result"}
 
 
+def test_no_stored_output_has_a_path_of_the_machine_that_made_it(source: Path):
+    cells = read_notebook(source.with_suffix(".ipynb"), 4).cells
+    outputs = [output for cell in cells for output in cell.get("outputs", [])]
+    texts = [each.get("text") or each.data.get("text/plain", "") for each in outputs]
+    assert re.findall(r"(?<![\w./])/[\w.-]+/\S*", "\n".join(texts)) == []
+
+
+@pytest.mark.parametrize("source", CHAPTERS[2:], ids=lambda path: path.stem)
+def test_a_chapter_begins_with_what_works_at_its_end(source: Path):
+    assert prose(source).split("\n\n")[1].startswith("**At the end of this chapter,**")
+
+
 def test_there_is_a_picture(source: Path):
     cells = read_notebook(source.with_suffix(".ipynb"), 4).cells
     outputs = [output for cell in cells for output in cell.get("outputs", [])]

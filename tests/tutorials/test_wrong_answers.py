@@ -111,19 +111,9 @@ WRONG: dict[str, list[Any]] = {
     "7.3": [(7, {5, 6}), (8, {5, 6}), (9, ()), (9, {5, 6, 7})],
     "8.1": [(10, 10, 10), (12, 12, 12), (6, 6, 6), (6, 10, 12), (6, 10, 0)],
     "8.2": [(2, 10), (1, 3), (1, 15)],
-    "8.3": [
-        lambda old, new: min(len(old), len(new)),
-        lambda old, new: min(len(old), sum(each <= old[-1] for each in new)),
-        lambda old, new: next((n for n, it in enumerate(new) if old[n : n + 1] != [it]), None),
-    ],
+    "8.3": [(2, 2), (3, 3), (3, 4), (4, 1)],
     "9.1": [lambda n: n // 2, lambda n: n - 1, lambda n: (n - 1) / 2, lambda n: n // 2 - 1],
-    "9.2": [
-        lambda own, other: len(other) >= len(own),
-        lambda own, other: other[-1:] >= own[-1:],
-        lambda own, other: other[-1:] >= own[-1:] and len(other) >= len(own),
-        lambda own, other: (other[-1:], len(other)) > (own[-1:], len(own)),
-        lambda own, other: other >= own,
-    ],
+    "9.2": [("B", "B"), ("BC", "BCE"), ("ABC", "BC"), ("ABC", "ABCE")],
     "9.3": [1, 2, 3],
     "10.1": [
         lambda moments: moments[-1] - moments[0],
@@ -132,10 +122,9 @@ WRONG: dict[str, list[Any]] = {
     ],
     "10.2": [*flipped(False, False, False), {}],
     "10.3": [
-        lambda replicas, in_sync, alive: next(each for each in replicas if each in alive),
-        lambda replicas, in_sync, alive: next(each for each in replicas if each in in_sync),
-        lambda replicas, in_sync, alive: min(in_sync & alive or alive, key=replicas.index),
-        lambda replicas, in_sync, alive: min(in_sync & alive, default=None),
+        ({"apples"}, {"apples", "plums"}),
+        ({"apples", "figs"}, {"apples"}),
+        ({"apples", "figs"}, {"apples", "figs", "plums"}),
     ],
     "11.1": [
         lambda rate, seconds, capacity: rate * seconds / capacity,

@@ -7,7 +7,9 @@ from typing import Any, Final, NamedTuple
 from ..language import translated
 
 EPOCH_COLORS: Final = ("#666666", "#1f6fa8", "#237a23", "#a85a14", "#7d4fa8", "#a83262")
-CELL: Final = "text-align: left; vertical-align: top; padding: 4px 8px; min-width: 0"
+TABLE: Final = "table-layout: fixed; width: 100%; max-width: 52em; border-collapse: collapse"
+CELL: Final = "text-align: left; vertical-align: top; padding: 2px 4px; overflow-wrap: anywhere"
+RULE: Final = "border-top: 1px solid #8886"
 
 
 class Node(NamedTuple):
@@ -84,22 +86,24 @@ def _lines(node: Node) -> list[str]:
 
 
 def as_html(story: Story) -> str:
-    """Return a table with a row for each step, in which the nodes that have not changed are pale.
+    """Return a table with each step above the nodes. Those that have not changed are pale.
 
-    The styles are inline, because notebooks remove style sheets.
+    The columns share the width of the page, so that a phone shows all nodes. The styles are inline,
+    because notebooks remove style sheets. The class keeps the site's styles for tables away.
     """
-    names = ["", *(node.name for node in story.steps[0].nodes)]
+    names = [node.name for node in story.steps[0].nodes]
     rows = ["".join(f'<th style="{CELL}">{name}</th>' for name in names)]
     for number, step in enumerate(story.steps):
         text = escape(f"{number}. {step.text}" if number else step.text)
         text += "".join(f"<br><code>&gt; {escape(each)}</code>" for each in step.printed)
         unchanged = story.steps[number - 1].nodes if 0 < number < len(story.steps) - 1 else ()
-        cells = (_cell(node, is_pale=node in unchanged) for node in step.nodes)
-        rows.append(f'<td style="{CELL}; max-width: 22em">{text}</td>{"".join(cells)}')
+        rows.append(f'<td colspan="{len(names)}" style="{CELL}; {RULE}">{text}</td>')
+        rows.append("".join(_cell(node, is_pale=node in unchanged) for node in step.nodes))
     hint = f"<br>Hint: {escape(story.hint)}" if story.hint else ""
     return (
         f'<div class="story"><p><b>{story.title}</b> {escape(story.legend)}</p>'
-        f"<table>{''.join(f'<tr>{each}</tr>' for each in rows)}</table>"
+        f'<table class="steps" style="{TABLE}">'
+        f"{''.join(f'<tr>{each}</tr>' for each in rows)}</table>"
         '<p style="border-left: 4px solid #c0392b; padding-left: 8px">'
         f"<b>{escape(story.problem)}</b>{hint}</p></div>"
     )
@@ -114,8 +118,8 @@ def _cell(node: Node, *, is_pale: bool) -> str:
     if node.safe_end:
         boxes.insert(node.safe_end, "<b>|</b>")
     role = "<b>leader</b>" if node.role == "leader" else escape(node.role)
-    facts = escape(" ".join(filter(None, node.facts)))
-    style = f"{CELL}; max-width: 15em; opacity: {0.6 if is_pale else 1}"
+    facts = escape(" ".join(filter(None, node.facts))).replace("=", "=<wbr>")
+    style = f"{CELL}; font-size: 0.85em; opacity: {0.6 if is_pale else 1}"
     return f'<td style="{style}">{role} {" ".join(boxes)}<br><small>{facts}</small></td>'
 
 

@@ -19,6 +19,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Final
 
 from ...protocol.batch import read_header, validate_batch
@@ -30,6 +31,16 @@ from .missing import Missing, claim, expect
 TIMEOUT_S: Final = 20.0
 LIFETIME_S: Final = 120
 """Ends a child process whose parent was killed."""
+LATER_FUNCTIONS: Final[dict[str, tuple[int, Callable[[bytes], object]]]] = {
+    "is_intact": (3, lambda _: True),
+    "header_of": (3, lambda _: SimpleNamespace(last_offset_delta=0, leader_epoch=0)),
+    "producer_of": (5, lambda _: None),
+}
+"""The functions that a log calls from some chapter on, and what replaces them in earlier ones.
+
+A reader can return to a finished chapter. Its entries may not be batches, and the reader may not
+have written the later function yet.
+"""
 
 
 def check_functions(chapter: int, file: Path) -> Iterator[str]:
@@ -102,7 +113,7 @@ def _run_checks(chapter: int, file: Path) -> None:
     note_flushes(JOURNAL)
     try:
         LOG.parent.mkdir()
-        module = import_file(file)
+        module = import_file(file, chapter)
         # The chapter's own checks come first: a mistake in it can break what worked before.
         for number in (chapter, *range(1, chapter)):
             for each in CHECKS[number]:
@@ -129,20 +140,23 @@ def _place(error: Exception, file: Path) -> str:
     return f"It happens in `{calls[-1]}`, with your file as `module`."
 
 
-def import_file(file: Path) -> Any:
-    """Import a reader's file in its current state, as the module my_broker."""
+def import_file(file: Path, chapter: int) -> Any:
+    """Import a reader's file in its current state, as the module my_broker, for one chapter."""
     specification = importlib.util.spec_from_file_location("my_broker", file)
     if specification is None or specification.loader is None:
         raise Missing(f"{file.name} is not a Python file.", "Its name must end in .py.")
     module = importlib.util.module_from_spec(specification)
     sys.modules["my_broker"] = module  # Dataclasses look their module up there.
     specification.loader.exec_module(module)
+    for name, (added_in, stand_in) in LATER_FUNCTIONS.items():
+        if chapter < added_in and hasattr(module, "encode_batch"):  # The file has reached them.
+            setattr(module, name, stand_in)
     return module
 
 
 FRUIT: Final = (b"apples", b"figs", b"pears")
 BODIES: Final = [bytes(build_batch([Record(0, 0, None, value, ())])[12:]) for value in FRUIT]
-"""Entries that a log accepts in every chapter, also after it has learned to check batches."""
+"""Entries that a log accepts in every chapter: chapter 3 repeats the earlier checks."""
 ENTRIES: Final = [
     struct.pack(">qi", offset, len(body)) + body for offset, body in enumerate(BODIES)
 ]
@@ -245,7 +259,7 @@ def log_finds_offsets(module: Any) -> None:
             f"Log.read({offset}, 1_000_000) does not return the entries from offset {offset} on.",
             "Look in the index for the last entry that starts at or before the offset.",
         )
-    for offset in (3, -1):
+    for offset in (3, 4, -1):
         expect(
             not log.read(offset, 1_000_000),
             f"Log.read({offset}, 1_000_000) returns bytes, but the log has no offset {offset}.",
@@ -342,6 +356,19 @@ def batches_are_counted(module: Any) -> None:
     )
 
 
+def damaged_headers_are_noticed(module: Any) -> None:
+    """is_intact notices a changed magic or checksum."""
+    for field, position in (("magic", 4), ("checksum", 8)):
+        for change in (-1, 1):
+            batch = bytearray(BODIES[0])
+            batch[position] += change
+            expect(
+                not module.is_intact(bytes(batch)),
+                f"is_intact accepts a batch whose field {field} has changed.",
+                "The checksum has to be equal. It does not cover magic, which has to be 2.",
+            )
+
+
 def log_ends_at_damage(module: Any) -> None:
     """A log ends at a damaged batch, even if intact ones follow."""
     LOG.write_bytes(b"".join(ENTRIES).replace(b"figs", b"fogs"))
@@ -358,7 +385,7 @@ def log_ends_at_damage(module: Any) -> None:
 CHECKS: Final[dict[int, Sequence[Callable[[Any], None]]]] = {
     1: (log_is_read, log_appends, log_survives_a_power_failure),
     2: (log_recovers, log_finds_offsets),
-    3: (batches_are_kafkas, batches_are_counted, log_ends_at_damage),
+    3: (batches_are_kafkas, batches_are_counted, damaged_headers_are_noticed, log_ends_at_damage),
 }
 
 

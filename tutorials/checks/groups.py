@@ -156,6 +156,27 @@ def members_share_a_group(broker: ReaderBroker) -> None:
         _expect_alone(ben.joined())
 
 
+def all_members_are_awaited(broker: ReaderBroker) -> None:
+    """A rebalance waits for each member of the group."""
+    with _two_members(broker, "grocery") as (ann, ben), Connection(broker) as third:
+        cat = Member(third, ann.group)
+        cat.send_join()
+        ann.wait_for_rebalance("a join", JOIN_HINT)
+        ann.send_join()
+        broker.ask(FindCoordinatorRequest(key=ann.group))  # The broker has time to read her join.
+        expect(
+            ben.beat() == ErrorCode.REBALANCE_IN_PROGRESS,
+            "The next generation starts when only one of two members has joined again.",
+            JOIN_HINT,
+        )
+        ben.send_join()
+        expect(
+            max(len(each.joined().members) for each in (ann, ben, cat)) == 3,
+            "Three members that join at the same time are not in the same generation.",
+            JOIN_HINT,
+        )
+
+
 def silent_members_are_removed(broker: ReaderBroker) -> None:
     """A member that fails is removed, and cannot commit any more."""
     with _two_members(broker, "bakery", SHORT_SESSION_MS) as (ann, ben):
@@ -260,6 +281,7 @@ def _commit(broker: ReaderBroker, group: str, offset: int, member: Member | None
 CHECKS: Final[Sequence[Callable[[ReaderBroker], None]]] = (
     offsets_are_committed,
     members_share_a_group,
+    all_members_are_awaited,
     silent_members_are_removed,
     heartbeats_keep_a_member,
 )

@@ -150,6 +150,7 @@ def retries_are_stored_once(broker: ReaderBroker) -> None:
     story.note("It raises its epoch, and sends 'dates' with sequence number 0.", "dates")
     second.write(broker, "dates")
     first.write_and_lose_response(broker, "plums")
+    first.write_and_lose_response(broker, "limes")  # A retry is not always of the last batch.
     broker.restart()
     story.note(CRASH)
     first.retry(broker)

@@ -1,6 +1,4 @@
-"""Exercises of chapter 8: the high watermark, acknowledgements, and truncation."""
-
-from collections.abc import Callable
+"""Exercises of chapter 8: the high watermark, acknowledgements, and min.insync.replicas."""
 
 from ..checks.missing import expect
 
@@ -50,20 +48,16 @@ def exercise_2(answers: tuple[float, float]) -> None:
     )
 
 
-def exercise_3(first_different: Callable[[list[int], list[int]], int | None]) -> None:
-    """Check that `first_different` returns where an old leader starts to delete its records."""
-    for old, new, expected in (
-        ([0, 0, 0, 0], [0, 0, 0, 1, 1], 3),
-        ([0, 0, 1, 1, 1], [0, 0, 2], 2),
-        ([0, 1, 1], [0, 0, 0, 2], 1),
-        ([0], [1], 0),
-        ([], [0], 0),
-        ([0, 0], [0, 0, 1], 2),
-        ([0, 0, 0], [0, 0], 2),
-    ):
-        found = first_different(old.copy(), new.copy())
-        expect(
-            found == expected,
-            f"first_different({old}, {new}) returns {found}, not {expected}.",
-            "Compare the epochs from offset 0 on, up to the end of the shorter log.",
-        )
+def exercise_3(answers: tuple[int, int]) -> None:
+    """Check the failures that five replicas tolerate with min.insync.replicas=2."""
+    brokers_down, failed_disks = answers
+    expect(
+        brokers_down == 3,
+        f"The number of brokers is not {brokers_down!r}.",
+        "How many replicas must be in sync, so that the leader accepts a record?",
+    )
+    expect(
+        failed_disks == 1,
+        f"The number of disks is not {failed_disks!r}.",
+        "Followers can fall behind at any time. How many copies does a record have at least?",
+    )

@@ -1,10 +1,9 @@
 """Exercises of chapter 9: majorities and votes."""
 
 from collections.abc import Callable
-from itertools import product
 from typing import Any
 
-from ..checks.missing import expect
+from ..checks.missing import expect, has_elements
 
 
 def exercise_1(may_fail: Callable[..., Any]) -> None:
@@ -18,18 +17,19 @@ def exercise_1(may_fail: Callable[..., Any]) -> None:
         )
 
 
-def exercise_2(may_vote: Callable[..., Any]) -> None:
-    """Check that `may_vote` compares the logs of a voter and a candidate correctly."""
-    logs: tuple[list[int], ...] = ([1], [1, 1], [1, 2, 2], [1, 3], [1, 1, 1, 1], [1, 1, 4], [])
-    for own, candidate in product(logs, repeat=2):
-        answer = may_vote(list(own), list(candidate))
-        newest = [log[-1] if log else 0 for log in (candidate, own)]
-        expected = (newest[0], len(candidate)) >= (newest[1], len(own))
-        expect(
-            answer is not None and bool(answer) == expected,
-            f"may_vote({own}, {candidate}) returns {answer!r}.",
-            "Compare the epochs of the last records first. A log can be empty.",
-        )
+def exercise_2(answers: tuple[Any, Any]) -> None:
+    """Check the voters that can win an election, before and after a majority has a record."""
+    can_win, can_win_later = answers
+    expect(
+        has_elements(can_win, {"A", "B", "C"}),
+        f"The possible winners are not {can_win!r}.",
+        "Sort the logs as is_up_to_date does. A candidate needs three votes, including its own.",
+    )
+    expect(
+        has_elements(can_win_later, {"B", "C", "E"}),
+        f"After the copy, the possible winners are not {can_win_later!r}.",
+        "Which votes can A still get? A voter also accepts a log that is equal to its own.",
+    )
 
 
 def exercise_3(leader: object) -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from ..checks.missing import expect
+from ..checks.missing import expect, has_elements
 
 
 def exercise_1(longest_pause: Callable[..., Any]) -> None:
@@ -33,18 +33,16 @@ def exercise_2(still_works: dict[str, object]) -> None:
         )
 
 
-def exercise_3(new_leader: Callable[..., Any]) -> None:
-    """Check that `new_leader` returns the leader that a controller chooses."""
-    for replicas, in_sync, alive, expected in (
-        ([1, 2, 3], {1, 2, 3}, {2, 3}, 2),
-        ([3, 1, 2], {1, 2, 3}, {1, 2}, 1),
-        ([1, 2, 3], {1, 3}, {2, 3}, 3),
-        ([1, 3, 2], {1, 2, 3}, {2, 3}, 3),
-        ([1, 2, 3], {1}, {2, 3}, None),
-    ):
-        answer = new_leader(replicas, in_sync, alive)
-        expect(
-            answer == expected,
-            f"new_leader({replicas}, {in_sync}, {alive}) returns {answer!r}, not {expected}.",
-            "Of the replicas that may lead, the first one in the list does.",
-        )
+def exercise_3(answers: tuple[Any, Any]) -> None:
+    """Check what a leader that is cut off acknowledges, and what remains of it."""
+    acknowledged, in_the_log = answers
+    expect(
+        has_elements(acknowledged, {"apples", "figs"}),
+        f"The records that A acknowledges are not {acknowledged!r}.",
+        "Which replicas does A wait for with each value of acks? Can it change that list alone?",
+    )
+    expect(
+        has_elements(in_the_log, {"apples", "plums"}),
+        f"The records in the log are not {in_the_log!r}.",
+        "The log of the new leader counts. Which record does a producer send again?",
+    )

@@ -1,4 +1,4 @@
-"""Measures the labs, and writes their results into docs/labs and chapter 11, in both languages.
+"""Measures the labs, and writes their results into docs/labs, in both languages.
 
     the labs ──> docs/labs/runs/*.json ──> pictures, and the parts of the pages between
                                            <!-- measured: NAME --> and <!-- end -->
@@ -35,14 +35,8 @@ from minikafka.tutorials.labs.workers import Trial, matrix, measure_all, outputs
 ROOT: Final = Path(__file__).parents[3]
 LABS: Final = ROOT / "docs/labs"
 RUNS: Final = LABS / "runs"
-PAGES: Final = (
-    *sorted(LABS.glob("*.md")),
-    ROOT / "tutorials/11_two_labs.py",
-    ROOT / "tutorials/ko/11_two_labs.md",
-)
+PAGES: Final = sorted(LABS.glob("*.md"))
 MEASURED: Final = re.compile(r"(<!-- measured: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
-RANGE: Final = re.compile(r" \([\d,]+-[\d,]+\)")
-"""The chapter shows only medians."""
 
 COMMANDS: Final = {"load-levelling": ("--scale", "0.2"), "cluster": ()}
 """The labs that run once, and their options."""
@@ -57,8 +51,8 @@ TRIALS: Final = {
     "outputs": outputs(10),
 }
 """One run of lab 2. Slow kinds of work get shorter loads."""
-CHAPTER_S: Final = 45
-"""Time that is kept for the pictures and for running chapter 11."""
+PICTURES_S: Final = 15
+"""Time that is kept for the pictures."""
 
 KOREAN: Final = {
     "requests": "요청",
@@ -185,13 +179,13 @@ TABLES: Final = {
 
 def with_tables(page: Path) -> str:
     """Return the text of a page with the tables of the stored runs."""
-    words = KOREAN if page.name.endswith(".ko.md") or page.parent.name == "ko" else {}
+    words = KOREAN if page.name.endswith(".ko.md") else {}
 
     def table(part: re.Match[str]) -> str:
         titles, *rows = [[words.get(cell, cell) for cell in row] for row in TABLES[part[2]]()]
         lines = [titles, ["---", *["--:"] * (len(titles) - 1)], *rows]
         text = "".join(f"| {' | '.join(line)} |\n" for line in lines)
-        return f"{part[1]}\n{text if page.parent == LABS else RANGE.sub('', text)}\n{part[3]}"
+        return f"{part[1]}\n{text}\n{part[3]}"
 
     return MEASURED.sub(table, page.read_text(encoding="utf-8"))
 
@@ -233,7 +227,7 @@ def measure(scratch: Path, deadline: float) -> None:
 
 
 def publish(scratch: Path) -> None:
-    """Draw lab 2, copy all pictures from `scratch`, write the tables, and run chapter 11."""
+    """Draw lab 2, copy all pictures from `scratch`, and write the tables."""
     for name, lesson_of, draw in (
         ("workers", lessons.workers, pictures.draw_workers),
         ("outputs", lessons.workers, pictures.draw_workers),
@@ -244,8 +238,6 @@ def publish(scratch: Path) -> None:
         shutil.copy(picture, LABS)
     for page in PAGES:
         page.write_text(with_tables(page), encoding="utf-8")
-    python("tests.tutorials.notebooks", "11", "--write")
-    python("tests.tutorials.korean")
 
 
 def main() -> None:
@@ -257,7 +249,7 @@ def main() -> None:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # Each worker would compile all its modules.
     with tempfile.TemporaryDirectory() as scratch:
         if not options.stored:
-            measure(Path(scratch), time.monotonic() + options.minutes * 60 - CHAPTER_S)
+            measure(Path(scratch), time.monotonic() + options.minutes * 60 - PICTURES_S)
         publish(Path(scratch))
 
 

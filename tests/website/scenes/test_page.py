@@ -178,3 +178,12 @@ def test_a_korean_phone_gets_whole_hints_in_korean(site):
     assert exercise.locator("html, .broken").evaluate_all(fits)
     page = site.open("tutorials/ko/08_replication.html", viewport=PHONE)
     assert page.locator("code", has_text="힌트:").evaluate_all(fits)
+
+
+@pytest.mark.parametrize("chapter", ["09_controller", "ko/10_failover"])
+def test_a_story_shows_all_its_nodes_on_a_phone(site, chapter):
+    page = site.open(f"tutorials/{chapter}.html", viewport=PHONE)
+    edges = page.locator(".story :is(th, td, span)").evaluate_all(
+        "(all) => all.map((each) => each.getBoundingClientRect().right)"
+    )
+    assert 0 < max(edges) <= PHONE["width"]
