@@ -10,12 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.tutorials.checker import files
 from minikafka.tutorials.stages import (
     CHAPTERS,
     NAIVE,
     TASKS,
     CannotEdit,
     add_chapter,
+    functions_in,
     stage,
     unsolved,
     with_solution,
@@ -105,9 +107,36 @@ def test_the_broker_of_chapter_6_fits_into_an_evening():
     assert lines_of_code(stage(6)) <= 400
 
 
-@pytest.mark.parametrize(
-    "page", ["README.md", "README.ko.md", "tutorials/README.md", "tutorials/ko/README.md"]
-)
-def test_a_page_gives_the_true_sizes(page: str):
+def lines_to_write(source: str, tasks: list[str]) -> int:
+    """Count the lines of code in the bodies of these functions."""
+    bodies = [functions_in(source)[each].body for each in tasks]
+    lines = source.splitlines()
+    written = [line for body in bodies for line in lines[body[0].end_lineno : body[-1].end_lineno]]
+    return sum(line.strip()[:1] not in ("", "#") for line in written)
+
+
+def sizes(chapter: int) -> list[int]:
+    """Return the broker's lines, and the number and the lines of the functions to write."""
+    tasks = [task for each in range(1, chapter + 1) for task in TASKS[each]]
+    return [lines_of_code(stage(chapter)), len(tasks), lines_to_write(stage(chapter), tasks)]
+
+
+@pytest.mark.parametrize("page", ["README.md", "README.ko.md"])
+def test_the_first_page_gives_the_true_sizes(page: str):
     found = re.findall(r"\b(\d{3})(?:\s+lines|줄)", (ROOT / page).read_text())
-    assert [*map(int, found)] == [lines_of_code(stage(chapter)) for chapter in (6, 8)]
+    whole, _, own = sizes(8)
+    assert [*map(int, found)] == [whole, own]
+
+
+@pytest.mark.parametrize("folder", ["tutorials", "tutorials/ko"])
+def test_the_course_gives_the_true_sizes(folder: str):
+    text = (ROOT / folder / "README.md").read_text()
+    own = {each: lines_to_write(files.solved(each), files.NAIVE[each]) for each in files.FILES}
+    assert [*map(int, re.findall(r" \| (\d+)(?= \|)(?! \| \D)", text))] == [
+        *sizes(6),
+        *sizes(8),
+        *own.values(),
+    ]
+    for chapter, count in own.items():
+        notebook = next((ROOT / folder).glob(f"{chapter:02}_*.ipynb"))
+        assert re.search(rf"\b{count}( lines|줄)", notebook.read_text())
