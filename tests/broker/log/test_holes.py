@@ -6,6 +6,7 @@ from random import Random
 import pytest
 
 from minikafka.broker.log.holes import Hole, survey
+from minikafka.broker.log.salvage import padding
 from minikafka.broker.log.scan import MAX_OFFSET, NO_GAPS, SECTOR_BYTES, Expectations
 from minikafka.protocol.batch import HEADER_BYTES, read_header
 from minikafka.protocol.records import Record, build_batch
@@ -74,12 +75,13 @@ def test_a_flipped_offset_after_damaged_batches_has_no_witness(lost):
 
 
 @pytest.mark.parametrize("is_end_known", [True, False])
-@pytest.mark.parametrize("base_offset", [0, 253, 65_533])
+@pytest.mark.parametrize("skipped", [1, 253, 65_533])
 @pytest.mark.parametrize("fill", [bytes, Random(1).randbytes], ids=["zeros", "garbage"])
-def test_a_bad_sector_moves_no_batch_wherever_its_boundary_is(fill, base_offset, is_end_known):
+def test_a_bad_sector_moves_no_batch_wherever_its_boundary_is(fill, skipped, is_end_known):
+    """An empty first batch lets the offsets grow, so that their upper bytes are not all zeros."""
     # Each byte of the first value moves the later batches one byte closer to the boundary.
     for value_bytes in range(SECTOR_BYTES):
-        intact = segment(base_offset, value_bytes)
+        intact = [bytes(padding(0, skipped, 1)[0]), *segment(skipped, value_bytes)]
         content, starts = b"".join(intact), starts_of(intact)
         if not any(0 <= SECTOR_BYTES - each < HEADER_BYTES for each in effort.sample(starts[::-1])):
             continue
