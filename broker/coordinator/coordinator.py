@@ -189,7 +189,7 @@ class Coordinator(ABC, Generic[ShardT]):
                 error,
             )
             shard.is_unreadable = True
-            shard.partition.after_repair = partial(self._load_again, shard)
+            shard.partition.trouble.after_repair = partial(self._load_again, shard)
             return
         await self._background.finish(self._loaded(shard))
         shard.is_loaded = True

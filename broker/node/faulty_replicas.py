@@ -87,7 +87,7 @@ class FaultyReplicas:
     def _must_give_way(self, name: TopicPartition) -> bool:
         """Return whether a damaged replica must neither lead nor be elected."""
         if (partition := self._replicas.find(*name)) is not None:
-            return partition.hand_over_epoch == partition.leader_epoch
+            return partition.trouble.hand_over_epoch == partition.leader_epoch
         topic = self._controller.image.topics.get(name[0])
         image = topic.partitions.get(name[1]) if topic else None
         if image is None:
@@ -104,7 +104,9 @@ class FaultyReplicas:
         """Return the replicas that could not be opened, or written in their present role."""
         replicas = self._replicas
         partitions = replicas.partitions.items() if replicas.faults.is_full else ()
-        failed = [name for name, each in partitions if each.full_in_epoch == each.leader_epoch]
+        failed = [
+            name for name, each in partitions if each.trouble.full_in_epoch == each.leader_epoch
+        ]
         if replicas.faults.disk.hangs:  # Followers leave the ISR because they fall behind.
             failed += [name for name, each in replicas.partitions.items() if each.is_led_here]
         return [*replicas.unserved, *failed]

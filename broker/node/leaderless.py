@@ -122,7 +122,7 @@ class LeaderlessPartitions:
         epoch = found.epochs.epoch_at(max(end_offset - 1, start_offset)) if end_offset else NO_EPOCH
         if start_offset < end_offset:
             epoch = max(epoch, 0)  # If all its segments were missing, it knows none of its epochs.
-        elif epoch == NO_EPOCH and not found.may_lead:
+        elif epoch == NO_EPOCH and not found.start_check.may_lead:
             return None  # The comparison of its start shows whether they are missing.
         if epoch >= image.leader_epoch:
             epoch, end_offset = _end_with_future_epoch(found, epoch)
@@ -158,7 +158,7 @@ def _end_with_future_epoch(replica: Partition, last_epoch: int) -> tuple[int, in
     The log then counts as just shorter than its saved high watermark: it loses the election against
     each replica that was in sync, but not against one that is far behind.
     """
-    last_committed = replica.loaded_high_watermark - 1
+    last_committed = replica.elections.loaded_high_watermark - 1
     epoch = replica.epochs.epoch_at(last_committed)
     if epoch >= replica.leader_epoch:
         return last_epoch, replica.log.log_end_offset

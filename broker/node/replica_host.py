@@ -104,7 +104,7 @@ class ReplicaHost:
         partitions = self._replicas.partitions.values()
         with suppress(TimeoutError):
             async with asyncio.timeout(COMPARISON_WAIT_S):
-                while not all(each.may_lead for each in partitions):
+                while not all(each.start_check.may_lead for each in partitions):
                     await asyncio.sleep(COMPARISON_POLL_S)
 
     async def stop(self) -> None:
@@ -359,7 +359,7 @@ class ReplicaHost:
             opened.is_recreated = topic.name in self._image.deleted_names
             self._replicas.add(opened)
             self._notify_role_change(topic, opened)
-            if opened.claimed_start is not None:
+            if opened.start_check.claimed_start is not None:
                 self._repairs.compare_start(opened)
 
     def _wait_for_repair(

@@ -103,7 +103,7 @@ class ReplicaRepairs:
         self._start(name, partial(self._repair, name))
 
     def compare_start(self, partition: Partition) -> None:
-        """Begin to compare `Partition.claimed_start` with the starts of the other replicas."""
+        """Begin to compare `StartCheck.claimed_start` with the starts of the other replicas."""
         self._start(partition, partial(self._compare_start, partition))
 
     async def stop(self) -> None:
@@ -160,7 +160,7 @@ class ReplicaRepairs:
                 elif not self._is_elected(name):
                     hand_over_s = self._loop.time() + FIRST_WARNING_S
             elif is_due and isinstance(replica, Partition) and self._should_hand_over(replica):
-                replica.hand_over_epoch = replica.leader_epoch
+                replica.trouble.hand_over_epoch = replica.leader_epoch
                 self._replicas.faults.has_news.set()
                 hand_over_s = self._loop.time() + HAND_OVER_INTERVAL_S
             await asyncio.sleep(patience.next_pause_s())
@@ -305,7 +305,7 @@ class ReplicaRepairs:
         """Save checkpoints that are right for the old segments, and also for the new ones."""
         row = self._store.checkpoints.find(name)
         start_offset = max(replica.log.log_start_offset, row.log_start_offset)
-        if not replica.had_checkpoint:
+        if not (replica.start_check if isinstance(replica, Partition) else replica).had_checkpoint:
             start_offset = row.log_start_offset  # Its first segments may be missing.
         if copied_offset:  # The other replica may have compacted less, or more.
             row = row._replace(cleaned_offset=0)
@@ -330,13 +330,18 @@ class ReplicaRepairs:
     async def _compare_start(self, partition: Partition) -> None:
         began_s = self._loop.time()
         patience = Patience(began_s)
-        while (claimed := partition.claimed_start) is not None and not partition.is_removed:
+        while (
+            claimed := partition.start_check.claimed_start
+        ) is not None and not partition.is_removed:
             name = partition.log_name
             others = self._other_replicas(name)
             answers = await asyncio.gather(*(source(0, 1) for source in self._sources(name)))
             for index, each in enumerate(others):
-                if each in self._refused.get(name, ()) and each in partition.follower_ranges:
-                    answers[index] = of_old_follower(partition.follower_ranges[each])
+                if (
+                    each in self._refused.get(name, ())
+                    and each in partition.start_check.follower_ranges
+                ):
+                    answers[index] = of_old_follower(partition.start_check.follower_ranges[each])
             first_offset = partition.log.segments[0].base_offset
             if self._loop.time() >= began_s + (MAX_WAIT_S if claimed else MAX_WAIT_AT_ZERO_S):
                 silent = {each for each, answer in zip(others, answers, strict=True) if not answer}
@@ -380,7 +385,9 @@ class ReplicaRepairs:
     def _given_up_replicas(self, partition: Partition) -> set[int]:
         """Return the replicas that an operator has removed in order to end the wait for them."""
         image = self._find_image(partition.log_name)
-        return set(image.removing if image else ()).difference(partition.leaving_earlier)
+        return set(image.removing if image else ()).difference(
+            partition.start_check.leaving_earlier
+        )
 
     def _other_replicas(self, name: TopicPartition) -> list[int]:
         """Return the other replicas, beginning with those that are alive, and with the leader."""

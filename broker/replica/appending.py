@@ -86,7 +86,7 @@ def append(
 def _knows_all_producers(partition: Partition) -> bool:
     """Whether no producer's state can be lost, so that an unknown producer must be new."""
     lacks_batches = partition.log.log_start_offset or partition.purged_offset
-    is_unclean = partition.unclean_epoch != NO_EPOCH
+    is_unclean = partition.elections.unclean_epoch != NO_EPOCH
     is_lost = lacks_batches or partition.is_recreated or is_unclean
     return not is_lost and not partition.producers.has_forgotten
 

@@ -31,7 +31,8 @@ from ..log.log import Log
 from ..log.recovery import free_path
 from ..log.segment import Segment
 from . import following
-from .partition import EndCopy, Partition
+from .partition import Partition
+from .rare_cases import EndCopy
 
 CUT_ENDING = ".cut"
 COPY_BYTES = 4 << 20
@@ -44,7 +45,7 @@ def prepare_truncation(files: Files, partition: Partition, offset: int) -> bool:
     log, segment = partition.log, partition.log.segment_of(offset)
     start = segment.position_of(offset) if offset > log.log_start_offset else segment.size_bytes
     origin = segment, start, log.truncations
-    copy, partition.end_copy = partition.end_copy, None
+    copy, partition.truncation.end_copy = partition.truncation.end_copy, None
     is_needed = start < segment.size_bytes and not segment.file.has_failed
     if copy is not None and not (is_needed and copy.origin == origin):
         files.unlink(copy.file.path)
@@ -59,7 +60,7 @@ def prepare_truncation(files: Files, partition: Partition, offset: int) -> bool:
     except (StorageError, CorruptLog):
         files.unlink(file.path)
         raise
-    partition.end_copy = EndCopy(origin, file)
+    partition.truncation.end_copy = EndCopy(origin, file)
     return len(piece) < COPY_BYTES
 
 
@@ -99,20 +100,20 @@ def copy_again(files: Files, partition: Partition) -> None:
 
     The next fetch finds the leader's log start. At offset 0, no producer snapshot stays.
     """
-    partition.may_have_stale_copy = True
+    partition.truncation.may_have_stale_copy = True
     restart_at(files, partition, 0, f".stale{partition.leader_epoch}{CUT_ENDING}")
 
 
 def remove_stale_copy(files: Files, partition: Partition) -> None:
     """Delete the files of `copy_again`; call this when the replica is in sync.
 
-    Those from before `Partition.doubted_epoch` stay: the new leader may lack their records.
+    Those from before `Elections.lossy_epoch` stay: the new leader may lack their records.
     """
     directory = partition.log.directory
     for match in map(_STALE_NAME.fullmatch, files.list_directory(directory)):
-        if match and int(match[1]) >= partition.doubted_epoch:
+        if match and int(match[1]) >= partition.elections.lossy_epoch:
             files.in_background(partial(files.unlink, f"{directory}/{match[0]}"))
-    partition.may_have_stale_copy = False
+    partition.truncation.may_have_stale_copy = False
 
 
 def _begin_copy(files: Files, log: Log, segment: Segment, offset: int) -> File:
@@ -129,7 +130,7 @@ def _copy_end(files: Files, partition: Partition, offset: int) -> list[str]:
     """Finish the copy of a segment from `offset` on; return its path, if any."""
     while not prepare_truncation(files, partition, offset):
         pass
-    copy, partition.end_copy = partition.end_copy, None
+    copy, partition.truncation.end_copy = partition.truncation.end_copy, None
     if copy is None:
         return []
     try:

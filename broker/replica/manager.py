@@ -511,9 +511,9 @@ class ReplicaManager:
         error = partition.write_error
         message = "cannot write to partition %s, retrying with the next records: %s"
         self._refusals.warn(log, (partition.log_name, str(error)), message, partition, error)
-        is_known = self.faults.is_full and partition.full_in_epoch == partition.leader_epoch
+        is_known = self.faults.is_full and partition.trouble.full_in_epoch == partition.leader_epoch
         if isinstance(error, DiskFull) and len(partition.replicas) > 1 and not is_known:
-            partition.full_in_epoch = partition.leader_epoch
+            partition.trouble.full_in_epoch = partition.leader_epoch
             self.faults.is_full = True
             self.faults.has_news.set()
 

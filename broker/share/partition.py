@@ -486,11 +486,11 @@ class SharePartition:
         That happens in an unclean election. The group would skip the new records at these offsets.
         """
         persister, partition, common_end = self._host.persister, self.partition, NO_OFFSET
-        if partition.unclean_epoch != NO_EPOCH:
+        if partition.elections.unclean_epoch != NO_EPOCH:
             last = await persister.summarize(self.key)
             if isinstance(last, ErrorCode):
                 return last
-            if NO_EPOCH < last.leader_epoch < partition.unclean_epoch:
+            if NO_EPOCH < last.leader_epoch < partition.elections.unclean_epoch:
                 log_end_offset = partition.log.log_end_offset
                 _, common_end = partition.epochs.end_offset_for(last.leader_epoch, log_end_offset)
         state = await persister.read(self.key, self._leader_epoch)

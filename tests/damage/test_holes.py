@@ -362,7 +362,7 @@ def test_ready_nodes_have_compared_their_log_starts():
         await asyncio.sleep(3.5)  # By now, node 1 makes long pauses between its attempts.
         await nodes.start(2)
         await nodes.until(lambda: nodes.machine(1).is_ready)
-        assert [nodes.replica(each).claimed_start for each in (1, 2)] == [None, None]
+        assert [nodes.replica(each).start_check.claimed_start for each in (1, 2)] == [None, None]
 
     ThreeNodes().run(test)
 

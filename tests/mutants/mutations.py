@@ -1435,8 +1435,8 @@ MUTATIONS = (
     _mutation(
         "a late follower keeps deleted records after a crash of all",
         "broker/replica/following.py",
-        "(partition, partition.unclean_epoch)",
-        "(partition, partition.doubted_epoch)",
+        "(partition, partition.elections.unclean_epoch)",
+        "(partition, partition.elections.lossy_epoch)",
         "tests/damage/test_late_replicas.py"
         "::test_a_late_replica_does_not_keep_the_records_that_the_others_have_deleted",
     ),

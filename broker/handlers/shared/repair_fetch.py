@@ -49,6 +49,10 @@ def _read(topic_id: bytes, asked: FetchRequestPartition, context: Context) -> Ba
     standing = LOADED if partition.refuse_as_leader(asked.current_leader_epoch) else LEADER
     offsets = partition.high_watermark, partition.compacted_offset
     found = read_batches(partition.log, *wanted, standing, *offsets)
-    if partition.claimed_start is None:
+    if partition.start_check.claimed_start is None:
         return found
-    return with_claim(found, partition.claimed_start, had_checkpoint=partition.had_checkpoint)
+    return with_claim(
+        found,
+        partition.start_check.claimed_start,
+        had_checkpoint=partition.start_check.had_checkpoint,
+    )

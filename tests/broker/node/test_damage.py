@@ -204,7 +204,7 @@ def test_a_log_that_is_cut_while_all_nodes_have_crashed_loses_nothing(victim, ab
         await nodes.start(*{1, 2, 3} - {*started})
         await nodes.until(lambda: len(nodes.replica(victim).isr) == 3)
         assert [nodes.replica(each).log.log_end_offset for each in (1, 2, 3)] == [10, 10, 10]
-        assert nodes.replica(victim).unclean_epoch == -1
+        assert nodes.replica(victim).elections.unclean_epoch == -1
 
     ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
 

@@ -21,6 +21,6 @@ def test_a_future_epoch_counts_only_if_a_checkpoint_confirms_it(high_watermark, 
         leader_epoch=2,
         epochs=LeaderEpochs([(1, 0), (65, 8)]),
         log=SimpleNamespace(log_end_offset=10),
-        loaded_high_watermark=high_watermark,
+        elections=SimpleNamespace(loaded_high_watermark=high_watermark),
     )
     assert _end_with_future_epoch(replica, 65) == reported

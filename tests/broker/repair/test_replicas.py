@@ -12,6 +12,7 @@ from minikafka.broker.log.scan import MAX_OFFSET, NO_GAPS, Gaps
 from minikafka.broker.repair import replicas
 from minikafka.broker.repair.copies import LEADER, LOADED, from_fetch_response, to_fetch_response
 from minikafka.broker.replica.partition import Partition
+from minikafka.broker.replica.rare_cases import StartCheck, Trouble
 from minikafka.protocol.api.fetch import FetchResponsePartition
 from minikafka.protocol.control import Batches
 from minikafka.protocol.errors import ErrorCode
@@ -43,7 +44,7 @@ async def node(monkeypatch):
     )
     node.store.index_aborted, node.reopen = mock.AsyncMock(), mock.AsyncMock()
     node.partition = mock.Mock(Partition, log=node.log, log_name=NAME, is_removed=False)
-    node.partition.configure_mock(had_checkpoint=True, leaving_earlier=())
+    node.partition.configure_mock(start_check=StartCheck(), trouble=Trouble())
     parts = node.image, node.live, node.manager, node.store, None, node.reopen
     node.repairs = replicas.ReplicaRepairs(*parts)
     node.repairs._sources = lambda _, without=(): node.sources
@@ -143,8 +144,8 @@ async def test_how_long_a_log_start_waits_for_others(
     monkeypatch.setattr(replicas, "move_start", node.move_start)
     firsts, partition = (first_answer and starts_at(first_answer), None), node.partition
     node.sources = [mock.AsyncMock(side_effect=[each, starts_at(2)]) for each in firsts]
-    partition.claimed_start = claimed
-    partition.start_agreed = lambda: partition.configure_mock(claimed_start=None)
+    partition.start_check.claimed_start = claimed
+    partition.start_agreed = lambda: setattr(partition.start_check, "claimed_start", None)
     await node.repairs._compare_start(partition)
     node.move_start.assert_called_once_with(partition, agreed)
     assert partition.let_lead.call_count == node.manager.changed_role.call_count == 1 + leads_early
@@ -160,8 +161,9 @@ async def test_an_old_follower_ends_the_wait_for_a_silent_one_only_if_it_has_rec
     monkeypatch.setattr(replicas, "move_start", node.move_start)
     node.sources = [mock.AsyncMock(side_effect=[None, each]) for each in (None, starts_at(1))]
     node.repairs._refused, partition = {NAME: {2}}, node.partition
-    partition.configure_mock(claimed_start=2, follower_ranges={2: offsets})
-    partition.start_agreed = lambda: partition.configure_mock(claimed_start=None)
+    partition.start_check.claimed_start = 2
+    partition.start_check.follower_ranges = {2: offsets}
+    partition.start_agreed = lambda: setattr(partition.start_check, "claimed_start", None)
     await node.repairs._compare_start(partition)
     node.move_start.assert_called_once_with(partition, agreed)
 

@@ -346,12 +346,12 @@ async def test_a_stale_copy_is_deleted_in_sync_unless_an_unclean_election_follow
         image = lead_with_follower(leader, leader_epoch=2)
         follower.follow(0, image)
         await until(lambda: values(partition) == [b"a"])
-        assert partition.may_have_stale_copy
+        assert partition.truncation.may_have_stale_copy
         image = replace(image, isr=(1, FOLLOWER), partition_epoch=3, unclean_epoch=unclean_epoch)
         leader.partition("orders").lead(image, parts_of(leader.node).controller.image.brokers, 0)
         follower.follow(0, image)
         await leader.produce("orders", batch_of(b"b"), acks=1)
-        await until(lambda: not partition.may_have_stale_copy)
+        await until(lambda: not partition.truncation.may_have_stale_copy)
         await until(lambda: stale.exists() == (unclean_epoch == 2))
 
 

@@ -326,7 +326,7 @@ async def test_a_group_gets_the_records_that_replace_those_lost_in_an_unclean_el
     partition.log.truncate_to(1)
     partition.high_watermark = 1
     change(queue.served, "jobs", leader=partition.leader_id)
-    partition.unclean_epoch = partition.leader_epoch
+    partition.elections.unclean_epoch = partition.leader_epoch
     await queue.produce(4)
     assert await a.take() == [(1, 4, 1)]
 
