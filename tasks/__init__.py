@@ -28,6 +28,7 @@ lifespan    opens and closes what tasks need
 blocked_loop warns of an async task that blocks
 kit_brokers tells the brokers of the test kit from real ones
 channel     reads and writes the instructions of operators
+progress    which jobs are finished, in a group of either kind
 formats/    the names of a queue's topics, and the formats of their records
 admin/      shows and changes queues, for commands and the web UI
 worker/     runs jobs, and sends ticks

@@ -5,8 +5,8 @@ from collections.abc import Awaitable
 from typing import Final
 
 from ...client.admin import AdminClient
-from ...client.work.progress import group_kind
 from ...protocol.errors import ErrorCode, KafkaError
+from ...tasks.progress import group_kind
 from ..command import Bootstrap
 from ..failure import Failure
 

@@ -16,7 +16,6 @@ delayed_retries   the limits of those that wait in the cluster (see tasks/worker
 forwarder         moves the delayed jobs that are due to their topics
 moves             keeps a moved job from starting before the forwarder has committed
 service           the defaults of a worker that runs as a service
-progress          how far a group of either kind has come
 deleting          deletes finished records, and no others at the same offsets
 runners           run it in the event loop, in threads or in processes
 handler_process   one such process

@@ -17,7 +17,6 @@ from ...client.reading import Reader, read_last, read_range
 from ...client.record import ConsumerRecord
 from ...client.work.dead_letters.resend_log import ResendLog
 from ...client.work.partitions import finished
-from ...client.work.progress import GroupKind, group_kind, progress_of
 from ...client.work.shares.group import DEAD_LETTER_VERSION
 from ...protocol.envelope import id_in
 from ...protocol.errors import ErrorCode, KafkaError
@@ -25,6 +24,7 @@ from ...protocol.topic_partition import TopicPartition
 from ..formats.hook_log import Checkpoint, parse_checkpoint
 from ..formats.instructions import Instructions
 from ..formats.names import owned_by, queue_name
+from ..progress import GroupKind, group_kind, progress_of
 from .admin import QueueAdmin, Topics
 from .search import state_of
 

@@ -23,13 +23,13 @@ from ...client.administration.side_topics import SideTopic, configs_of, ensure_t
 from ...client.group.coordinator import Coordinator
 from ...client.network.network import ANY_NODE
 from ...client.work.deleting import see_topic
-from ...client.work.progress import Progress, group_kind, progress_of
 from ...client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
 from ...client.work.statistics import WorkStatistics
 from ...client.work.supervisor import SideTask, Supervisor
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ...transport.errors import UnsupportedByCluster
+from ..progress import Progress, group_kind, progress_of
 from ..queue import Queue
 from .receipt_writer import receipt_topic
 

@@ -1631,7 +1631,7 @@ MUTATIONS = (
     ),
     _mutation(
         "store first: a job that arrives after the lag was read counts as finished",
-        "client/work/progress.py",
+        "tasks/progress.py",
         "starts[name] = ends[name].offset, 0",
         "ends = await admin.list_offsets({name: LATEST}); starts[name] = ends[name].offset, 0",
         f"{STORE_FIRST}::test_a_job_that_arrives_after_the_lag_was_read_is_not_deleted",

@@ -130,6 +130,11 @@ def test_a_stored_job_goes_only_to_a_queue_with_its_task(queue, queues):
     assert queues.enqueued(queue) == [job]
 
 
+def test_the_names_of_a_queue_load_from_the_module_that_older_pickles_name():
+    stored = b"cminikafka.client.queues.names\nQueueNames\n."
+    assert pickle.loads(stored) is type(reports.names)  # noqa: S301
+
+
 def test_tasks_and_their_queues_are_pickled_by_name():
     later = report.using(run_after=timedelta(days=1), metadata={"a": 1})
     *same, make_job = pickle.loads(pickle.dumps([report, reports, later.job]))  # noqa: S301

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka import OffsetAndMetadata, TopicPartition
 from minikafka.client.network.requests import LATEST
-from minikafka.client.work.progress import progress_of
+from minikafka.tasks.progress import progress_of
 
 P0 = TopicPartition("t", 0)
 

@@ -2,11 +2,11 @@
 
 from typing import NamedTuple
 
-from ...protocol.topic_partition import TopicPartition
-from ..admin import AdminClient
-from ..administration.positions import find_group, is_share_group
-from ..network.requests import EARLIEST, LATEST
-from .partitions.finished import decode
+from ..client.admin import AdminClient
+from ..client.administration.positions import find_group, is_share_group
+from ..client.network.requests import EARLIEST, LATEST
+from ..client.work.partitions.finished import decode
+from ..protocol.topic_partition import TopicPartition
 
 
 class GroupKind(NamedTuple):
