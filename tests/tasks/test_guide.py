@@ -24,7 +24,8 @@ PROGRAMS = re.findall(r"(?s)```py\n(.*?)```", GUIDE)
 @pytest.fixture
 def app(kafka_queues) -> dict:
     names = {"__name__": "app"}
-    exec("\n".join(PROGRAMS), names)  # noqa: S102
+    programs = (each for each in PROGRAMS if "sentry" not in each)  # It would patch this process.
+    exec("\n".join(programs), names)  # noqa: S102
     return names
 
 
