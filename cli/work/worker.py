@@ -116,6 +116,7 @@ def _if_given(context: click.Context, parameter: click.Parameter, value: str) ->
 @_count("--tasks", f"Run N calls at once as asyncio tasks; default if async: {HANDLERS}.")
 @_count("--threads", f"Run N calls at once in threads; default if not async: {HANDLERS}.")
 @_count("--processes", "Run N calls at once in child processes.")
+@_count("--max-jobs-per-process", "Replace a child process after N calls; default: never.")
 @click.option("--inline", is_flag=True, help="Run one call at a time, each partition in order.")
 @_count(
     "--max-in-flight",
@@ -172,6 +173,7 @@ def worker(
     tasks: int | None,
     threads: int | None,
     processes: int | None,
+    max_jobs_per_process: int | None,
     inline: bool,
     max_in_flight: int | None,
     stop_timeout_s: float,
@@ -211,7 +213,9 @@ def worker(
     with _exit_statuses():
         options = ServiceOptions(
             cluster=cluster_options_of(bootstrap),
-            concurrency=chosen_concurrency(threads, processes, tasks, inline),
+            concurrency=chosen_concurrency(
+                threads, processes, tasks, inline, max_jobs_per_process=max_jobs_per_process
+            ),
             max_in_flight=max_in_flight,
             stop_timeout_s=stop_timeout_s,
             group_protocol=group_protocol,

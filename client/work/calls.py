@@ -157,6 +157,9 @@ class ThreadCall:
             raise error
         return result
 
+    def prepare_next(self) -> None:
+        """Do nothing."""
+
     def abandon(self) -> None:
         """Cancel an async handler; no other can be stopped."""
         if (waiting := self._waiting) is not None:

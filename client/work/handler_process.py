@@ -97,12 +97,19 @@ class HandlerProcess:
     """Calls a handler in a child process, which is replaced when it exits; for one thread."""
 
     def __init__(
-        self, handler: Handler, timeout_s: float | None, *, needs_results: bool = False
+        self,
+        handler: Handler,
+        timeout_s: float | None,
+        *,
+        needs_results: bool = False,
+        max_calls: int | None = None,
     ) -> None:
         """Start the child, so that the start does not count against the first record's timeout."""
         self._handler = handler
         self._timeout_s = timeout_s
         self._needs_results = needs_results
+        self._max_calls = max_calls
+        self._call_count = 0
         self._child: tuple[SpawnProcess, Connection] | None = None
         self._kill: Finalize
         """Kills the child's group, once. At exit, multiprocessing calls it before it waits."""
@@ -129,6 +136,7 @@ class HandlerProcess:
         timeout_s = timeout_s or self._timeout_s
         connection = self._send(pickle.dumps((record, attempt)), ask)
         self._is_busy = True
+        self._call_count += 1
         try:
             if self._is_abandoned:  # while the record was being sent
                 self._kill()
@@ -148,6 +156,14 @@ class HandlerProcess:
             error.traceback, error.decision = report.traceback, decision
             raise error
         return result
+
+    def prepare_next(self) -> None:
+        """Replace a child that has had its number of calls; it exits as at a stop."""
+        if self._call_count == self._max_calls:
+            self._end()
+            if not self._is_abandoned:
+                with contextlib.suppress(CannotStartHandler):  # The next call tries again.
+                    self._send(None)
 
     def abandon(self) -> None:
         """From another thread: kill the child if it processes a record."""
@@ -187,7 +203,7 @@ class HandlerProcess:
         self._is_ready = True
 
     def _start(self) -> tuple[SpawnProcess, Connection]:
-        self._is_ready = False
+        self._is_ready, self._call_count = False, 0
         ours, theirs = Pipe()
         process = _CONTEXT.Process(
             target=_serve,

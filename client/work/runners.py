@@ -26,7 +26,7 @@ import os
 import threading
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Final, Protocol
@@ -102,6 +102,8 @@ class Processes:
     """
 
     count: int
+    max_jobs_per_process: int | None = field(default=None, kw_only=True, repr=False)
+    """Replace a process after this many calls, as for a memory leak; by default never."""
 
 
 Concurrency = Inline | Threads | Pool | ThreadPerRecord | Processes | Tasks
@@ -120,6 +122,10 @@ def slots_of(concurrency: Concurrency) -> int:
             raise TypeError(f"concurrency must be like Threads(10), not {concurrency!r}")
     if most < 1:
         raise ValueError(f"{concurrency} must allow at least 1 handler")
+    if (limit := getattr(concurrency, "max_jobs_per_process", None)) is not None and (
+        not isinstance(limit, int) or limit < 1
+    ):
+        raise ValueError(f"max_jobs_per_process must be an integer of 1 or more, not {limit!r}")
     if not 0 <= least <= most:
         raise ValueError(f"min in {concurrency} must be from 0 to max")
     return most
@@ -198,12 +204,14 @@ def make_runner(
             return ThreadRunner(call, least, most, finished, starts)
         case ThreadPerRecord(most):
             return ThreadRunner(call, 0, most, finished, starts, is_thread_per_record=True)
-        case Processes(count):
+        case Processes(count, max_jobs_per_process=max_calls):
             # Imported only here, because importing multiprocessing takes long.
             from .handler_process import HandlerProcess
 
             def child() -> HandlerProcess:
-                return HandlerProcess(handler, timeout_s, needs_results=needs_results)
+                return HandlerProcess(
+                    handler, timeout_s, needs_results=needs_results, max_calls=max_calls
+                )
 
             return ThreadRunner(child, count, count, finished, starts)
 
@@ -349,6 +357,9 @@ class Call(Protocol):
     ) -> object:
         """Return the handler's result, or raise its error; `timeout_s` replaces the usual limit."""
 
+    def prepare_next(self) -> None:
+        """Do what may take long between two calls, while other threads take the records."""
+
     def abandon(self) -> None:
         """From another thread: stop a call that is running, if that is possible."""
 
@@ -482,6 +493,7 @@ class ThreadRunner:
                     self._call_in_loop(self._record_done, work, monotonic_s(), error)
                     if self._is_thread_per_record:
                         break
+                    call.prepare_next()
         finally:
             self._calls.pop(thread, None)
             self._call_in_loop(self._thread_ended)

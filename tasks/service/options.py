@@ -55,7 +55,12 @@ class ServiceOptions:
 
 
 def chosen_concurrency(
-    threads: int | None, processes: int | None, tasks: int | None = None, inline: bool = False
+    threads: int | None,
+    processes: int | None,
+    tasks: int | None = None,
+    inline: bool = False,
+    *,
+    max_jobs_per_process: int | None = None,
 ) -> Concurrency | None:
     """Return the concurrency that an option selects, or None; raises WrongUsage."""
     counts = ((Tasks, tasks), (Threads, threads), (Processes, processes))
@@ -64,6 +69,10 @@ def chosen_concurrency(
     if len(chosen) > 1:
         names = " and ".join(f"--{type(each).__name__.lower()}" for each in chosen)
         raise WrongUsage(f"use only one of {names}")
+    if max_jobs_per_process is not None:
+        if not processes:
+            raise WrongUsage("--max-jobs-per-process needs --processes")
+        return Processes(processes, max_jobs_per_process=max_jobs_per_process)
     return chosen[0] if chosen else None
 
 

@@ -39,7 +39,13 @@ from .settings import BACKEND
 
 WRONG_OPTIONS = [
     f"--queue a -b 127.0.0.1:1 {each}"
-    for each in ("--threads 0", "--stop-timeout nan", "--session-timeout 5", "--client-config none")
+    for each in (
+        "--threads 0",
+        "--stop-timeout nan",
+        "--session-timeout 5",
+        "--client-config none",
+        "--max-jobs-per-process 5",
+    )
 ]
 
 both_databases = pytest.mark.parametrize("database", ["default", "postgres"], indirect=True)

@@ -67,6 +67,12 @@ def test_a_worker_reloads_with_its_lifespan(project: Programs, tmp_path: Path, o
     assert project.log.read_text().splitlines().count("closed") == 2
 
 
+def test_a_worker_replaces_its_children(project: Programs):
+    assert project.start("python -m django migrate").wait(DEADLINE_S) == 0
+    project.start("python -m django minikafka_worker --processes 1 --max-jobs-per-process 1")
+    project.until(lambda: project.log.read_text().count("hello True") >= 2)  # one for each child
+
+
 def test_the_broker_of_minikafka_run_gets_the_jobs_of_tests(project: Programs):
     status = project.start("minikafka run -- python -m django test jobs").wait(DEADLINE_S)
     assert (status, "Ran 1 test" in project.log.read_text()) == (0, True)

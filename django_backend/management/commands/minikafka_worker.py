@@ -60,6 +60,7 @@ class Command(BaseCommand):
             "--threads", help=f"Run N jobs of each queue at once in threads. Default: {HANDLERS}."
         )
         count("--processes", help="Run N jobs of each queue at once in child processes.")
+        count("--max-jobs-per-process", help="Replace a child process after N jobs.")
         count("--max-in-flight", help="Unfinished jobs to hold.")
         seconds("--stop-timeout", help=f"Wait for jobs at a stop. Default: {STOP_TIMEOUT_S:g}.")
         add("--group-protocol", choices=["classic", "consumer"], help="For share=False.")
@@ -107,7 +108,9 @@ def _service_options(given: dict[str, Any]) -> ServiceOptions:
     count, seconds = partial(_number, given, int), partial(_number, given, float)
     return ServiceOptions(
         cluster=cluster,
-        concurrency=chosen_concurrency(count("threads"), count("processes")),
+        concurrency=chosen_concurrency(
+            count("threads"), count("processes"), max_jobs_per_process=count("max_jobs_per_process")
+        ),
         max_in_flight=count("max_in_flight"),
         stop_timeout_s=seconds("stop_timeout") or STOP_TIMEOUT_S,
         group_protocol=given["group_protocol"],

@@ -262,6 +262,7 @@ def test_a_record_that_stops_the_worker_is_a_failure_even_with_status_0(
         ("jobs:waiting --tasks 2", "--threads"),
         ("jobs:waiting --threads 2 --inline", "--inline"),
         ("jobs:waiting --threads 20 --max-in-flight 19", "20"),
+        ("jobs:waiting --max-jobs-per-process 5", "--processes"),
         ("jobs:waiting --stop-timeout nan", "nan"),
         ("jobs:waiting --session-timeout 0.2", "0.2"),
         ("jobs:waiting --session-timeout 60 --share", "share.session.timeout.ms"),

@@ -71,6 +71,11 @@ def short(number):
 def query():
     print("ran in", os.getpid())
 
+@pooled.task(max_attempts=1)
+def leak(fails):
+    print("ran in", os.getpid())
+    assert not fails
+
 def function(record):
     pass
 """
@@ -144,6 +149,23 @@ async def test_only_a_child_process_enters_the_lifespan(app, start: Start, capfd
         output = capfd.readouterr().out
     steps, processes = zip(*re.findall(r"(?m)^(\w+) in (\d+)$", output), strict=True)
     assert (steps, len(set(processes))) == (("opened", "ran", "closed"), 1)
+
+
+def test_a_child_is_replaced_between_jobs_after_its_number_of_calls(app, start: Start, queues):
+    app.pooled.enqueue_many(map(app.leak.job, [False, True, False]))
+    worker = start("app:pooled", "--processes", "1", "--max-jobs-per-process", "2")
+    worker.wait_for(r"(?s)(ran in.*){3}")
+    assert worker.stop() == 0
+    steps, processes = zip(*re.findall(r"(?m)^(\w+) in (\d+)$", worker.output), strict=True)
+    assert steps == ("opened", "ran", "ran", "closed", "opened", "ran", "closed")
+    assert processes == (processes[0],) * 4 + (processes[-1],) * 3 != (processes[0],) * 7
+    assert (queues.enqueued(app.pooled), len(queues.dead_letters(app.pooled))) == ([], 1)
+
+
+@pytest.mark.parametrize("limit", [0, 1.5, "10"])
+def test_the_number_of_calls_of_a_child_is_checked(app, limit):
+    with pytest.raises(ValueError, match=repr(limit)):
+        QueueWorker(app.pooled, concurrency=Processes(1, max_jobs_per_process=limit))
 
 
 def test_the_application_may_name_its_cluster_while_it_is_imported(

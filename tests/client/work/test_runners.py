@@ -182,6 +182,8 @@ class Calls:
 
     start_error = None
 
+    def prepare_next(self) -> None: ...
+
     def abandon(self) -> None: ...
 
     def close(self) -> None:
