@@ -29,6 +29,7 @@ def test_no_seed_finds_a_violation():
     assert len(search("--seeds", str(SEEDS))) == SEEDS
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("episode", [block_event_loops, instruct_frozen_workers])
 def test_the_first_seed_with_late_workers_finds_no_violation(episode):
     seed = next(n for n in count(1) if (theme := theme_of(n)) and episode in theme.episodes)
