@@ -1858,7 +1858,8 @@ MUTATIONS = (
         "tasks/hooks.py",
         "ascii((hook, dead.id,",
         "ascii((dead.id,",
-        "tests/tasks/test_hooks.py::test_a_worker_that_catches_up_calls_the_hooks_of_task_and_queue",
+        "tests/tasks/test_hooks.py"
+        "::test_a_worker_that_catches_up_calls_the_hooks_of_task_and_queue",
     ),
     _mutation(
         "events: a relay relies on what it has sent under an earlier lease",
