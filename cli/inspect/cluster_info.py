@@ -159,17 +159,18 @@ async def _describe(bootstrap: Bootstrap, with_quorum: bool) -> _State:
             if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
                 raise
             moving = {}  # The rest needs no permission for the cluster.
-        quorum, has_quorum = None, True
+        quorum, shows_quorum = None, True
         try:
             async with asyncio.timeout(None if with_quorum else QUORUM_TIMEOUT_S):
                 quorum = await admin.describe_quorum()
         except (KafkaError, TimeoutError) as error:
             if with_quorum:
                 raise
-            has_quorum = not isinstance(error, UnsupportedByCluster)
+            is_denied = getattr(error, "code", None) is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+            shows_quorum = not (is_denied or isinstance(error, UnsupportedByCluster))
         cluster, topics = await admin.describe_cluster(), await admin.describe_topics()
         down = await nodes_down(admin, cluster, topics, quorum)
-    if has_quorum:
+    if shows_quorum:
         # Except with ZooKeeper, a cluster's description may name any broker that forwards requests.
         leader_id = None if quorum is None else quorum.leader_id
         cluster = replace(cluster, controller_id=-1 if leader_id is None else leader_id)

@@ -49,7 +49,7 @@ def test_it_names_the_nodes_that_are_down_and_waits_for_them(minikafka: Command,
     ("answer", "controller_id"),
     [
         (2, 2),
-        (KafkaError.of(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "denied"), -1),
+        (KafkaError.of(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "denied"), 1),
         (TimeoutError(), -1),
         (UnsupportedByCluster("Kafka with ZooKeeper has no quorum"), 1),
     ],
