@@ -33,7 +33,16 @@ HERE: Final = Path(__file__).parent
 ROOT: Final = HERE.parent.parent
 PYODIDE: Final = Path.home() / ".cache/minikafka/pyodide-314.0.8/node_modules/pyodide"
 """`make pyodide` installs it here."""
-PACKAGES: Final = ("broker", "client", "hosting", "protocol", "registry", "transport", "ui")
+PACKAGES: Final = (
+    "broker",
+    "client",
+    "hosting",
+    "protocol",
+    "registry",
+    "tasks",
+    "transport",
+    "ui",
+)
 OTHERS: Final = ("*.py", "website/**/*.py", "testing/*.py", "tests/*.py", "tests/sim/*.py")
 CHECKER: Final = (
     "__init__.py",
