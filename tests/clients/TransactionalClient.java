@@ -8,6 +8,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Scanner;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -22,6 +24,8 @@ class TransactionalClient {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final Duration POLL = Duration.ofMillis(100);
     private static final Map<String, KafkaProducer<String, String>> producers = new HashMap<>();
+    private static final List<String> followed = new CopyOnWriteArrayList<>();
+    private static CompletableFuture<Void> following;
     private static String bootstrap;
 
     public static void main(String[] arguments) {
@@ -56,6 +60,12 @@ class TransactionalClient {
             case "commit" -> producer.commitTransaction();
             case "abort" -> producer.abortTransaction();
             case "read" -> read(request.get("topic").asText(), values);
+            case "follow" ->
+                following = CompletableFuture.runAsync(() -> follow(request.get("topic").asText()));
+            case "followed" -> {
+                following.getNow(null);
+                followed.forEach(values::add);
+            }
         }
     }
 
@@ -70,7 +80,7 @@ class TransactionalClient {
 
     private static void copy(KafkaProducer<String, String> producer, JsonNode request) {
         String source = request.get("source").asText();
-        try (var consumer = consumer(source, request.get("group").asText())) {
+        try (var consumer = consumer(source, request.get("group").asText(), false)) {
             ConsumerRecord<String, String> record = next(consumer).get(0);
             producer.send(new ProducerRecord<>(request.get("target").asText(), record.value()));
             producer.sendOffsetsToTransaction(
@@ -82,7 +92,7 @@ class TransactionalClient {
     }
 
     private static void read(String topic, ArrayNode values) {
-        try (var consumer = consumer(topic, "readers-" + topic)) {
+        try (var consumer = consumer(topic, "readers-" + topic, false)) {
             while (true) {
                 for (ConsumerRecord<String, String> record : next(consumer)) {
                     if (record.value().equals("end")) {
@@ -94,13 +104,22 @@ class TransactionalClient {
         }
     }
 
-    private static KafkaConsumer<String, String> consumer(String topic, String group) {
+    private static void follow(String topic) {
+        try (var consumer = consumer(topic, "followers-" + topic, true)) {
+            while (true) {
+                next(consumer).forEach(record -> followed.add(record.value()));
+            }
+        }
+    }
+
+    private static KafkaConsumer<String, String> consumer(
+            String topic, String group, boolean commits) {
         Map<String, Object> settings =
             Map.of(
                 "bootstrap.servers", bootstrap,
                 "group.id", group,
                 "auto.offset.reset", "earliest",
-                "enable.auto.commit", false,
+                "enable.auto.commit", commits,
                 "isolation.level", "read_committed");
         StringDeserializer deserializer = new StringDeserializer();
         var consumer = new KafkaConsumer<>(settings, deserializer, deserializer);

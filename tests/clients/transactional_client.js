@@ -6,6 +6,8 @@ const { Kafka, logLevel } = require("kafkajs");
 const kafka = new Kafka({ brokers: process.argv[2].split(","), logLevel: logLevel.NOTHING });
 const producers = {};
 const transactions = {};
+const followed = [];
+let crash;
 
 const operations = {
   async start({ producer, transactional_id: transactionalId }) {
@@ -47,6 +49,21 @@ const operations = {
       values.push(value);
     });
     return values;
+  },
+
+  async follow({ topic }) {
+    const consumer = kafka.consumer({ groupId: `followers-${topic}` });
+    consumer.on(consumer.events.CRASH, ({ payload }) => {
+      if (!payload.restart) crash = payload.error;
+    });
+    await consumer.connect();
+    await consumer.subscribe({ topics: [topic], fromBeginning: true });
+    await consumer.run({ eachMessage: async ({ message }) => followed.push(message.value.toString()) });
+  },
+
+  followed() {
+    if (crash) throw crash;
+    return followed;
   },
 };
 

@@ -7,12 +7,16 @@
                                                 commit its offset in the transaction
     commit(producer), abort(producer)           end the transaction
     read(topic)                                 return the committed values before the value "end"
+    follow(topic)                               start a consumer in a group that keeps reading
+    followed()                                  return what it has read, or raise its error
 
 A producer has a name here, so that two of them can have the same transactional id. `copy` and
 `read` use partition 0.
 """
 
 import asyncio
+import threading
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +29,7 @@ from .installed import NODE_MODULES, node_command
 
 HERE = Path(__file__).parent
 END = "end"
+POLL_MS = 100
 CLIENTS = (*LIBRARIES, "Java", "kafkajs")
 
 
@@ -37,6 +42,10 @@ class LibraryTransactions:
         self._options = {"log_level": 0} if name == "confluent" else {}
         self._producers: dict[object, Producer] = {}
         self._runner = asyncio.Runner()
+        self._thread = ThreadPoolExecutor(1)
+        self._following: Future[None] = Future()
+        self._followed: list[str] = []
+        self._closed = threading.Event()
 
     def start(self, producer, transactional_id):
         async def start() -> None:
@@ -79,18 +88,34 @@ class LibraryTransactions:
 
         return self._runner.run(asyncio.wait_for(read(), DEADLINE_S))
 
+    def follow(self, topic):
+        async def follow() -> None:
+            async with self._consumer(topic, f"followers-{topic}", commits=True) as consumer:
+                while not self._closed.is_set():
+                    rows = await consumer.poll(POLL_MS, max_records=100)
+                    self._followed += [each.value.decode() for each in rows]
+
+        self._following = self._thread.submit(asyncio.run, follow())
+
+    def followed(self):
+        if self._following.done():
+            self._following.result()
+        return list(self._followed)
+
     def close(self):
-        """Close all producers; their transactions may stay open."""
+        """Close all clients; their transactions may stay open."""
+        self._closed.set()
+        self._thread.shutdown()
         while self._producers:
             self._runner.run(self._producers.popitem()[1].close())
         self._runner.close()
 
-    def _consumer(self, topic: str, group: str) -> Consumer:
+    def _consumer(self, topic: str, group: str, *, commits: bool = False) -> Consumer:
         return self._library.new_consumer(
             topic,
             group_id=group,
             auto_offset_reset="earliest",
-            enable_auto_commit=False,
+            enable_auto_commit=commits,
             isolation_level="read_committed",
         )
 
@@ -124,6 +149,12 @@ class ProgramTransactions:
 
     def read(self, topic):
         return self._ask("read", topic=topic)
+
+    def follow(self, topic):
+        self._ask("follow", topic=topic)
+
+    def followed(self):
+        return self._ask("followed")
 
     def close(self):
         self._program.close()
