@@ -118,7 +118,7 @@ def _cell(node: Node, *, is_pale: bool) -> str:
     if node.safe_end:
         boxes.insert(node.safe_end, "<b>|</b>")
     role = "<b>leader</b>" if node.role == "leader" else escape(node.role)
-    facts = escape(" ".join(filter(None, node.facts))).replace("=", "=<wbr>")
+    facts = "<br>".join(escape(each) for each in node.facts if each)
     style = f"{CELL}; font-size: 0.85em; opacity: {0.6 if is_pale else 1}"
     return f'<td style="{style}">{role} {" ".join(boxes)}<br><small>{facts}</small></td>'
 
