@@ -1,8 +1,11 @@
-"""Lets an unloaded log learn from other replicas what a loaded one knows: its epochs and its start.
+"""Checks the leader epochs and the start offset of a damaged log against other replicas.
 
-No checksum covers the leader epoch of a batch. If another replica has the same batch with another
-epoch, either a bit has flipped, or a producer has sent the batch again to a new leader. In the
-second case the logs may differ before it, and a correction would hide that.
+This is for an *unloaded* log: one that the node could not open at its start because of the damage.
+
+The checksum of a batch does not cover its leader epoch. If another replica has the same batch with
+another epoch, there are two explanations. Either a bit has flipped, and the epoch must be
+corrected. Or a producer has sent the batch again to a new leader. Then the logs may already differ
+before that batch, and a correction would hide the difference.
 """
 
 from collections.abc import AsyncIterator, Sequence
@@ -17,10 +20,14 @@ from .damaged_log import DamagedLog, Source, batches_in
 
 
 async def compare(damaged: DamagedLog, unloaded: UnloadedLog) -> int:
-    """Report the batches with a wrong epoch as damage, and note where the leader's log diverges.
+    """Compare the leader epochs of a log that could not be opened with those of other replicas.
 
-    If other replicas have compacted such a batch, only a copy of their compacted part can replace
-    it. Returns the offset that this copy must reach, or 0.
+    A batch whose epoch is corrupted is reported as damage. If the leader has other records,
+    `damaged.diverging_offset` is set. If the leader's log starts later, our log start moves up.
+
+    A batch with a wrong epoch cannot be fetched again if the other replicas have compacted it away.
+    Our log must then be replaced by a copy of theirs, up to and including that batch. Returns the
+    offset that this copy must reach, or 0 if no copy is needed.
     """
     log, compacted_offset = damaged.log, 0
     edges = [each async for each in _edges_of_epochs(damaged)]
@@ -40,7 +47,12 @@ async def compare(damaged: DamagedLog, unloaded: UnloadedLog) -> int:
 def _end_of_disorder(
     unloaded: UnloadedLog, edges: Sequence[BatchHeader], compacted_offset: int
 ) -> int:
-    """Return the end of the last batch with a lower epoch than a compacted one before it, or 0."""
+    """Return the end offset of the last batch whose leader epoch is out of order, or 0.
+
+    Epochs never decrease in a healthy log. A decrease counts here only if the batch before it is
+    below `compacted_offset`, where other replicas may no longer have the batches to compare with.
+    `edges` are the first and the last batch of each epoch.
+    """
     end_offset, offset_before = 0, edges[0].base_offset - 1 if edges else 0
     for header in edges:
         if max(offset_before, 0) >= compacted_offset:
@@ -60,7 +72,12 @@ async def _compare_batch(
     own: BatchHeader,
     around: Sequence[BatchHeader],
 ) -> None:
-    """Correct the epoch of our batch, or note that the leader has another batch or none."""
+    """Compare our batch `own` with the batch that another replica has at the same offset.
+
+    If our leader epoch is corrupted, note the right one and report the batch as damage. Otherwise,
+    if that replica is the leader and has a different batch or none, note that the logs diverge
+    here. `around` has `own` and the nearest batches at which epochs begin or end.
+    """
     theirs, offset = next((each for _, each in batches_in(answer)), own), own.base_offset
     epoch = theirs.partition_leader_epoch
     has_other_epoch = epoch != own.partition_leader_epoch and theirs.base_offset <= offset
@@ -84,7 +101,11 @@ async def _compare_batch(
 def _is_other_batch(
     damaged: DamagedLog, answer: Batches, own: BatchHeader, theirs: BatchHeader
 ) -> bool:
-    """Return whether the records differ: a flipped bit can make the epochs of two batches equal."""
+    """Return whether another replica's batch at the same offset has other records than ours.
+
+    This compares checksums, because a flipped bit can make the leader epochs of two different
+    batches equal. Returns False if either batch may have been rewritten, as by compaction.
+    """
     # Compaction and commands such as `log recompress` change committed batches of a partition.
     saved_offset = damaged.unloaded.confirmed.high_watermark if damaged.unloaded else 0
     changed_offset = max(saved_offset, damaged.compacted_offset, answer.compacted_offset)
@@ -102,7 +123,11 @@ async def _is_flipped(
     theirs: BatchHeader,
     around: Sequence[BatchHeader],
 ) -> bool:
-    """Return whether our copy of a batch has the wrong epoch, and not that of the other replica."""
+    """Return whether our leader epoch is the corrupted one, when two copies of a batch differ.
+
+    `theirs` has the same records as our batch, but another epoch. Their epoch is trusted if it puts
+    our neighbouring batches (`around`) in order, or if their replica is reliable, as the leader is.
+    """
     offset, epochs = theirs.base_offset, [each.partition_leader_epoch for each in around]
     # Epochs never decrease in a log, so ours is wrong if theirs puts its neighbours in order.
     is_between = epochs[0] <= theirs.partition_leader_epoch <= epochs[-1]
@@ -118,9 +143,10 @@ async def _is_flipped(
 
 
 async def _edges_of_epochs(damaged: DamagedLog) -> AsyncIterator[BatchHeader]:
-    """Yield the batches that are next to a hole or to another epoch, where the log has no table.
+    """Yield the first and the last batch of each run of intact batches with one leader epoch.
 
-    No checksum covers an epoch. A batch with a flipped bit there is always among these.
+    No checksum covers the epoch, and a batch with a corrupted epoch is always among these. The part
+    of the log that the saved leader epoch checkpoint covers is skipped.
     """
     log, offset = damaged.log, damaged.log.log_start_offset
     if damaged.unloaded is not None and damaged.unloaded.saved_epoch_at(offset) != NO_EPOCH:

@@ -1,9 +1,11 @@
-"""How a replica gives batches to a damaged one. It need not lead, be in sync or be free of damage.
+"""How a replica answers another replica that asks for batches to repair its log.
+
+Any replica can answer. It need not be the leader, be in sync, or be free of damage.
 
 The metadata log uses ReadBatches on the control port, which works before a broker has registered.
 Partitions use Fetch with ANY_REPLICA_ID, because only voters have a known control port. A leader of
-0.4.0 or earlier answers that like the fetch of a consumer. Fields that consumers do not need carry
-the rest of `Batches`:
+0.4.0 or earlier answers that like the fetch of a consumer. The response is a `Batches`, and fields
+of the Fetch response that it would not otherwise need carry some of its values:
 
     diverging_epoch.end_offset   first_offset
     last_stable_offset           log_end_offset
@@ -22,14 +24,20 @@ from ..log.scan import MAX_OFFSET
 MAX_BYTES = 256 << 10
 """Maximum size of a response, unless its first batch is larger."""
 UNLOADED, LOADED, LEADER = range(3)
-"""The values of `Batches.standing`. A loaded log knows its epochs, and a leader has every committed
-record."""
+"""The state of the replica that answers (`Batches.standing`), from least to most reliable.
+UNLOADED: damage kept the node from opening the log. LOADED: the log is open, so its leader epochs
+are known. LEADER: the replica also leads, so it has every committed record."""
 
 
 def read_batches(
     log: Log, offset: int, max_bytes: int, standing: int, high_watermark: int, compacted_offset: int
 ) -> Batches:
-    """Return verified batches from `offset` on, or where the next ones are; raises StorageError."""
+    """Answer the request of a replica that repairs its log: return our batches from `offset` on.
+
+    Their checksums are verified. If our batch at `offset` is damaged too, the response has no data,
+    and its `first_offset` is the end of the damaged range if that is known. The last three
+    arguments describe this replica, and are copied into the response. Raises StorageError.
+    """
     data, first_offset = b"", max(offset, log.log_start_offset)
     if log.log_start_offset <= offset < log.written_offset:
         try:
@@ -44,13 +52,19 @@ def read_batches(
 
 
 def has_hole_at(answer: Batches, offset: int) -> bool:
-    """Return whether the replica that was asked for `offset` reaches it, but lacks its batch."""
+    """Return whether a response shows that the other replica has lost its batch at `offset`.
+
+    That is so if its log extends beyond `offset`, but it has sent no data.
+    """
     # An earlier release does not tell its end, and answers a read of damage with an error.
     return not answer.data and offset < answer.log_end_offset < MAX_OFFSET
 
 
 def to_fetch_response(index: int, batches: Batches) -> FetchResponsePartition:
-    """Return the response for the partition with this index."""
+    """Encode the answer to a repair request as the entry of partition `index` in a Fetch response.
+
+    `from_fetch_response` decodes it.
+    """
     return FetchResponsePartition(
         partition_index=index,
         error_code=ErrorCode.NONE,
@@ -64,7 +78,11 @@ def to_fetch_response(index: int, batches: Batches) -> FetchResponsePartition:
 
 
 def from_fetch_response(answer: FetchResponsePartition, offset: int) -> Batches | None:
-    """Return the content of the response to a fetch at `offset`; None if it is a refusal."""
+    """Decode a partition's entry in the response to a Fetch that a repair has sent for `offset`.
+
+    Returns None if it has an error code. OFFSET_OUT_OF_RANGE is the exception: it becomes an answer
+    from the leader without batches.
+    """
     data, start_offset = bytes(answer.records or b""), answer.log_start_offset
     if answer.error_code == int(ErrorCode.OFFSET_OUT_OF_RANGE):
         end_offset = offset if offset >= start_offset else MAX_OFFSET

@@ -1,12 +1,13 @@
-"""Decides where a log starts if no manifest confirms it, as with the data of 0.3.0.
+"""Decides the start offset of a log when no checksum confirms it, as in the data of 0.3.0.
 
 A flipped bit in the checkpoint, or a missing first segment, makes a log start too late. As the
 leader, such a replica would make all others delete their records. So it opens all its segments, and
-does not lead until it has compared its *claimed* start with theirs. If no *witness* answers in
-time, it serves clients from its first segment, but no followers.
+does not lead until it has compared its *claimed* start, the one that its files show, with the
+starts of the other replicas. If no replica with a reliable start answers in time, it serves clients
+from its first segment, but does not serve followers.
 
 Without its checkpoint, a log starts too early, and would serve deleted records again. So a node
-that knows no log start at all also compares a start of 0.
+that has no saved log start at all also compares a start of 0.
 """
 
 from collections.abc import Sequence
@@ -16,17 +17,21 @@ from ...protocol.control import Batches
 from .copies import LEADER, LOADED
 
 MAX_WAIT_S = 15.0
-"""How long to wait for replicas that do not answer."""
+"""How long the comparison of log start offsets waits for replicas that do not answer."""
 MAX_WAIT_AT_ZERO_S = 3.0
-"""The same for a claimed start of 0, which cannot cost a record."""
+"""How long the comparison of log start offsets waits for replicas if our log seems to start at 0.
+The wait is short, because that start cannot make any replica delete records."""
 NO_CHECKPOINT = -1
-"""The high watermark in the response of a replica whose start is only the name of a file."""
+"""A replica sends this as its high watermark to say that it had no checkpoint. It knows its log
+start only from the file name of its first segment, so that start is unreliable."""
 
 
 def with_claim(answer: Batches, claimed: int, *, had_checkpoint: bool) -> Batches:
-    """Return the response of a replica that still doubts its start.
+    """Adjust the answer to a repair request for a replica whose own log start is unconfirmed.
 
-    It does not answer as the leader, because others delete what is below a leader's start.
+    The answer reports `claimed`, the start that the replica's files show, and is marked if no
+    checkpoint had that start. It never says that the replica is the leader, because other replicas
+    delete their records below a leader's start.
     """
     return replace(
         answer,
@@ -37,12 +42,21 @@ def with_claim(answer: Batches, claimed: int, *, had_checkpoint: bool) -> Batche
 
 
 def of_old_follower(offsets: range) -> Batches:
-    """Return the response that a follower of 0.4.0 or earlier refuses, but its fetches imply."""
+    """Build a stand-in for the answer of a follower that runs 0.4.0 or earlier.
+
+    Such a follower refuses requests for its log start. But its own fetches have shown which
+    `offsets` it has.
+    """
     return Batches(b"", offsets.start, offsets.start, 0, offsets.start, offsets.stop, LOADED)
 
 
 def has_witness(first_offset: int, answers: Sequence[Batches | None]) -> bool:
-    """Return whether a response shows that the silent replicas need no records below its start."""
+    """Return whether some replica has reported a reliable log start.
+
+    A start is reliable if it comes from a checkpoint or is 0, and that replica's log reaches our
+    first segment at `first_offset`. Replicas that have not answered (None) then need no records
+    below that start, so there is no need to wait for them.
+    """
     return any(
         each.high_watermark != NO_CHECKPOINT or not each.log_start_offset
         for each in _reaching(first_offset, answers)
@@ -54,15 +68,19 @@ def _reaching(first_offset: int, answers: Sequence[Batches | None]) -> list[Batc
 
 
 def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | None]) -> int | None:
-    """Return the log start, given a response or None for each other replica; None to ask again.
+    """Decide our log start by comparing it with those of the others; None means "ask again".
 
-    The start is the claimed one, but at most the highest start of the others: a lower one may be
-    that of a replica which has missed a deletion. A log that is empty, or ends before our first
-    segment at `first_offset`, says nothing about it. A replica with NO_CHECKPOINT may have lost
-    its first segments too, so it counts only if all are such, and then the lowest start does.
+    `claimed` is the unconfirmed start that our files show. `answers` has a response for each other
+    replica, or None if it has not answered. A replica is ignored if its log is empty, or ends
+    before our first segment at `first_offset`.
 
-    A claimed start of 0 rises to the leader's, or to one that two replicas have reached: a single
-    follower may have a flipped bit.
+    The result is `claimed`, lowered to the highest start of the others. The highest counts because
+    a replica with a lower start may have missed a deletion. A replica without a checkpoint
+    (NO_CHECKPOINT) may have lost its first segments too. Such replicas count only if there are no
+    others, and then the lowest of their starts is used.
+
+    If `claimed` is 0, it is raised to the leader's start, or to one that two replicas have reached.
+    One follower is not enough, because its start may be corrupted.
     """
     known = _reaching(first_offset, answers)
     if not claimed:

@@ -1,8 +1,9 @@
-"""Repairs the metadata log with batches of the voters. That needs no controller and no majority.
+"""Repairs the metadata log with batches from the voters. It needs no controller or majority.
 
-A running node goes on voting and leading meanwhile: Raft knows the epochs and the end of the log,
-and the image is in memory. A starting node waits for the repair, because it must replay the log.
-It keeps its vote, and gives its intact batches to other nodes.
+A running node keeps voting and leading during the repair: Raft knows the epochs and the end of the
+log, and the metadata image is in memory. A starting node waits for the repair, because it must
+replay the log. While it waits, it keeps its saved vote, and gives its intact batches to other nodes
+that need them.
 """
 
 import asyncio
@@ -29,11 +30,17 @@ log = logging.getLogger("minikafka.repair")
 
 
 class NoSourceInCluster(CorruptLog):
-    """All other voters run, but with a release that cannot give single batches."""
+    """The metadata log cannot be repaired, because all other voters run a release that is too old.
+
+    Such a release does not answer the request for single batches.
+    """
 
 
 class MetadataRepair:
-    """One repair of a node's metadata log; `peers` is None for the only voter."""
+    """Repairs a node's damaged metadata log with batches from the voters of the Raft quorum.
+
+    `peers` sends requests to them. It is None if this node is the only voter.
+    """
 
     def __init__(
         self, metadata: MetadataLog, state: QuorumState, peers: Peers | None, node_id: int
@@ -46,18 +53,23 @@ class MetadataRepair:
         self._patience = Patience(self._loop.time())
         self._earlier_releases: set[int] = set()
         self._leaders: set[int] = set()
-        """The nodes that have given their last response as the leader."""
+        """The ids of the nodes whose latest response said that they are the Raft leader."""
 
     async def repair_loaded(self) -> None:
-        """Return when the log of a running node is whole; raises StorageFailed."""
+        """Repair the metadata log of a running node, and retry until no damage is left.
+
+        Raises StorageFailed.
+        """
         while obstacle := await mend(self._attempt()):
             await self._wait(obstacle)
         self._metadata.log.damage = None
 
     async def repair_unloaded(self, unloaded: UnloadedLog, *, is_end_saved: bool) -> None:
-        """Return when the log can be opened again; raises NoSourceInCluster and StorageFailed.
+        """Repair a metadata log that a starting node could not open; retry until it can be opened.
 
-        `is_end_saved` says whether `quorum-manifest` has the end of all acknowledged records.
+        `is_end_saved` says whether the file `quorum-manifest` has the end offset of all records
+        that this node has acknowledged. If not, and the last batch is damaged, the other voters are
+        asked where the log ends. Raises NoSourceInCluster and StorageFailed.
         """
         if unloaded.has_damaged_end and not (is_end_saved and self._state.saved_end):
             while (end_offset := await self._latest_end()) is None:
@@ -76,7 +88,11 @@ class MetadataRepair:
             await self._wait(obstacle)
 
     def _confirm_epochs(self, unloaded: UnloadedLog) -> None:
-        """Use the epochs before the first hole as a table, if the manifest shows no later one."""
+        """Let the repair trust the leader epochs of the batches before the first damage.
+
+        They then serve as the log's table of epochs. This happens only if they agree with the file
+        `quorum-manifest`, which would show a later epoch that began within the damage.
+        """
         before_hole, end_offset = copy(self._metadata), self._state.saved_end
         with suppress(CorruptLog):
             before_hole.read_epochs(end_offset)
@@ -109,7 +125,11 @@ class MetadataRepair:
         return None
 
     async def _latest_end(self) -> int | None:
-        """Return an offset after all records that this node has helped to commit, if it can."""
+        """Ask the voters for an upper bound of the committed records that this node has stored.
+
+        That is the log end offset of the leader, or else the highest one of all other voters.
+        Returns None if no leader answers and some voter does not answer either.
+        """
         answers = [await self._ask(each, 0, 1) for each in self._other_voters()]
         ends = [each.log_end_offset for each in answers if each and each.standing == LEADER]
         if not ends and None not in answers:

@@ -1,9 +1,9 @@
-"""Repairs the damaged partitions of a node, with one task for each.
+"""Repairs the damaged partitions of a node, with one asyncio task for each.
 
-A task repeats `mend` until the log is whole, and warns at intervals while it waits. A loaded
-replica keeps its role and its place in the ISR meanwhile. A leader hands over only if that can
-help: if the hole is not committed, or if the other replicas are of a release that answers only as
-the leader.
+A task repeats `mend` until the log is free of damage, and warns at intervals while it waits. A
+replica whose log is open keeps its role and its place in the ISR meanwhile. A leader gives up its
+leadership only if that can help: if the lost records are not committed, or if the other replicas
+run an old release, which sends batches only when it is the leader.
 """
 
 import asyncio
@@ -47,9 +47,12 @@ from .mending import FIRST_WARNING_S, LOG_CHANGED, MAX_PAUSE_S, Patience, mend, 
 from .tears import tear_to_cut
 
 HAND_OVER_INTERVAL_S = 20.0
-"""Keeps the leadership from circling fast among replicas that have the same hole."""
+"""A damaged leader asks to be replaced at most this often. Otherwise leadership would rotate
+quickly among replicas that have all lost the same batches."""
 TEAR_WAIT_S = 2 * MAX_PAUSE_S
-"""Lets the other replicas try their repairs, which can uncover a batch (`Filling._take_own`)."""
+"""How long to wait, once all replicas answer, before truncating a log at what may be an interrupted
+write. Meanwhile the others try their own repairs, which can recover the missing batch
+(`Filling._take_own`)."""
 _DIVERGED = "%s: the leader lacks the records from offset %d on; they are now in %s"
 _TORN = "%s: cannot complete the write at offset %d; the records after it are now in %s"
 _UNCONFIRMED = (
@@ -68,7 +71,11 @@ REPAIR = Purpose("broker-{node_id}-repair", 2_000, 5_000, _log_failure)
 
 
 class ReplicaRepairs:
-    """The repairs on one node. `reopen` loads a repaired `UnloadedLog`, given its end offset."""
+    """Runs the background tasks that repair the damaged partitions of one node.
+
+    `reopen` is called after the repair of a log that could not be opened. It opens the partition,
+    given its name and the end offset that its log must reach.
+    """
 
     def __init__(
         self,
@@ -96,14 +103,19 @@ class ReplicaRepairs:
         self._tasks: dict[object, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
         self._refused: dict[TopicPartition, set[int]] = {}
-        """The followers of an earlier release that have refused the last request."""
+        """For each partition, the brokers that answered the last repair request with
+        NOT_LEADER_OR_FOLLOWER. Followers that run an old release do that, because they cannot send
+        batches."""
 
     def repair(self, name: TopicPartition) -> None:
         """Begin to repair a replica, unless that is under way."""
         self._start(name, partial(self._repair, name))
 
     def compare_start(self, partition: Partition) -> None:
-        """Begin to compare `StartCheck.claimed_start` with the starts of the other replicas."""
+        """Start a task that checks an unconfirmed log start against those of the other replicas.
+
+        The task corrects the start if necessary, and then allows this replica to lead.
+        """
         self._start(partition, partial(self._compare_start, partition))
 
     async def stop(self) -> None:
@@ -244,16 +256,21 @@ class ReplicaRepairs:
         offset: int,
         message: str,
     ) -> None:
-        """Move the batches from `offset` on to .cut files; raises LogChanged."""
+        """Truncate a log that could not be opened, and keep the removed batches in .cut files.
+
+        Logs `message` as a warning, with the partition, `offset` and the files. Raises LogChanged.
+        """
         copies = await damaged.finish(unloaded.prepare_cut(offset))
         self._store.checkpoints.lower(name, offset)
         kept = ", ".join(unloaded.cut_at(offset, copies)) or "no file"
         log.warning(message, directory_name(name), offset, kept)
 
     def _may_wait(self, name: TopicPartition, unloaded: UnloadedLog, *, is_answered: bool) -> bool:
-        """Return whether a log with a tear should wait for the answers and repairs of others.
+        """Return whether to keep waiting before truncating a log at a possibly interrupted write.
 
-        A leader cannot wait, and a follower of an earlier release will never answer.
+        Another replica may still supply the missing batch. So the log waits until all of them have
+        been answering (`is_answered`) for TEAR_WAIT_S. It does not wait if it has been elected
+        leader, or if a follower runs an old release that will never send batches.
         """
         if name[0] not in self._image.topics or self._replicas.is_suspended:
             return True  # The metadata may be outdated.
@@ -271,7 +288,11 @@ class ReplicaRepairs:
         return image.leader == self._live.config.node_id
 
     def _may_cut(self, name: TopicPartition, unloaded: UnloadedLog, offset: int) -> bool:
-        """Return whether a log may end at `offset` now; if it could lead, ask to change that."""
+        """Return whether a damaged log that diverges from the leader's may be truncated now.
+
+        Committed records may be removed only after an unclean election. The replica must also have
+        left the ISR and the eligible leader replicas, so this asks the controller to remove it.
+        """
         if (image := self._find_image(name)) is None:
             return False
         is_committed = offset < unloaded.confirmed.high_watermark
@@ -302,7 +323,11 @@ class ReplicaRepairs:
     def _before_swap(
         self, name: TopicPartition, replica: Partition | UnloadedLog, copied_offset: int
     ) -> None:
-        """Save checkpoints that are right for the old segments, and also for the new ones."""
+        """Save checkpoints that are valid both before and after repaired segments are swapped in.
+
+        A crash may then leave either set of segments. Below `copied_offset`, the new segments are a
+        copy of another replica's log.
+        """
         row = self._store.checkpoints.find(name)
         start_offset = max(replica.log.log_start_offset, row.log_start_offset)
         if not (replica.start_check if isinstance(replica, Partition) else replica).had_checkpoint:
@@ -317,7 +342,11 @@ class ReplicaRepairs:
             self._store.checkpoints.update({name: row})
 
     def _on_swap(self, name: TopicPartition, opened: Log, copied_offset: int) -> None:
-        """Allow the gaps of another replica's batches, and forget the fingerprints of our own."""
+        """Update the checkpoints after repaired segments have replaced the damaged ones.
+
+        Below `copied_offset`, the log is now a copy of another replica's, so gaps from compaction
+        are allowed there. The checksums of the replaced segments (fingerprints) are dropped.
+        """
         row, gaps = self._store.checkpoints.find(name), Gaps(copied_offset, 0)
         changed_offset = max(copied_offset, opened.log_start_offset)
         kept = tuple(each for each in row.fingerprints if each[0] >= changed_offset)
@@ -383,14 +412,21 @@ class ReplicaRepairs:
         return topic.partitions.get(name[1]) if topic else None
 
     def _given_up_replicas(self, partition: Partition) -> set[int]:
-        """Return the replicas that an operator has removed in order to end the wait for them."""
+        """Return the replicas that the comparison of log starts no longer has to wait for.
+
+        An operator ends that wait by reassigning the partition without them. Replicas that a
+        reassignment was already removing before do not count.
+        """
         image = self._find_image(partition.log_name)
         return set(image.removing if image else ()).difference(
             partition.start_check.leaving_earlier
         )
 
     def _other_replicas(self, name: TopicPartition) -> list[int]:
-        """Return the other replicas, beginning with those that are alive, and with the leader."""
+        """Return the broker ids of the other replicas, in the order in which to ask them.
+
+        Live brokers come first, and among them the leader.
+        """
         if (image := self._find_image(name)) is None:
             return []
         others = [each for each in image.replicas if each != self._live.config.node_id]

@@ -1,11 +1,13 @@
-"""Writes repaired segments beside the damaged ones, and swaps them as a compaction does.
+"""Writes repaired segments beside the damaged ones, and swaps them in as compaction does.
 
 The log keeps its old segments until the new ones are complete and flushed, so a crash or a full
-disk loses nothing. Several new segments count together: see `recovery.UNFINISHED_SWAP`.
+disk loses nothing. If there are several new segments, either all of them take effect or none does:
+see `recovery.UNFINISHED_SWAP`.
 
-Invariants:
-- Deleted batches decide nothing. One empty batch replaces them, with the epoch of its successor.
-- The new segments are read again, and must pass the checks of log recovery before they count.
+Batches below the log start are not copied, so damage in them cannot affect the result. One empty
+batch takes their place, with the leader epoch of the batch after it.
+
+Before the swap, the new segments are read again, and must pass the checks of log recovery.
 """
 
 from collections.abc import AsyncGenerator, Sequence
@@ -23,16 +25,21 @@ from ..log.segment import CLEANED_ENDING, INDEX_SUFFIXES, Batch, Segment, add_to
 from .damaged_log import DamagedLog, LogChanged
 
 FLUSH_BYTES = 4 << 20
-"""The new files are flushed in pieces, so that the flushes of producers do not wait for long."""
+"""A repair flushes its new files each time it has written this many bytes. One large flush would
+delay the flushes that producers wait for."""
 SPARE_BYTES = 16 << 20
-"""The room that a large repair leaves to other partitions."""
+"""The free disk space that a large repair must leave for other partitions."""
 
 
 @asynccontextmanager
 async def rewrite(
     damaged: DamagedLog, old: Sequence[Segment], size_bytes: int
 ) -> AsyncGenerator["Rewriting"]:
-    """Begin to replace `old` by about `size_bytes`; raises DiskFull if there is no room."""
+    """Provide a `Rewriting`, which writes segments of about `size_bytes` to replace `old`.
+
+    Waits until other repairs have finished writing. The new files are removed at the end of the
+    block, unless `finish` has put them into the log. Raises DiskFull if they would not fit.
+    """
     async with damaged.writing:
         await damaged.flush_log()  # That includes the name of the next segment.
         with closing(Rewriting(damaged, old, size_bytes)) as rewriting:
@@ -40,17 +47,23 @@ async def rewrite(
 
 
 class Rewriting:
-    """The replacement of neighbouring, closed segments."""
+    """Writes new segments that replace consecutive, inactive segments of a damaged log.
+
+    Call `add` for each batch in order, then `finish`, and always `close`.
+    """
 
     def __init__(self, damaged: DamagedLog, old: Sequence[Segment], size_bytes: int) -> None:
         self.new: list[Segment] = []
         self.next_offset = old[0].base_offset
         self.fingerprint = 0
-        """The fingerprint of the last new segment."""
+        """A running checksum over the base offsets and CRCs of the batches in the last new
+        segment."""
         self.start_offset = damaged.log.log_start_offset
-        """The batches that end below this offset are left out."""
+        """Batches that end below this offset count as deleted, and are not copied to the new
+        segments."""
         self._deleted: BatchHeader | None = None
-        """The last of them, until an empty batch has taken their place."""
+        """The header of the last batch that was skipped because it is below the log start. None
+        once an empty batch has been written in the place of the skipped ones."""
         self.has_holes = False
         """Whether some lost batches are still missing in the new segments."""
         self._damaged, self._log, self._old = damaged, damaged.log, old
@@ -67,7 +80,7 @@ class Rewriting:
             raise DiskFull(f"the repair needs {needed_bytes} bytes of free space")
 
     async def add(self, batch: Batch) -> None:
-        """Append the next batch, unless it is deleted."""
+        """Append a batch to the new segments; skip it if its records are below the log start."""
         header = batch[1]
         is_in_reach = header.next_offset - self._old[0].base_offset <= MAX_BATCH_OFFSETS
         if header.next_offset <= self.start_offset and is_in_reach:
@@ -123,7 +136,11 @@ class Rewriting:
             self._check_room(FLUSH_BYTES)  # The size of a missing file is not known in advance.
 
     async def finish(self, copied_offset: int = 0) -> None:
-        """Put the new segments into the log; they are another replica's below `copied_offset`."""
+        """Flush and verify the new segments, and swap them into the log in place of the old ones.
+
+        Below `copied_offset`, their batches are a copy of another replica's log, which may have
+        gaps from compaction. Raises LogChanged and StorageError.
+        """
         damaged, log, old, new = self._damaged, self._log, self._old, self.new
         await self._pad_deleted(0)  # No later batch can have a lower epoch.
         await self._write()
@@ -182,7 +199,7 @@ class Rewriting:
         self._log.suspects += [each for each in self.new if not each.is_verified]
 
     def close(self) -> None:
-        """Remove the new segments, unless they are part of the log."""
+        """Delete the files of the new segments, unless `finish` has put them into the log."""
         if self._is_swapped:
             return
         try:

@@ -1,7 +1,9 @@
-"""Decides when an unloaded log stops waiting for the repair of a tear, and ends there instead.
+"""Decides when to stop waiting for the repair of a tear, and to truncate the log there.
 
-A tear may be a write that never reached any disk (see `log.unloaded`), so it must not wait for an
-operator. But the batches after it may be the only copies, which a hole of another replica needs.
+A *tear* is damage in the newest records of a log that may be a write which a crash interrupted (see
+`log.unloaded`). Such a write may never have reached any disk, so the log must not wait for it until
+an operator steps in. But truncation also removes the intact batches after the tear. These may be
+the only copies, which another damaged replica needs for its own repair.
 """
 
 from .copies import LOADED, has_hole_at
@@ -10,10 +12,12 @@ from .filling import Filling
 
 
 async def tear_to_cut(damaged: DamagedLog, *, may_wait: bool) -> int | None:
-    """Return where an unloaded log must end, because its tear there cannot be filled.
+    """Return the offset at which to truncate a log because a tear cannot be repaired, or None.
 
-    If it `may_wait` for replicas that have not answered, only the leader's answer decides. Raises
-    LogChanged.
+    A tear is damage that may be a write which a crash interrupted. If `may_wait` is true, the
+    repair gives up only when the leader cannot supply the batch. Otherwise it gives up as soon as
+    none of the replicas that answer can. The result is None while the leader may need our later
+    batches to repair its own log. Raises LogChanged.
     """
     lost = [offset for offset, is_final in damaged.unfilled.items() if is_final or not may_wait]
     for tear in damaged.unloaded.tears if damaged.unloaded else ():
@@ -26,7 +30,12 @@ async def tear_to_cut(damaged: DamagedLog, *, may_wait: bool) -> int | None:
 
 
 async def note_needless_tears(damaged: DamagedLog, fillings: list[Filling]) -> None:
-    """Let a log without room end at a tear, unless filling it could save the records after it."""
+    """Give up repairing interrupted writes (tears) when the disk is too full for the repair.
+
+    They are marked in `damaged.unfilled`, so that the log is truncated there. That is safe only if
+    the later records do not depend on this repair: the partition has a leader, or another replica
+    has all of them.
+    """
     unloaded = damaged.unloaded
     if unloaded is None or not unloaded.tears:
         return
@@ -39,7 +48,10 @@ async def note_needless_tears(damaged: DamagedLog, fillings: list[Filling]) -> N
 
 
 async def _has_copy(damaged: DamagedLog, offset: int, last_epoch: int) -> bool:
-    """Return whether a loaded replica has all our batches from `offset` on."""
+    """Return whether another replica, whose log is open, has all our batches from `offset` on.
+
+    `last_epoch` is the leader epoch of our last record, in which the two logs must agree.
+    """
     for source in damaged.sources:
         answer = await damaged.ask(source, damaged.log.log_end_offset - 1, 1)
         if answer and answer.standing == LOADED and (last := batches_in(answer)):
@@ -50,9 +62,10 @@ async def _has_copy(damaged: DamagedLog, offset: int, last_epoch: int) -> bool:
 
 
 async def _may_need_our_batches(damaged: DamagedLog, source: Source, offset: int) -> bool:
-    """Return whether a replica has a hole where we have a batch, from `offset` on, or is silent.
+    """Return whether another replica may need our batches from `offset` on for its own repair.
 
-    This reads the batches, because a replica may not have noticed its damage yet.
+    That is so if it has lost a batch that is intact here, or if it does not answer. This fetches
+    all those batches, because the replica may not have noticed its damage yet.
     """
     while (offset := damaged.next_intact_offset(offset)) < damaged.log.log_end_offset:
         answer = await damaged.ask(source, offset)
