@@ -23,7 +23,7 @@ MOVED = [
     {3: "zeros", 4: "offset", 5: "zeros"},
     {3: "offset", 4: "offset", 5: "zeros"},
     {5: "bit", 6: "offset", 7: "offset"},
-    {7: "zeros", 8: "offset", 9: "gone"},
+    {7: "zeros", 8: "offset", 9: "short"},
 ]
 
 
