@@ -40,10 +40,11 @@ ALL_ACKS = -1
 def append(
     partition: Partition, batch: memoryview, now_ms: int, acks: int = ALL_ACKS
 ) -> AppendResult:
-    """Check a batch, assign its offset, and stage it for `Partition.write`.
+    """Check a producer's batch, assign its offset, and stage it for the next `Partition.write`.
 
-    `now_ms` is wall clock time. The offset and the leader epoch are written into `batch`, which
-    must stay unchanged until it is written.
+    Returns its offsets or an error. To *stage* a batch is to queue it in memory, so that one write
+    serves several batches. The offset and the leader epoch are written into `batch`, which must
+    stay unchanged until then. `now_ms` is wall clock time.
     """
     if not partition.is_alone:
         error = _refuse_append(partition, acks)
@@ -84,7 +85,11 @@ def append(
 
 
 def _knows_all_producers(partition: Partition) -> bool:
-    """Whether no producer's state can be lost, so that an unknown producer must be new."""
+    """Whether the partition still has the state of every producer that has ever written to it.
+
+    If so, an unknown producer is new, and must begin at sequence 0. State can be lost through
+    retention, compaction, expiry, an unclean election, or a recreation of the topic.
+    """
     lacks_batches = partition.log.log_start_offset or partition.purged_offset
     is_unclean = partition.elections.unclean_epoch != NO_EPOCH
     is_lost = lacks_batches or partition.is_recreated or is_unclean
@@ -92,10 +97,11 @@ def _knows_all_producers(partition: Partition) -> bool:
 
 
 def append_internal(partition: Partition, batch: memoryview, now_ms: int) -> AppendResult:
-    """Stage a batch that a coordinator on this node has built for its internal topic.
+    """Queue a batch for writing that a coordinator on this node has built for its internal topic.
 
-    The batch is valid, and the group coordinator may write it in the transaction of a producer.
-    As in Kafka, all such batches have sequence 0, so only the producer's epoch is checked.
+    The batch is not validated again. It may belong to a producer's transaction, as when the group
+    coordinator commits offsets for it. As in Kafka, all such batches have sequence 0, so the
+    producer's epoch is checked, but not its sequence.
     """
     header = read_header(batch)
     error = _refuse_append(partition, ALL_ACKS)
@@ -115,9 +121,10 @@ def append_internal(partition: Partition, batch: memoryview, now_ms: int) -> App
 def append_marker(
     partition: Partition, producer: tuple[int, int], marker: Marker, now_ms: int, version: int = 0
 ) -> AppendResult:
-    """Stage the marker that ends the transaction of a producer, given as (id, epoch).
+    """Queue the commit or abort marker of a producer's transaction for writing.
 
-    `version` is that of the protocol with which the transaction ends, see `producers.py`.
+    `producer` is (id, epoch). `version` is the version of the transaction protocol, which decides
+    the epochs that are accepted: see `producers.py`.
     """
     error = _refuse_append(partition, ALL_ACKS)
     error = error or partition.producers.check_marker(*producer, marker, version)

@@ -1,4 +1,4 @@
-"""Keeps records beside the log when a follower has to remove them from it.
+"""Saves records in files beside the log when a follower has to remove them from the log.
 
     00000000000000004711.cut           records from offset 4711 on that the leader has lost. They
                                        stay, like the .cut files of log recovery
@@ -36,12 +36,17 @@ from .rare_cases import EndCopy
 
 CUT_ENDING = ".cut"
 COPY_BYTES = 4 << 20
-"""How much one step copies and flushes."""
+"""The number of bytes that are copied and flushed in one step, when records are saved to a file
+before a truncation."""
 _STALE_NAME = re.compile(r"\d{20}\.stale(\d+)((\.\d+)?\.cut)+", re.ASCII)
 
 
 def prepare_truncation(files: Files, partition: Partition, offset: int) -> bool:
-    """Copy the next piece for `truncate_to`; return whether nothing is left to copy."""
+    """Copy one more piece of the records that a truncation to `offset` will remove.
+
+    They go to a temporary file, which `truncate_to` keeps. Only the segment that contains `offset`
+    needs such a copy. Returns True when the copy is complete; until then, call this again.
+    """
     log, segment = partition.log, partition.log.segment_of(offset)
     start = segment.position_of(offset) if offset > log.log_start_offset else segment.size_bytes
     origin = segment, start, log.truncations
@@ -88,7 +93,11 @@ def truncate_to(files: Files, partition: Partition, offset: int) -> list[str]:
 def restart_at(
     files: Files, partition: Partition, offset: int, ending: str = CUT_ENDING
 ) -> list[str]:
-    """Empty a follower's log and continue at `offset`; paths and errors as in `truncate_to`."""
+    """Empty a follower's log so that it continues at `offset`, but keep its records in files.
+
+    The segments are renamed to end with `ending`, and their paths are returned. Raises StorageError
+    if the log is unchanged, and StorageFailed if the node must stop.
+    """
     partition.storage.before_truncation(partition, 0)
     with _renamed(files, partition.log, partition.log.segments, ending) as renamed:
         following.restart_at(partition, offset)
@@ -96,18 +105,20 @@ def restart_at(
 
 
 def copy_again(files: Files, partition: Partition) -> None:
-    """Empty a follower's log, and keep it until `remove_stale_copy`.
+    """Empty a follower's log, so that it fetches the whole partition from the leader again.
 
-    The next fetch finds the leader's log start. At offset 0, no producer snapshot stays.
+    The old segments stay as .stale files until `remove_stale_copy` deletes them. The log restarts
+    at offset 0, which removes all producer snapshots. The next fetch finds the leader's log start.
     """
     partition.truncation.may_have_stale_copy = True
     restart_at(files, partition, 0, f".stale{partition.leader_epoch}{CUT_ENDING}")
 
 
 def remove_stale_copy(files: Files, partition: Partition) -> None:
-    """Delete the files of `copy_again`; call this when the replica is in sync.
+    """Delete the old segments that a follower kept when it began to copy its partition again.
 
-    Those from before `Elections.lossy_epoch` stay: the new leader may lack their records.
+    Call this when the replica is in sync. Files from before `Elections.lossy_epoch` stay: the
+    leader that was elected then may lack their records.
     """
     directory = partition.log.directory
     for match in map(_STALE_NAME.fullmatch, files.list_directory(directory)):
@@ -127,7 +138,10 @@ def _begin_copy(files: Files, log: Log, segment: Segment, offset: int) -> File:
 
 
 def _copy_end(files: Files, partition: Partition, offset: int) -> list[str]:
-    """Finish the copy of a segment from `offset` on; return its path, if any."""
+    """Finish saving the part of a segment that a truncation to `offset` will remove.
+
+    Returns a list with the path of the .cut file, or an empty list if there was nothing to save.
+    """
     while not prepare_truncation(files, partition, offset):
         pass
     copy, partition.truncation.end_copy = partition.truncation.end_copy, None
@@ -146,7 +160,11 @@ def _copy_end(files: Files, partition: Partition, offset: int) -> list[str]:
 def _renamed(
     files: Files, log: Log, segments: Sequence[Segment], ending: str
 ) -> Generator[list[str]]:
-    """Rename the .log files of the last segments, which the block must remove from the log."""
+    """Rename the .log files of the last segments, to keep their records, and yield the new paths.
+
+    The `with` block must then remove these segments from the log. A storage error after the first
+    rename becomes StorageFailed, because the log no longer matches its files.
+    """
     paths: list[str] = []
     try:
         for segment in reversed(segments):

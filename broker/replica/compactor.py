@@ -5,8 +5,8 @@ time at most, and delays requests only briefly. An error ends the round without 
 which is tried again after the next backoff. After an internal error, the log is left alone until
 the next start. `broker/log` has the compaction itself.
 
-No round begins while the clock is not trusted: it would store wrong delete horizons, and followers
-may copy them.
+No compaction begins while the wall clock is not trusted, as after a jump. It would store wrong
+times for the removal of tombstones (delete horizons), and followers might copy them.
 """
 
 import asyncio
@@ -39,7 +39,11 @@ log = logging.getLogger("minikafka.compactor")
 
 
 class Compactor:
-    """Compacts the logs of a node, one at a time; `replica_wait_ms` limits each `Hold`."""
+    """Compacts the logs of a node, one at a time.
+
+    Tombstones and transaction markers are kept up to `replica_wait_ms` longer for replicas that are
+    out of sync.
+    """
 
     def __init__(
         self, files: Files, replicas: ReplicaManager, clock: ExpirationClock, replica_wait_ms: int
@@ -49,8 +53,9 @@ class Compactor:
         self._clock = clock
         self._replica_wait_ms = replica_wait_ms
         self._abandoned: set[Partition] = set()
-        """The logs whose compaction ended with an internal error. Only the next start can repair a
-        replacement of segments that is half done."""
+        """The partitions whose compaction ended with an internal error. They are not compacted
+        again until the node restarts, because only a start can finish a half-done swap of
+        segments."""
 
     async def compact_dirty_logs(self, dedupe_buffer_bytes: int) -> None:
         """Compact one log after the other, the dirtiest first, until none needs compaction."""
@@ -125,9 +130,11 @@ class Compactor:
             log.info(message, partition, one_round.cleaned_offset, one_round.removed_bytes)
 
     def _hold(self, partition: Partition) -> Hold:
-        """Return which tombstones and markers stay for other replicas.
+        """Return how long compaction must keep tombstones and markers for replicas that lack them.
 
-        A follower that is catching up has no time limit, or it might start again with each round.
+        If all replicas are in sync, there is no extra wait. Otherwise they stay `replica_wait_ms`
+        longer. For a follower that is catching up they stay without a time limit, or else each
+        compaction could force it to copy the partition again.
         """
         if len(partition.isr) == len(partition.replicas):
             return NO_HOLD

@@ -1,7 +1,8 @@
 """Deleting the oldest records of a partition, by DeleteRecords and by retention.
 
-Only a leader with a lease moves the log start. If a follower did, it would stay in sync without the
-records, and pass the loss on when it becomes the leader.
+Only the leader decides to move the log start, and only while it has a lease from the controller. If
+a follower deleted records on its own, it would stay in sync without them, and pass the loss on when
+it becomes the leader.
 
 The log start never passes the high watermark, and the leader epochs below it are forgotten.
 `housekeeping.py` decides when to delete, and makes each step durable.
@@ -14,7 +15,7 @@ from ..runtime.process import ExpirationClock
 from .partition import Partition
 
 TO_HIGH_WATERMARK = -1
-"""The offset with which a DeleteRecords request stands for the high watermark."""
+"""In a DeleteRecords request, this offset means "delete up to the high watermark"."""
 
 
 def delete_records(partition: Partition, offset: int) -> ErrorCode:
@@ -40,7 +41,10 @@ def move_start(partition: Partition, offset: int) -> None:
 
 
 def expired_segments(partition: Partition, clock: ExpirationClock) -> list[Segment]:
-    """Return the oldest segments that retention gives up, from the log start on."""
+    """Return the oldest segments that exceed retention.ms or retention.bytes.
+
+    Segments that are already entirely below the log start are left out.
+    """
     config, log = partition.config, partition.log
     if not config.allows_deletion:
         return []
@@ -60,15 +64,19 @@ def has_segment_below_start(partition: Partition) -> bool:
 
 
 def _without_unsettled(partition: Partition, count: int) -> int:
-    """Reduce a number of segments so that it excludes the active one while it gets records."""
+    """Limit `count`, a number of oldest segments to delete, to protect uncommitted records.
+
+    The active segment is excluded unless the high watermark has reached the end of the log.
+    """
     is_settled = partition.log.log_end_offset == partition.high_watermark
     return count if is_settled else min(count, len(partition.log.segments) - 1)
 
 
 def has_first_segment_from_future(partition: Partition, now_ms: int) -> bool:
-    """Whether wrong timestamps protect the first segment, and all later ones, from deletion.
+    """Whether timestamps in the future keep retention.ms from deleting the first segment.
 
-    They are further ahead than the topic permits, so a clock was wrong when they were written.
+    That blocks the deletion of all later segments too. The timestamps count only if they are
+    further ahead than the topic permits, which shows that a clock was wrong at the time.
     """
     config = partition.config
     if not config.allows_deletion or config.retention_ms == UNLIMITED:

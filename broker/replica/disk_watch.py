@@ -23,7 +23,9 @@ if TYPE_CHECKING:
 
 CHECKS = 10
 SUSPECT_CHECKS = 3 * CHECKS
-"""If all disks are very slow, each hangs again within this time, so leadership does not circle."""
+"""After a disk has hung, its broker takes over no partitions from other faulty brokers for this
+many checks. If all disks are very slow, each hangs again within that time, so leadership does not
+rotate among them."""
 
 
 class DiskWatch:
@@ -41,7 +43,10 @@ class DiskWatch:
         return self._checks_until_trusted > 0
 
     def check(self, running: Iterable["RunningFlush"]) -> None:
-        """Update the state at the end of an interval."""
+        """Update `hangs` and the other flags, given the flushes that are still running.
+
+        Call this at a fixed interval. The disk hangs if one flush has lasted for CHECKS intervals.
+        """
         ages = self._ages = {flush: self._ages.get(flush, -1) + 1 for flush in running}
         self.hangs = any(age >= CHECKS for age in ages.values())
         self.blocks_metadata = self.hangs and any(

@@ -82,7 +82,8 @@ class SessionPartition:
         self.asked = asked
         self.high_watermark = self.log_start_offset = NO_RESPONSE
         self.partition: Partition | None = None
-        """The partition that was watched last."""
+        """The local replica that this entry reads from, as last passed to `watch`; None before
+        that."""
         self._watched: Partition | None = None
 
     @property
@@ -104,7 +105,10 @@ class SessionPartition:
             self._watched = None
 
     def moved(self) -> "FetchSession":
-        """Note that the readable data changed; return the key under which a request may wait."""
+        """Mark this partition to be read for the session's next response, because it has changed.
+
+        Returns the session, which is the key under which its fetch waits in the purgatory.
+        """
         self._watched = None
         self.session.moved[self] = None
         self.session.newly_moved.append(self)
@@ -130,7 +134,8 @@ class FetchSession:
 
     def __init__(self, uses_topic_ids: bool, principal: str = "") -> None:
         self.principal = principal
-        """Who has opened the session; for others it does not exist."""
+        """The user that opened the session. Any other user gets FETCH_SESSION_ID_NOT_FOUND for
+        it."""
         self._acls_version = -1
         self.id = NO_SESSION
         self.epoch = INITIAL_EPOCH
@@ -139,9 +144,11 @@ class FetchSession:
         self.is_waiting = False
         """Whether a fetch request of this session is waiting for new records."""
         self.moved: dict[SessionPartition, None] = {}
-        """The partitions that may have news, to be read for the next response in this order."""
+        """The partitions that may have something new for the client, such as records or a higher
+        high watermark. The next response reads only these, in this order."""
         self.newly_moved: list[SessionPartition] = []
-        """The partitions that have moved since the waiting request last counted available bytes."""
+        """The partitions that have changed since the waiting fetch last counted the available
+        bytes."""
         self._partitions: dict[Key, SessionPartition] = {}
 
     def __len__(self) -> int:
@@ -175,13 +182,20 @@ class FetchSession:
                     self.moved.pop(partition, None)
 
     def note_acls(self, version: int) -> None:
-        """Move all partitions if the ACLs have changed: the client may have lost some of them."""
+        """If the version of the ACLs has changed, make the next fetch look at every partition.
+
+        The client may no longer be allowed to read some of them.
+        """
         if version != self._acls_version:
             self._acls_version = version
             self.moved.update(dict.fromkeys(self._partitions.values()))
 
     def note_response(self, partition: SessionPartition, answer: "FetchResponsePartition") -> bool:
-        """Store what the client learns about a partition; return whether that is news."""
+        """Remember a partition's answer; return whether the incremental response must include it.
+
+        It must if it has records or an error, or if the high watermark or the log start has
+        changed. A partition with nothing left to read is skipped from now on, until it changes.
+        """
         size_bytes = len(answer.records or b"")
         has_records = size_bytes > 0
         if partition.partition is not None:
@@ -286,7 +300,10 @@ class FetchSessions:
             self.close(session_id)
 
     def close(self, session_id: int) -> None:
-        """Remove a session if it exists; its waiting request keeps the partitions until it ends."""
+        """Remove a session from the cache, if it exists.
+
+        If one of its fetches is still waiting, the session keeps its partitions until that ends.
+        """
         session = self._sessions.pop(session_id, None)
         if session is not None:
             self._partitions -= len(session)

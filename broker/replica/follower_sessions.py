@@ -51,13 +51,18 @@ class FollowedPartition:
         self.known_offsets: tuple[int, int] = NO_RESPONSE, NO_RESPONSE
         """The high watermark and the log start that the follower knows."""
         self.partition: Partition | None = None
-        """The partition that has accepted the follower's offset."""
+        """The local replica, once it has accepted a fetch from this follower; None before that."""
         self._session = session
         self._settled: Follower | None = None
-        """The follower's progress, while the partition is settled."""
+        """The leader's record of this follower's progress, while fetches skip the partition because
+        the follower is fully caught up. None at other times."""
 
     def settle_if_idle(self) -> None:
-        """Leave the partition out of further fetches if they could change nothing."""
+        """Skip this partition in the session's further fetches if the follower is fully caught up.
+
+        The follower must be in the ISR, have all records, and know that the high watermark has
+        reached the end of the log. `moved` brings the partition back.
+        """
         partition, replica_id = self.partition, self._session.owner[0]
         if partition is None or partition.in_sync is None or replica_id not in partition.isr:
             return
@@ -66,7 +71,11 @@ class FollowedPartition:
             del self._session.moved[self]
 
     def moved(self) -> "FollowerSession":
-        """Note a change of the log or the role; return the key under which a request may wait."""
+        """Include this partition in the session's fetches again, because it has changed.
+
+        If it was being skipped, the follower counts as caught up until its latest request. Returns
+        the session, which is the key under which its fetch waits in the purgatory.
+        """
         session = self._session
         if self._settled is not None:
             self._settled.stayed_at(self.asked.fetch_offset, session.requested_ms)
@@ -93,12 +102,14 @@ class FollowerSession:
         """When the last request arrived (monotonic)."""
         self.partitions: dict[Key, FollowedPartition] = {}
         self.moved: dict[FollowedPartition, None] = {}
-        """The partitions that are not settled, in the order in which they get records."""
+        """The partitions that each fetch has to look at, in the order in which they get records.
+        Those in which the follower is fully caught up are left out."""
 
     def update(self, request: "FetchRequest", now_ms: int) -> None:
         """Add, change and remove partitions as the session's next request says.
 
-        The response has each partition that the request names: it shows that the logs match.
+        Each partition that the request lists will be in the response, even without new records.
+        That tells the follower that its log matches the leader's.
         """
         partitions = self.partitions
         for topic in request.topics:
@@ -117,7 +128,11 @@ class FollowerSession:
         self.requested_ms = now_ms
 
     def note_answer(self, followed: FollowedPartition, answer: "FetchResponsePartition") -> bool:
-        """Store what the follower learns about a partition; return whether that is news."""
+        """Remember a partition's answer; return whether the incremental response must include it.
+
+        It must if it has records, an error or a diverging epoch, or if the high watermark or the
+        log start has changed.
+        """
         before = followed.known_offsets
         followed.known_offsets = answer.high_watermark, answer.log_start_offset
         if answer.records:

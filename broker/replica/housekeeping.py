@@ -51,11 +51,12 @@ if TYPE_CHECKING:
     from .verifier import Verifier
 
 FIRST_PASS_MS = 1000
-"""Time from the start to the first background pass."""
+"""Time from the node's start to its first background scan of the logs for damage."""
 FIRST_CHECK_MS = 30_000
 """Time from the start to the first check of retention: soon, but not while the node starts."""
 WATCH_INTERVAL_S = 1.0
-"""Time between two looks at the clock, which may be behind only between two checks."""
+"""How often to look for jumps of the wall clock. The checks of retention are too rare for that: the
+clock could jump back and forward again between two of them."""
 WARNING_INTERVAL_S = 86_400
 """Time between warnings about timestamps in the future, which can last for years."""
 
@@ -83,7 +84,9 @@ class Housekeeping:
         self._next_warning_s = 0.0
         """When to warn about timestamps in the future again, by `WallClock.steady_s`."""
         self.verify_node: Callable[[], Generator[int]] | None = None
-        """The steps of the background pass for the files of the node as a whole."""
+        """A generator function that checks the node's files outside the partitions for damage. The
+        background scan runs it step by step; each step yields the number of bytes that it has
+        read."""
         self.first_check_ms = FIRST_CHECK_MS
         """Maximum time from `start` to the first check of retention."""
 
@@ -108,7 +111,8 @@ class Housekeeping:
     async def delete_records(self, wanted: Sequence[tuple[Partition, int]]) -> list[ErrorCode]:
         """Move the start of each log to an offset, durably; retention deletes the segments later.
 
-        Raises StorageError if the new starts cannot be saved; then they hold until the next start.
+        Returns an error code for each partition. Raises StorageError if the new log starts cannot
+        be saved; they then apply only until the node restarts.
         """
         answers = [delete_records(partition, offset) for partition, offset in wanted]
         await self._store.save_log_starts(partition for partition, _ in wanted)
@@ -137,7 +141,10 @@ class Housekeeping:
     async def _for_each(
         self, partitions: Sequence[Partition], step: Callable[[Partition], Awaitable[None]]
     ) -> None:
-        """Run a step of retention for each partition; only StorageFailed ends that."""
+        """Run `step` for each partition; an error in one is reported, and the others still run.
+
+        StorageFailed is the exception: it is raised at once.
+        """
         for partition in partitions:
             try:
                 if not partition.is_removed:
@@ -162,7 +169,7 @@ class Housekeeping:
 
     @cached_property
     def verifier(self) -> "Verifier":
-        """The background pass."""
+        """The background scan that reads all logs to find damage; created at its first use."""
         from .verifier import Verifier  # Imported on use, for a fast start.
 
         return Verifier(self._config_now, self._replicas, self._store, self.verify_node)

@@ -96,18 +96,22 @@ class Follower:
         self.caught_up_ms = caught_up_ms
         """The last time (monotonic) at which the follower had all records."""
         self.advanced_ms = NEVER_MS
-        """The last time at which its end offset changed."""
+        """The last time (monotonic) at which the follower's log end offset changed."""
         self.purged_offset: int | None = None
-        """`Partition.purged_offset` since its log was empty; None if it was not since its start."""
+        """The offset below which compaction has removed tombstones or markers since this follower
+        began to copy from an empty log. Earlier removals cannot harm it. None if the leader has not
+        seen it with an empty log since it registered; then `Partition.purged_offset` applies."""
         self.sent_offset = UNKNOWN
-        """The offset from which it last got records."""
+        """The fetch offset of the last response with records for this follower. If it asks for that
+        offset again, it may have rejected them as damaged."""
         self._fetched_ms = NEVER_MS
         self._leader_end_offset = 0
 
     def fetched(self, broker_epoch: int, offset: int, leader_end_offset: int, now_ms: int) -> None:
         """Record a fetch from `offset`, which confirms that the follower has all records below it.
 
-        A follower that now asks for the leader's end at its previous fetch had all records then.
+        The follower is caught up now if `offset` is the leader's end. If it has only reached the
+        end that the leader had at its previous fetch, it was caught up at the time of that fetch.
         """
         if offset >= leader_end_offset:
             self.caught_up_ms = now_ms
@@ -126,7 +130,11 @@ class Follower:
         self._leader_end_offset = leader_end_offset
 
     def stayed_at(self, offset: int, until_ms: int) -> None:
-        """Record that the follower was still fetching from `offset`, the leader's end."""
+        """Count the follower as caught up until `until_ms`, if its log still ends at `offset`.
+
+        A fetch session skips idle partitions, so their fetches are not recorded one by one. This
+        makes up for them when the partition changes.
+        """
         if offset == self.log_end_offset:
             self.caught_up_ms = max(self.caught_up_ms, until_ms)
 
@@ -308,7 +316,11 @@ class InSync:
     def _is_about_to_join(
         self, replica_id: int, follower: Follower, leader_end_offset: int, now_ms: int
     ) -> bool:
-        """Whether the high watermark waits for this follower, which could otherwise never join."""
+        """Whether a follower outside the ISR is caught up and eligible to join it.
+
+        The high watermark waits for such a follower. Otherwise, under a steady load, the follower
+        might never reach the high watermark, which it must do to join.
+        """
         is_caught_up = follower.is_caught_up(leader_end_offset, self._max_lag_ms, now_ms)
         return is_caught_up and self._may_join(replica_id, follower)
 

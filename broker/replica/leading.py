@@ -66,10 +66,11 @@ def follower_fetched(
 def read_for(
     partition: Partition, replica_id: int, offset: int, max_bytes: int, at_least_one: bool
 ) -> FileSlice | None:
-    """Return the records for a follower; raises what `Log.read` does.
+    """Return batches from `offset` on for a follower, or None; raises what `Log.read` raises.
 
-    A follower verifies its records itself. The leader does so too if the follower is outside the
-    ISR, where it cannot tell a hole from a gap of compaction, or may have rejected them before.
+    Normally the leader leaves the checksums to the follower. It verifies them itself in two cases.
+    A follower outside the ISR could mistake lost batches for a gap from compaction. And one that
+    asks for the same offset again may have rejected the batches as damaged.
     """
     log, in_sync = partition.log, partition.in_sync
     follower = in_sync.followers.get(replica_id) if in_sync else None
@@ -83,10 +84,13 @@ def read_for(
 
 
 def purged_offset_for(partition: Partition, replica_id: int, *, is_empty: bool) -> int:
-    """Return the offset below which a follower may miss tombstones or markers that it needs.
+    """Return the offset below which compaction may have removed tombstones that a follower needs.
 
-    It does not need those that were gone when its log was empty: it never gets the records that
-    they concern, as long as it copies this log and no other.
+    The same goes for transaction markers. If the follower finds a gap below this offset, it has to
+    copy the partition again.
+
+    `is_empty` says that the follower's log is empty now. Removals up to that moment do not count
+    for it, because it will never get the records that those tombstones and markers applied to.
     """
     follower = partition.in_sync.followers.get(replica_id) if partition.in_sync else None
     if follower is None:

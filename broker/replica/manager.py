@@ -45,7 +45,9 @@ MAX_UNFLUSHED_BYTES = 64 << 20
 """If a partition has more written but unflushed data than this, no client connection is read."""
 MAX_EARLY_BATCHES = 1_000
 EARLY_BATCH_MS = 5_000
-"""How long a batch that came before its partition was open holds back its producer's later ones."""
+"""A batch of an idempotent producer is rejected if its partition is not open yet. If the partition
+opens within this time, it refuses the producer's later batches until that one is sent again, which
+keeps them in order."""
 
 
 log = logging.getLogger("minikafka.replicas")
@@ -72,19 +74,23 @@ class Faults:
 
     def __init__(self) -> None:
         self.has_news = asyncio.Event()
-        """Set when a replica becomes faulty."""
+        """Set when a replica becomes faulty, to wake the task that reports this to the
+        controller."""
         self.is_full = False
-        """Whether a replicated partition has found no room; see `node/faulty_replicas.py`."""
+        """Whether a write to a replicated partition has failed because the disk is full; see
+        `node/faulty_replicas.py`."""
         self.disk = DiskWatch()
         self.has_stale_metadata = False
-        """Whether the disk hangs, and the cluster may change without this node's knowledge."""
+        """Whether a hanging disk keeps this node from storing new metadata, so that its view of the
+        cluster may be outdated."""
         self.repaired_replicas = 0
-        """How often the holes of a log were filled from other replicas."""
+        """How often a damaged log was repaired with batches from other replicas."""
         self.verified_bytes = self.passes = 0
-        """The work of the background pass, and how often it has finished."""
+        """The bytes that the background scan for damage has read, and the number of its complete
+        passes."""
 
     def count_repair(self) -> None:
-        """Count a log that is whole again."""
+        """Count a completed repair of a damaged log, for metrics."""
         self.repaired_replicas += 1
 
 
@@ -105,14 +111,16 @@ class ReplicaManager:
         self.unserved: dict[TopicPartition, Unserved] = {}
         """Partitions that could not be opened: damaged, or no room on the disk."""
         self.unloaded: dict[TopicPartition, UnloadedLog] = {}
-        """The logs of those among them that wait for batches of other replicas."""
+        """The logs of partitions that could not be opened because of damage. They wait for a repair
+        with batches from other replicas."""
         self.on_failure = on_failure
         self.on_isr_proposal: Callable[[Partition], None] = _ignore_partition
         """Called when a partition has a new `isr_proposal` for the controller."""
         self.on_damage: Callable[[Partition], None] = _ignore_partition
         """Called whenever new damage is found in a replica, perhaps during a request."""
         self.before_append: Callable[[memoryview], None] | None = None
-        """May change each batch in place, for the test kit."""
+        """A hook for the test kit: called with each batch before it is appended, and may change
+        it."""
         self.faults = Faults()
         self.lacks_metadata: Callable[[], bool] = lambda: False
         """Whether this node cannot store new metadata, which may name other leaders."""
@@ -128,7 +136,8 @@ class ReplicaManager:
         self._lease_timer: asyncio.TimerHandle | None = None
         self._refusals = RefusalLog(loop.time)
         self._early_batches = deque[tuple[Hashable, BatchHeader, int]](maxlen=MAX_EARLY_BATCHES)
-        """The last batches rejected for partitions that were not open, with their times in ms."""
+        """The latest batches of idempotent producers that were rejected because their partition was
+        not open: (partition, header, time in ms). See `note_rejected`."""
         self.files = files
         self._loop = loop
         self._purgatory = Purgatory()
@@ -136,14 +145,16 @@ class ReplicaManager:
         self._timer_ms = 0
         """The time at which `_timer` runs; the handles of uvloop do not always know it."""
         self._staged: dict[Partition, None] = {}
-        """Partitions with staged batches, which `settle` writes."""
+        """The partitions with batches that are queued in memory, and that the next `settle`
+        writes."""
         self._unwritten: list[tuple[AppendWait, int]] = []
-        """Requests whose batches are staged but not written, with their timeouts in ms."""
+        """The requests whose batches the next `settle` will write, each with its timeout in ms."""
         self._dirty: dict[Partition, None] = {}
         """Partitions with written but unflushed records."""
         self._flushing: asyncio.Task[None] | None = None
         self._until_flushed: list[tuple[int, int]] = []
-        """(number, timeout_ms) of waiting requests whose timeout starts after the next flush."""
+        """The waiting requests whose timeout starts only after the next flush, so that a slow disk
+        does not use it up: (number in the purgatory, timeout in ms)."""
         self._waiting_for_room: list[Callable[[], None]] = []
 
     def now_ms(self) -> int:
@@ -164,7 +175,10 @@ class ReplicaManager:
     def append(
         self, partition: Partition, batch: memoryview, now_ms: int, acks: int = appending.ALL_ACKS
     ) -> AppendResult:
-        """Check and stage a batch, which `settle` writes; `now_ms` is wall clock time."""
+        """Check a batch, assign its offsets, and queue it; `settle` writes it to the log later.
+
+        Returns the offsets or an error. `now_ms` is wall clock time.
+        """
         if self._lease_timer is not None:  # Saves a node without a cluster the look at the clock.
             self.check_lease()
         if self.before_append is not None:
@@ -176,10 +190,11 @@ class ReplicaManager:
         return result
 
     def note_rejected(self, target: Partition | tuple[str | bytes, int], batch: Buffer) -> None:
-        """Let no later batch of an idempotent producer overtake one that is not stored.
+        """Remember a rejected batch, so that later ones of its producer are not stored before it.
 
-        If the partition is not open, `target` is its topic (the id if known, else the name) and its
-        index. It may be open when the producer's next batch arrives.
+        This concerns only idempotent producers. If the partition is not open, `target` is its topic
+        (the id if known, else the name) and its index. It may be open by the time that the
+        producer's next batch arrives.
         """
         if len(batch) < HEADER_BYTES:
             return
@@ -190,7 +205,11 @@ class ReplicaManager:
             self._early_batches.append((target, header, self.now_ms()))
 
     def will_append(self, partition: Partition) -> None:
-        """Prepare an append by the caller: check the lease, and let `settle` write the batch."""
+        """Call this before appending to a partition directly, without `append`.
+
+        It stops leading if the lease from the controller has expired, and makes the next `settle`
+        write the partition's queued batches.
+        """
         self.check_lease()
         self._staged[partition] = None
 
@@ -203,9 +222,11 @@ class ReplicaManager:
         self._unwritten.append((wait, timeout_ms))
 
     def settle(self) -> None:
-        """Write all staged batches, and start to flush them.
+        """Write the batches that requests have queued, and start to flush them.
 
-        A request that finishes may stage more: the next step of a transaction, for example.
+        Each of these requests is answered if it is complete, and otherwise waits in the purgatory.
+        Answering one may queue more batches, such as the next step of a transaction, and these are
+        written too.
         """
         while self._unwritten:
             unwritten, self._unwritten = self._unwritten, []
@@ -224,7 +245,7 @@ class ReplicaManager:
                 self._start_flushing()
 
     def settle_soon(self) -> None:
-        """Call `settle` in the next iteration of the event loop, unless this event does it."""
+        """Schedule `settle`, which writes the queued batches, for the next loop iteration."""
         self._loop.call_soon(self.settle)
 
     def _write(self, partition: Partition) -> None:
@@ -357,9 +378,10 @@ class ReplicaManager:
         self._start_timer()
 
     def lead_until(self, lease_end_ms: int) -> None:
-        """Lead partitions until the controller's lease ends (monotonic time) or is extended.
+        """Allow this node to lead partitions until `lease_end_ms` (monotonic time).
 
-        0 stands for a broker that the controller has fenced, and stops it at once.
+        The controller extends this lease with each heartbeat. When it expires, the node stops
+        serving as leader. 0 means that the controller has fenced the broker, which stops at once.
         """
         lease_end_s = lease_end_ms / 1000
         if lease_end_s == self._lease_end_s:
@@ -445,7 +467,7 @@ class ReplicaManager:
                 self._advance(partition)
 
     def _log_slow_followers(self, partition: Partition) -> None:
-        """Log why followers shall leave the ISR."""
+        """Log each follower that the proposed ISR leaves out, and how far behind it is."""
         in_sync, proposal = partition.in_sync, partition.isr_proposal
         if in_sync is None or proposal is None:
             return

@@ -23,16 +23,18 @@ from .manager import ReplicaManager
 from .partition import Partition
 
 WATCH_S: Final = 5.0
-"""Time after the last request at which a watch ends."""
+"""A partition's offsets are recorded for this long after the last WatchPartition request."""
 MAX_WATCHES: Final = 20
 """Maximum number of partitions that are watched at the same time; a new watch ends the oldest."""
 MAX_PER_S: Final = 20
-"""Maximum number of movements in a second; further ones are combined."""
+"""Maximum number of changes of a watched partition's offsets that are recorded per second. Further
+ones are combined into one."""
 MAX_MOVEMENTS: Final = 500
-"""Number of movements that a watch keeps."""
+"""Number of recorded changes of its offsets that are kept for a watched partition."""
 FIRST_CHECK_S: Final = 0.002
 LAST_CHECK_S: Final = 0.1
-"""The interval at which a watch looks for silent changes doubles while there are none."""
+"""A partition does not report flushes and the fetches of followers, so a watch polls for them. The
+interval begins at FIRST_CHECK_S, and doubles up to this value while nothing changes."""
 
 
 class Offsets(NamedTuple):
@@ -47,7 +49,7 @@ class Offsets(NamedTuple):
 
 
 class PartitionWatch:
-    """Records the movements of one replica until `end` is called."""
+    """Records each change of one replica's offsets as a `Movement`, until `end` is called."""
 
     def __init__(
         self,
@@ -56,7 +58,7 @@ class PartitionWatch:
         clock: WallClock,
         loop: asyncio.AbstractEventLoop,
     ) -> None:
-        """Start to watch; the first movement has the present offsets."""
+        """Start to watch, and record the current offsets as the first entry."""
         self._partition = partition
         self._replicas = replicas
         self._clock = clock
@@ -67,16 +69,21 @@ class PartitionWatch:
         self._last = self._offsets()
         self._second_s = loop.time()
         self._count = 0
-        """Movements in the second that began at `_second_s`."""
+        """The number of changes recorded in the second that began at `_second_s`, for the rate
+        limit."""
         self._is_sampled = False
-        """Whether there were too many changes since the last movement to record each."""
+        """Whether the rate limit was reached, so that the next entry may combine several
+        changes."""
         self._check_s = FIRST_CHECK_S
         self._timer: asyncio.TimerHandle | None = None
         self._note(self._last)
         self._wait()
 
     def moved(self) -> Hashable:
-        """Record a change that the partition reports; no request waits for the returned key."""
+        """Record the partition's new offsets; the partition calls this when they change.
+
+        The `Watcher` protocol asks for a key of the purgatory. No request waits for this one.
+        """
         self._check()
         return self
 
@@ -88,7 +95,10 @@ class PartitionWatch:
             self._timer.cancel()
 
     def read(self, from_sequence: int) -> Movements:
-        """Return the movements from this sequence number on."""
+        """Return the recorded changes of offsets from this sequence number on.
+
+        The result also has the current leader and ISR, and the sequence number to ask for next.
+        """
         partition = self._partition
         return Movements(
             self._next_sequence,
@@ -117,7 +127,10 @@ class PartitionWatch:
         self._wait()
 
     def _wait(self) -> None:
-        """Register with the partition; look for silent changes while records are on their way."""
+        """Ask the partition to report its next change, and poll while records are uncommitted.
+
+        Polling is needed because flushes and the fetches of followers are not reported.
+        """
         partition = self._partition
         if partition.is_removed:
             return
@@ -160,7 +173,10 @@ class WatchedPartitions:
         """Each watch with the timer that ends it; the one that was read last is at the end."""
 
     def read(self, partition: Partition, from_sequence: int) -> Movements:
-        """Return a partition's movements from a sequence number on, and watch it for WATCH_S."""
+        """Return the recorded changes of a partition's offsets, from a sequence number on.
+
+        Recording starts with the first call, and continues until WATCH_S after the last one.
+        """
         if partition in self._watches:
             watch, timer = self._watches.pop(partition)
             timer.cancel()

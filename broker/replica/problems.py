@@ -20,7 +20,10 @@ def report_storage(
 
 
 def describe_damage(log: Log, obstacle: str = "the node has not repaired that yet") -> str:
-    """Return the holes of a partition's log, and what an operator can do about them."""
+    """Return a message for operators: what is damaged in a partition's log, and what to do.
+
+    `obstacle` says why the damage is not repaired yet.
+    """
     return (
         f"partition {basename(log.directory)} is damaged: {log.describe_damage()}, and {obstacle}. "
         "Start all other replicas, and reassign the partition if one cannot return. "

@@ -64,7 +64,7 @@ NO_SEQUENCE = -1
 NO_COORDINATOR = -1
 NO_TRANSACTION = -1
 OPEN = 2**63 - 1
-"""Stands for the offset of the marker of a transaction that is open."""
+"""A placeholder for the offset of a transaction's marker, while the transaction is still open."""
 
 
 class SentBatch(NamedTuple):
@@ -81,15 +81,18 @@ class TransactionState(NamedTuple):
     """The state of a transactional producer."""
 
     first_offset: int = NO_TRANSACTION
-    """Where its open transaction begins."""
+    """The first offset of the producer's open transaction; NO_TRANSACTION if none is open."""
     coordinator_epoch: int = NO_COORDINATOR
     """The epoch of the coordinator that wrote its last marker."""
     marked_ms: int = 0
-    """When that marker arrived."""
+    """When the producer's last commit or abort marker was appended (wall clock time)."""
 
 
 class Producer(NamedTuple):
-    """A producer's epoch and its last batches, oldest first; none after a marker of a new epoch."""
+    """The state of one producer in a partition: its epoch, last batches and transaction.
+
+    `batches` has up to five, oldest first. It is empty after a marker that has raised the epoch.
+    """
 
     epoch: int
     batches: tuple[SentBatch, ...]
@@ -103,7 +106,11 @@ class Producer(NamedTuple):
 
 
 class FirstSequence(NamedTuple):
-    """The batch with which a producer has to begin."""
+    """The sequence number that must be stored next for a producer, even if it is unknown.
+
+    An unknown producer may otherwise begin at any sequence, so a later batch could overtake one
+    that was rejected.
+    """
 
     epoch: int
     sequence: int
@@ -120,39 +127,50 @@ class Producers:
         self._staged: list[tuple[int, int, Producer | None]] = []
         """The changes since the last `commit`: offset, producer id, and the previous entry."""
         self._admitted: dict[int, int] = {}
-        """The producers that may write to their open transaction, with their epochs."""
+        """The epoch, by producer id, of each producer that may append transactional batches: its
+        coordinator has confirmed that this partition is part of its transaction (KIP-890)."""
         self._first_sequences: dict[int, FirstSequence] = {}
-        """The next batch to write, by producer id, in the order of `begin_at`."""
+        """By producer id, the sequence that must be stored before any later one, usually because
+        its batch was rejected. The oldest entry is first."""
         self.has_forgotten = False
-        """Whether a producer may have been removed from the table."""
+        """Whether the state of some producer may have been dropped, for example because it expired.
+        An unknown producer is then not necessarily new."""
         self.unstable: OrderedDict[int, int] = OrderedDict()
-        """The transactions above the last stable offset: first offset and offset of the marker.
+        """The transactions that hold back the last stable offset: first offset -> marker offset.
 
-        They are in ascending order of the first offset. A plain dict would need time for each
-        removed entry to find the first one.
+        They are still open (the value is OPEN), or their marker is not below the high watermark
+        yet. The order is by first offset. This is an OrderedDict because a plain dict gets slow at
+        finding its first entry after many removals.
         """
         self._open: OrderedDict[int, None] = OrderedDict()
-        """The first offsets of those that are open, in ascending order."""
+        """The first offsets of the transactions that have no marker yet, in ascending order."""
         self._ended: deque[int] = deque()
-        """The first offsets of the others, in the order of their markers."""
+        """The first offsets of the transactions that have a marker, but not yet below the high
+        watermark. They are in the order of their markers."""
 
     def find(self, producer_id: int) -> Producer | None:
         """Return the state of a producer; each of its batches and markers creates a new object."""
         return self._producers.get(producer_id)
 
     def is_admitted(self, header: BatchHeader) -> bool:
-        """Whether the producer of a transactional batch may write to its transaction."""
+        """Whether the coordinator has confirmed that this partition is in the batch's transaction.
+
+        A transactional batch may be appended only then (KIP-890); see `admit`.
+        """
         return self._admitted.get(header.producer_id) == header.producer_epoch
 
     def admit(
         self, producer: tuple[int, int], known: Producer | None, *, has_own_epoch: bool = False
     ) -> None:
-        """Let a producer, given as (id, epoch), write to its transaction until the next marker.
+        """Allow a producer, given as (id, epoch), to append transactional batches until a marker.
 
-        `known` is what `find` returned before the question to the coordinator. If it has changed,
-        the answer may concern an earlier transaction, and does not count. With `has_own_epoch`,
-        each transaction has another epoch (version 2 of the protocol), and `check` refuses those of
-        earlier ones.
+        Call this when its coordinator has confirmed that the partition is part of its transaction
+        (KIP-890). `known` is what `find` returned before the request to the coordinator. If the
+        producer's state has changed since, the response may be about an earlier transaction, and is
+        ignored.
+
+        With `has_own_epoch`, each transaction has a new epoch (version 2 of the protocol). That
+        comparison is then needless, because `check` refuses the batches of earlier epochs.
         """
         producer_id, epoch = producer
         if has_own_epoch or self._producers.get(producer_id) is known:
@@ -161,9 +179,11 @@ class Producers:
     def begin_at(
         self, sequence: int, producer: tuple[int, int], *, is_rejected: bool = False
     ) -> None:
-        """Refuse later sequences of an unknown producer, given as (id, epoch), until it writes.
+        """Require that an unknown producer, given as (id, epoch), stores `sequence` first.
 
-        The earliest sequence counts. It is kept until the second `expire` from now.
+        Its later sequences are refused until it has written a batch. If an earlier sequence is
+        already required, that one stays. The requirement lapses at the second call of `expire` from
+        now.
         """
         producer_id, epoch = producer
         entries = self._first_sequences
@@ -176,16 +196,17 @@ class Producers:
             del entries[next(iter(entries))]
 
     def note_rejected(self, header: BatchHeader) -> None:
-        """Let no later batch of its producer overtake this one, which is not stored.
+        """Remember a rejected batch, so that later ones of its producer are not stored before it.
 
-        A known producer counts too: it may expire before its next batch arrives.
+        This is also done for a known producer, whose state may expire before its next batch
+        arrives.
         """
         if header.producer_id >= 0 and self.check(header) is ErrorCode.NONE:
             producer = header.producer_id, header.producer_epoch
             self.begin_at(header.base_sequence, producer, is_rejected=True)
 
     def follows_rejected(self, header: BatchHeader) -> bool:
-        """Whether the producer is unknown, and has to repeat a batch before this one."""
+        """Whether this batch is from an unknown producer that must first resend a rejected one."""
         producer = header.producer_id, header.producer_epoch
         earlier = self._find_earlier(header.base_sequence, producer)
         return earlier is not None and earlier.is_rejected and producer[0] not in self._producers
@@ -309,7 +330,10 @@ class Producers:
         return next(iter(self.unstable), None)
 
     def expire(self, before_ms: int) -> None:
-        """Remove producers that were last active before `before_ms`, unless they write now."""
+        """Remove the producers that were last active before `before_ms`.
+
+        Those with an open transaction, or with a batch that is being written, stay.
+        """
         if not self._producers and not self._first_sequences:
             return
         active = {each for each, producer in self.items() if producer.seen_ms >= before_ms}
@@ -337,10 +361,10 @@ class Producers:
         }
 
     def snapshot(self, end_offset: int) -> dict[int, Producer]:
-        """Return the producers when the log ended at `end_offset`, by producer id.
+        """Return the state that the producers had when the log ended at `end_offset`, by id.
 
-        Batches appended since the last `commit` may be above that offset, and must not displace the
-        earlier ones.
+        Batches from that offset on are left out. This works only for batches that were added since
+        the last `commit`.
         """
         found = dict(self._producers)
         for offset, producer_id, before in reversed(self._staged):
@@ -364,7 +388,10 @@ class Producers:
         return len(self._producers)
 
     def _find_earlier(self, sequence: int, producer: tuple[int, int]) -> FirstSequence | None:
-        """Return the batch that a producer has to write before the one with this sequence."""
+        """Return the sequence that a producer must store before `sequence`; None if there is none.
+
+        That is the one which `begin_at` has recorded for the same epoch, if it is earlier.
+        """
         first = self._first_sequences.get(producer[0])
         if first is None or first.epoch != producer[1]:
             return None
@@ -433,13 +460,17 @@ class Producers:
             del self.unstable[self._ended.popleft()]
 
     def _index_unstable(self) -> None:
-        """Derive the open and the ended transactions from `unstable`."""
+        """Sort the transactions in `unstable` into `_open` (no marker yet) and `_ended`."""
         unstable = self.unstable
         self._open = OrderedDict.fromkeys(each for each in unstable if unstable[each] == OPEN)
         self._ended = deque(sorted(unstable.keys() - self._open.keys(), key=unstable.__getitem__))
 
     def _forget_most_idle(self) -> None:
-        """Respect MAX_PRODUCERS; open transactions stay, and take at most half of that room."""
+        """Remove the producers that have been idle longest, if there are more than MAX_PRODUCERS.
+
+        Producers with an open transaction are never removed. If there are many of them, the limit
+        rises, so that half of MAX_PRODUCERS is left for the others.
+        """
         producers = self._producers
         if len(producers) <= MAX_PRODUCERS:
             return

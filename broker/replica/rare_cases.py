@@ -5,7 +5,7 @@
     StartCheck   the comparison of a log start with those of the other replicas
     Trouble      a full disk, and damage that is being repaired
 
-The normal way of a record does not depend on them, so read `partition.py` first.
+Normal appends and replication do not depend on them, so read `partition.py` first.
 """
 
 from collections.abc import Callable
@@ -21,9 +21,10 @@ if TYPE_CHECKING:
 
 
 class Elections:
-    """Tells a follower whether records that its leader lacks may have been acknowledged.
+    """What a replica remembers about elections that may have lost acknowledged records.
 
-    Normally they were not, and the follower deletes them. Otherwise it keeps them in a .cut file.
+    A follower uses it when it has records that its leader lacks. Normally these were never
+    acknowledged, and it deletes them. After such an election, it keeps them in a .cut file.
     """
 
     __slots__ = (
@@ -43,39 +44,52 @@ class Elections:
         self.matched_epoch = NO_EPOCH
         """The last leader epoch in which a fetch has shown that the leader has all our records."""
         self.loaded_high_watermark = 0
-        """The high watermark of the last checkpoint before this node started. An election after a
-        crash compares it if the epochs of later records are damaged."""
+        """The high watermark in the checkpoint when the log was opened. If the leader epochs of
+        later records are damaged, the replica reports this position, and not its log end, in an
+        election after a crash."""
         self.unverified_batch: BatchHeader | None = None
-        """The last batch after a crash, if nothing else shows its leader epoch. A flipped bit there
-        would hide a divergence, so a follower first compares that batch with the leader's."""
+        """The last batch of the log after a crash, if it is the only evidence of its leader epoch.
+        No checksum covers that field, and a wrong epoch could hide that the log has diverged. So a
+        follower first compares this batch with the leader's."""
 
 
 class EndCopy(NamedTuple):
-    """A temporary file that gets the end of a segment before a truncation; see `aside.py`."""
+    """A temporary file with the part of a segment that a truncation is about to remove.
+
+    It is written in steps, and then kept as a .cut file; see `aside.py`.
+    """
 
     origin: tuple[Segment, int, int]
-    """The segment, the position of the first byte, and the number of truncations of the log."""
+    """What is being copied: the segment, the position of the first byte, and how often the log had
+    been truncated. If any of them changes, the copy starts again."""
     file: File
 
 
 class Truncation:
-    """The work that a follower does in steps before it truncates, so that others need not wait."""
+    """The progress of a follower's preparations for truncating its log.
+
+    They are done in small steps, so that they do not block the event loop.
+    """
 
     __slots__ = ("end_copy", "may_have_stale_copy", "replay")
 
     def __init__(self) -> None:
         self.replay: Replay | None = None
-        """The search for the producers at the offset to which the follower is about to truncate."""
+        """The replay of the log that rebuilds the producer state at the offset to which the
+        follower is about to truncate. None if none is under way."""
         self.end_copy: EndCopy | None = None
         """The copy of the records that this truncation removes, if they may be acknowledged."""
         self.may_have_stale_copy = True
-        """Whether `aside.remove_stale_copy` has to look for files."""
+        """Whether old segments may be left from a time when this follower had to copy the whole
+        partition again. If so, `aside.remove_stale_copy` looks for them once the replica is in
+        sync."""
 
 
 class StartCheck:
-    """A log start that the checkpoints' manifest does not confirm; see `repair/log_start.py`.
+    """The state of checking an unconfirmed log start offset against the other replicas.
 
-    Damage may have raised it. If this replica led, its followers would delete the records below it.
+    A start is unconfirmed if no file with a checksum has it, so damage may have raised it. If this
+    replica then led, its followers would delete their records below it. See `repair/log_start.py`.
     """
 
     __slots__ = (
@@ -88,26 +102,38 @@ class StartCheck:
 
     def __init__(self) -> None:
         self.claimed_start: int | None = None
-        """That log start; None if it is confirmed."""
+        """The log start offset that this replica's files show, while it still has to be compared
+        with those of the other replicas. None once it is confirmed."""
         self.had_checkpoint = True
-        """False if that start is only the name of the first segment."""
+        """False if the log had no checkpoint, so that its start offset is known only from the file
+        name of its first segment."""
         self.may_lead = True
-        """False while the replica waits for the comparison."""
+        """False while this replica must not serve as leader, because its log start offset is still
+        being compared with those of the other replicas."""
         self.leaving_earlier: tuple[int, ...] = ()
-        """The replicas that a reassignment was removing before this one could lead."""
+        """The replicas that a reassignment was already removing before this replica could lead. The
+        check of the log start still waits for them. It stops waiting only for replicas that an
+        operator removes later."""
         self.follower_ranges: dict[int, range] = {}
-        """The offsets that each follower has, as its fetches show during the comparison."""
+        """By broker id, the offsets that each follower has, as its fetches show while our log start
+        is unconfirmed. This is used for followers of old releases, which cannot be asked
+        directly."""
 
 
 class Trouble:
-    """Reasons to let another replica lead, and the work that waits for a repair."""
+    """A replica's storage problems, a full disk or damage, for which another one should lead.
+
+    It also has the callback of a coordinator that waits for the repair of the log.
+    """
 
     __slots__ = ("after_repair", "full_in_epoch", "hand_over_epoch")
 
     def __init__(self) -> None:
         self.full_in_epoch: int | None = None
-        """The last leader epoch in which a write has found no room."""
+        """The last leader epoch in which a write failed because the disk was full; None if none
+        did."""
         self.hand_over_epoch: int | None = None
         """The leader epoch in which a repair has found that another replica should lead."""
         self.after_repair: Callable[[], None] | None = None
-        """Called once when the holes of the log are filled, for a coordinator that waits."""
+        """Called once when the damaged log has been repaired, to resume a coordinator that waits
+        for it."""

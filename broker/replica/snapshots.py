@@ -1,8 +1,9 @@
-"""The producers of a partition on disk: their snapshots, and the replay of the later batches.
+"""Saves the producer state of a partition in snapshots, and restores it from one and the log.
 
-A snapshot is written at each roll, at a clean shutdown, and for each savepoint of the log. It has a
-checksum, and is written in place and flushed with the next records. Torn snapshots, and those of a
-newer version, are ignored. `log/checkpoints.py` has the format.
+A snapshot is written when a segment is rolled, at a clean shutdown, and at each *savepoint*: an
+offset from which log recovery can start. It has a checksum, so it is written in place, and flushed
+with the next records. A snapshot that is incomplete, or in a newer format, is ignored.
+`log/checkpoints.py` has the format.
 """
 
 import logging
@@ -29,9 +30,10 @@ log = logging.getLogger("minikafka.store")
 
 
 class Replay:
-    """Finds the producers at a later offset of a log, given those at `offset`, step by step.
+    """Rebuilds the producer state by reading a log in small steps, from `offset` on.
 
-    Between two steps, the log may grow. After other changes, the replay `is_outdated`.
+    `saved` is the state at `offset`. The log may grow between two steps. If it changes in any other
+    way, `is_outdated` becomes true, and the replay must start again.
     """
 
     def __init__(
@@ -46,7 +48,8 @@ class Replay:
         self.producers = Producers()
         self.producers.load(saved)
         self.aborted = AbortedTransactions()
-        """The aborted transactions that the log lacks: those from its `unindexed_offset` on."""
+        """The aborted transactions that the replay has found and that the log's transaction indexes
+        lack: those that end at or after `Log.unindexed_offset`."""
         self._log = opened
         self._high_watermark = high_watermark
         self._now_ms = now_ms
@@ -55,7 +58,10 @@ class Replay:
         self._first_state = self._state_of_log()
 
     def _state_of_log(self) -> object:
-        """Retention and each round of compaction replace the first segment."""
+        """Return a value that changes whenever batches may have left the log.
+
+        It includes the first segment, because retention and each compaction replace that.
+        """
         return self._log.truncations, self._log.segments[0], self._log.unindexed_offset
 
     @property
@@ -64,7 +70,10 @@ class Replay:
         return self._state_of_log() != self._first_state
 
     def advance(self, end_offset: int = MAX_OFFSET) -> bool:
-        """Do one step; return whether that has reached `end_offset`. Raises CorruptLog."""
+        """Replay the next few batches; return True at `end_offset` or at the end of the log.
+
+        Raises CorruptLog.
+        """
         if self.offset >= min(end_offset, self._log.written_offset):
             return True
         pace = Pace()
@@ -93,7 +102,10 @@ class Replay:
             self.producers.replay(header, self._now_ms)
 
     def finish(self) -> Stepwise[Producers]:
-        """Return the producers at the log end, and complete the aborted transactions of the log."""
+        """Replay the rest of the log, yielding between steps, and return the producer state.
+
+        Aborted transactions that were missing from the log's transaction indexes are added to them.
+        """
         while not self.advance():
             yield self.offset
         self._log.index_aborted(self.aborted)
@@ -107,7 +119,7 @@ class Snapshots:
         self._files = files
         self._clock = clock
         self.damaged_files = 0
-        """How often a snapshot was ignored."""
+        """How often a producer snapshot was ignored because it was not valid."""
 
     def replay(self, opened: Log, high_watermark: int, max_offset: int = MAX_OFFSET) -> Replay:
         """Begin a replay at the newest valid snapshot up to `max_offset`.
@@ -123,8 +135,10 @@ class Snapshots:
     def rebuild(self, opened: Log, high_watermark: int) -> Stepwise[Producers]:
         """Restore the producers from the whole log; replace its snapshots and transaction indexes.
 
-        The old snapshot counts for producers of which the log has no batch any more, and shows
-        which have expired. These must not return: compaction may have removed their last batches.
+        The old snapshot is still used for two things. It supplies the producers whose batches have
+        all been deleted. And it shows which producers have expired. These must stay forgotten,
+        because compaction may have removed their last batches, so that their sequences would be
+        wrong.
         """
         start_offset, end_offset = opened.log_start_offset, opened.log_end_offset
         saved_offset, saved = self._load(opened, MAX_OFFSET)
@@ -151,9 +165,9 @@ class Snapshots:
         return producers
 
     def remove_after_end(self, opened: Log) -> list[int]:
-        """Delete the snapshots of lost records, whose offsets other batches will get.
+        """Delete the snapshots beyond the end of the log; return the other offsets, newest first.
 
-        Returns the offsets of the others, newest first.
+        Such snapshots describe records that are gone, and whose offsets new batches will reuse.
         """
         offsets = self._offsets(opened)
         while offsets and offsets[0] > opened.log_end_offset:
@@ -195,7 +209,11 @@ class Snapshots:
         producers: Mapping[int, Producer],
         saved_recovery_point: int,
     ) -> None:
-        """Write a producer snapshot, which the next flush confirms; skip it if the disk is full."""
+        """Write a producer snapshot for `end_offset`, and delete old ones that are not needed.
+
+        The log's next flush makes it durable. If it cannot be written, as on a full disk, this only
+        logs a warning.
+        """
         path = _snapshot_path(opened, end_offset)
         content = encode_producers(producers.items())
         try:

@@ -1,9 +1,9 @@
-"""The background pass, which finds damage before the records are needed.
+"""A background scan that reads the logs, to find damage before the records are needed.
 
-It begins soon after the start, with the logs that this process has not written, and then reads all
-logs every `log.verify.interval.ms`. It rests between its steps, so that it stays below
-`log.verify.max.bytes.per.second`. `log/verification.py` has the checks, and
-`broker/repair` the reaction.
+The first pass begins soon after the node's start, with the logs that this process has not written.
+After that, all logs are read every `log.verify.interval.ms`. The scan pauses between its steps, so
+that it stays below `log.verify.max.bytes.per.second`. `log/verification.py` has the checks, and
+`broker/repair` repairs what they find.
 """
 
 import asyncio
@@ -90,7 +90,11 @@ class Verifier:
         *,
         is_limited: bool = True,
     ) -> None:
-        """Run the steps while their replica is open."""
+        """Run a verification step by step, and stop early if the partition `owner` is removed.
+
+        Each step yields the bytes that it has read. With `is_limited`, pauses between the steps
+        keep the rate below `log.verify.max.bytes.per.second`.
+        """
         try:
             with closing(steps):
                 while owner is None or not owner.is_removed:
