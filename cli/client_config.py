@@ -42,7 +42,7 @@ def client_config_option(
     name: str = "--client-config",
     text: str = f"Properties file with the settings for TLS and SASL (env var: {VARIABLE}).",
 ) -> Callable[[Command], Command]:
-    """Add an option for a file. It is no argument of the command: see `config_of`."""
+    """Add an option for a file. It is not an argument of the command: see `config_of`."""
     return click.option(
         name,
         metavar="FILE",

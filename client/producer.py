@@ -305,7 +305,7 @@ class Producer(Client["_Running"]):
         raises KafkaTimeout. Raises MessageTooLarge, and ValueError for an unknown partition. If
         this call is cancelled, the record may be written anyway.
 
-        Only None is no key: all records with `b""` go to the same partition. Records without a key
+        An empty key counts: all records with `b""` go to the same partition. Records without a key
         go to one partition for about `batch_size_bytes`, and then to another one. `headers` are a
         dictionary or pairs.
 

@@ -13,7 +13,9 @@ from .task_modules import import_tasks
 def backend_of(alias: str) -> KafkaBackend:
     """Return a backend; raises ImproperlyConfigured."""
     if not isinstance(found := task_backends[alias], KafkaBackend):
-        raise ImproperlyConfigured(f"TASKS[{alias!r}] is no KafkaBackend: name one with --backend")
+        raise ImproperlyConfigured(
+            f"TASKS[{alias!r}] is not a KafkaBackend: name one with --backend"
+        )
     return found
 
 

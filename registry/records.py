@@ -179,7 +179,7 @@ def _load(data: bytes) -> Fields:
     except (ValueError, RecursionError):
         fields = None
     if not isinstance(fields, dict):
-        raise ValueError("its key or its value is no JSON object")
+        raise ValueError("its key or its value is not a JSON object")
     return cast(Fields, fields)
 
 

@@ -98,7 +98,7 @@ def refuse_format(
     _, contents = _CONTENTS[storage_format]
     message = (
         f"{contents} need a newer release on node {', '.join(map(str, sorted(old)))}: "
-        "upgrade and start it, or unregister it if it is no voter"
+        "upgrade and start it, or unregister it if it is not a voter"
     )
     return CommandResult([], ErrorCode.UNSUPPORTED_VERSION, message)
 

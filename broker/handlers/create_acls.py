@@ -1,4 +1,4 @@
-"""CreateAcls: add ACLs; the active controller answers. An ACL that exists is no error."""
+"""CreateAcls: add ACLs; the active controller answers. An ACL that exists is not an error."""
 
 from ...protocol.acls import Acl
 from ...protocol.api.create_acls import (

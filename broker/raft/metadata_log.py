@@ -95,7 +95,7 @@ class MetadataLog:
     ) -> "MetadataLog":
         """Open the log; raises CorruptLog if it is damaged.
 
-        Nothing is changed in that case. A torn write at the end is no damage, and is cut off. If
+        Nothing is changed in that case. A torn write at the end is not damage, and is cut off. If
         the log has the `prefix`, damage in its old segments shows only when they are read.
         """
         interval_bytes = min(INDEX_INTERVAL_BYTES, segment_bytes // 4)

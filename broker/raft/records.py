@@ -26,7 +26,7 @@ _Reader = Callable[[Any], Any]
 class MetadataRecord:
     """A change of the cluster. Subclasses declare their fields like frozen dataclasses.
 
-    They are no dataclasses, because generating one adds 0.5 ms to the start of a node.
+    They are not dataclasses, because generating one adds 0.5 ms to the start of a node.
     """
 
     def __init__(self, **fields: Any) -> None:
@@ -69,7 +69,7 @@ class ClusterCreated(MetadataRecord):
 
 
 class VoterPinned(MetadataRecord):
-    """Gives the vote of an id to a disk. An id that was no voter needs storage format 5."""
+    """Gives the vote of an id to a disk. An id that was not a voter needs storage format 5."""
 
     voter_id: int
     directory_id: str

@@ -81,7 +81,7 @@ def _time(element: _Element) -> datetime:
 
 
 def _attribute(element: _Element) -> str:
-    """Return TYPE=VALUE; a value that is no text, or has a type without a keyword, is in hex."""
+    """Return TYPE=VALUE; a value that is not text, or has a type without a keyword, is in hex."""
     kind, value = _elements(element.content)
     oid = _oid(kind.content)
     if oid in _KEYWORDS and value.tag in _ENCODINGS:

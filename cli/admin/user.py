@@ -43,7 +43,7 @@ def user() -> None:
     "--password-file",
     type=click.File("rb"),
     metavar="FILE",
-    help="File with the password on one line. Default: a prompt, or stdin if it is no terminal.",
+    help="File with the password on one line. Default: a prompt, or stdin if it is not a terminal.",
 )
 @click.option(
     "--mechanism",

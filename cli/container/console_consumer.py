@@ -75,7 +75,7 @@ class _ConsoleConsumer(Consumer):
 
 
 def consume(options: Namespace) -> int:
-    """Print records, and return the exit status; as in Kafka, a timeout is no failure."""
+    """Print records, and return the exit status; as in Kafka, a timeout is not a failure."""
     try:
         with click.Context(click.Command("kafka-console-consumer")):
             command.run_until_terminated(_consume(options))

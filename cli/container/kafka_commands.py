@@ -210,7 +210,8 @@ def _topics(options: Namespace) -> int:
 def _existing_topics(options: Namespace) -> list[str]:
     """Return the topics that --topic selects: all, one by its name, or by a regular expression.
 
-    Unlike in Kafka, a valid name is no regular expression: --delete --topic a.b leaves a-b alone.
+    Unlike in Kafka, a valid name is not treated as a regular expression: --delete --topic a.b
+    leaves a-b alone.
     """
     if options.topic and _TOPIC_NAME.fullmatch(options.topic):
         internal = [] if options.exclude_internal else ["--internal"]
@@ -219,7 +220,7 @@ def _existing_topics(options: Namespace) -> list[str]:
     try:
         pattern = re.compile((options.topic or ".*").replace(",", "|"))
     except re.error as error:
-        print(f"minikafka: {options.topic!r} is no regular expression: {error}", file=sys.stderr)
+        print(f"minikafka: {options.topic!r} is not a regular expression: {error}", file=sys.stderr)
         raise _CommandFailed(FAILED) from error
     return list(filter(pattern.fullmatch, _names(options, "topic", "list")))
 

@@ -119,7 +119,7 @@ class SecuredNode:
                 log.error("cannot renew the certificate: %s", error)
         with suppress(ConfigError):  # The file may be half written.
             user, password = read_name_and_password(self.config.sasl_first_user_file)
-            if user == self._user:  # Another name is no super user before a restart.
+            if user == self._user:  # Another name is not a super user before a restart.
                 self._password = password
         if node.parts.is_complete:
             self._check_password(node)

@@ -15,7 +15,7 @@ class RecordDecoder(Decoder):
     """Decodes the records of a cluster; those without a known schema stay as they are."""
 
     def __init__(self, bootstrap: Bootstrap, *, is_required: bool) -> None:
-        """Unless `is_required`, missing packages and permissions are no errors."""
+        """Unless `is_required`, missing packages and permissions are not errors."""
         super().__init__(bootstrap.servers, bootstrap.connector)
         self._is_required, self._missing = is_required, missing_packages()
         if is_required and self._missing:

@@ -64,7 +64,7 @@ class GroupMetadata(_Membership):
     """A consumer group, and the member for which offsets are committed; by default none."""
 
     topic_id_of: TopicIdOf | None = None
-    """Set by the consumer. It is no field, because programs may unpack the four others."""
+    """Set by the consumer. It is not a field, because programs may unpack the four others."""
 
     def __getstate__(self) -> None:
         """Leave the consumer out of copies."""
@@ -209,8 +209,8 @@ async def fetch_committed(
     """Return the committed offsets of these partitions; with None, all of the group.
 
     `require_stable` waits for open transactions that commit offsets (KIP-447); brokers before Kafka
-    2.5 ignore it. The request waits until the coordinator accepts the epoch of `member`, or that is
-    no member any more. Raises KafkaTimeout, or an error that is not retriable.
+    2.5 ignore it. The request waits until the coordinator accepts the epoch of `member`, or until
+    that member has left the group. Raises KafkaTimeout, or an error that is not retriable.
     """
     if partitions is not None and not partitions:
         return {}

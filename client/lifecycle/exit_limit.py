@@ -1,7 +1,7 @@
 """Limits the time for which the exit of a worker's process waits for what handlers have left.
 
 `asyncio.run` waits for the loop's executor, and the interpreter for all executors, for threads that
-are no daemons, and for the children of multiprocessing. No thread can be cancelled, so one that
+are not daemons, and for the children of multiprocessing. No thread can be cancelled, so one that
 hangs would keep the process alive. At the limit, a signal interrupts the wait as Ctrl-C does:
 `atexit` still runs, and the exit status stays. The time counts only once the program exits.
 """

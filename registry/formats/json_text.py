@@ -86,4 +86,4 @@ def _as_double(number: Decimal) -> float:
 
 
 def _refuse(name: str) -> NoReturn:
-    raise ValueError(f"it is not JSON: {name} is no number")
+    raise ValueError(f"it is not JSON: {name} is not a number")

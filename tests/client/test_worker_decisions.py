@@ -134,7 +134,7 @@ async def test_in_an_outage_one_record_probes_at_a_time(shared_broker, topic, co
     running, at_once = set(), []
 
     async def handle(record: ConsumerRecord) -> None:
-        if len(at_once) >= 4:  # The first calls are no probes, and may end after one has begun.
+        if len(at_once) >= 4:  # The first calls are not probes, and may end after one has begun.
             running.add(record)
         at_once.append(len(running))
         await asyncio.sleep(0)

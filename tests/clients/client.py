@@ -285,7 +285,7 @@ def contents(
 
 
 def compressed(codec: str) -> dict[str, Setting]:
-    """The setting for a codec; "none" is no setting, since not every client knows the word."""
+    """The setting for a codec; "none" is left out, since not every client knows the word."""
     return {} if codec == "none" else {"compression.type": codec}
 
 

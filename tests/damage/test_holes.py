@@ -99,7 +99,7 @@ def test_a_hole_without_a_source_waits_and_the_rest_is_repaired():
         assert await read_keys(nodes, 7, first=4) == list(range(4, 11))
         (warning,) = parts_of(nodes.machine(1).node).control_context().report_storage().warnings
         assert "3 to 3" in warning
-        # The empty batch with which an operator gives up the record is no source.
+        # The empty batch with which an operator gives up the record is not a source.
         await nodes.stop(2)
         LogRepair(SimulatedFiles(nodes.machine(2).disk), DATA_DIR, ("orders", 0), skips=True).mend()
         await nodes.start(2)

@@ -171,7 +171,7 @@ def protobuf_schemas(data: bytes) -> None:
 
     def compiled(text: str, _) -> bytes:
         if not text.startswith(("syntax = ", "edition = ")):
-            raise ValueError("it is no .proto file")
+            raise ValueError("it is not a .proto file")
         return data
 
     try:

@@ -88,7 +88,7 @@ async def split(session: Session) -> None:
 
 
 async def garbage(session: Session) -> None:
-    """Bytes that are no frame, or a frame that is no request."""
+    """Bytes that are not a frame, or a frame that is not a request."""
     data = session.random.randbytes(session.random.randrange(4, 300))
     if session.random.random() < 0.5:
         data = len(data).to_bytes(4, "big") + data

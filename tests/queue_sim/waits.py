@@ -1,7 +1,7 @@
 """Checks that no due job waits while a worker of a share group has a free slot.
 
 The time of a job counts only while the cluster is healthy and one and the same worker is idle.
-What the other workers do is no excuse, except for the jobs that they hold:
+What the other workers do is not an excuse, except for the jobs that they hold:
 
     the other worker                    its jobs, and delayed jobs, which it may be moving
     is busy or stops                    start within MAX_WAIT_S

@@ -104,7 +104,7 @@ def unfinished(history: ShareHistory) -> Iterator[str]:
 
 
 def wrong_letters(history: ShareHistory) -> Iterator[str]:
-    """Yield dead letters that should not exist, or are no copy of their record."""
+    """Yield dead letters that should not exist, or are not a copy of their record."""
     given_up = history.may_be_given_up()
     for place, value in history.letters or ():
         if place not in given_up:

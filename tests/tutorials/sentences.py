@@ -15,7 +15,7 @@ SENTENCE = re.compile(r"(?!from )(?=.*[a-z]{2})(.* .*|Right)[.?]")
 
 
 def sentences() -> list[str]:
-    """Return the claims of the checks, and each sentence in a string that is no docstring."""
+    """Return the claims of the checks, and each sentence in a string that is not a docstring."""
     files = [file for pattern in SPEAKERS for file in sorted(TUTORIALS.glob(pattern))]
     texts = [text for file in files for text in _strings(ast.parse(file.read_text()))]
     lines = "\n".join([*texts, *sorted(claims_before(9))]).splitlines()

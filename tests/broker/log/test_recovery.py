@@ -67,7 +67,7 @@ def test_an_incomplete_last_batch_is_truncated(tmp_path, caplog):
 
 
 def test_a_last_batch_with_any_damaged_byte_is_kept_beside_the_log(tmp_path):
-    """It is no torn write. In base offset and leader epoch it looks like a gap or a new epoch."""
+    """It is not a torn write. In base offset or leader epoch it looks like a gap or a new epoch."""
     kept = len(VALID) - len(two_records(4))
     for position in [*range(kept + 8, kept + 12), *range(kept + 16, len(VALID))]:
         damaged = bytearray(VALID)

@@ -188,7 +188,7 @@ async def test_peers_keep_the_error_of_a_node_until_it_responds() -> None:
             await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS)
         assert "no majority of voters 1, 2 is reachable: " in peers.blocked_by(-1)
         assert not peers.blocked_by(2)
-        assert peers.foreign_cluster is None  # One of two is no majority.
+        assert peers.foreign_cluster is None  # One of two is not a majority.
         far.cluster_id = "c"
         assert await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
         assert not peers.errors

@@ -174,7 +174,7 @@ def test_a_decided_proposal_stays_until_the_metadata_arrives(
     assert not leader.refuse(error)
     assert leader.in_sync.maximal_isr == {1, 2, 3}
     leader.in_sync.update(image((1, 2), 7), leader.now_ms)
-    assert leader.in_sync.maximal_isr == {1, 2, 3}, "that is no news"
+    assert leader.in_sync.maximal_isr == {1, 2, 3}, "that is not news"
     leader.in_sync.update(image((1, 3), 8), leader.now_ms)
     assert leader.in_sync.maximal_isr == {1, 3}
 

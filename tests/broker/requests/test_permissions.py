@@ -37,7 +37,7 @@ async def test_requests_are_denied_exactly_if_a_permission_is_missing(tmp_path):
             found = await table.responses(client, scenario, topic_id)
             for (case, version, name), response in found.items():
                 if ErrorCode.UNKNOWN_TOPIC_ID in table.values_of(response, "error_code"):
-                    assert name == table.MISSING  # As in Kafka, an unknown id is no secret.
+                    assert name == table.MISSING  # As in Kafka, an unknown id is not a secret.
                 elif bool(table.denials(response)) == cases[case].is_allowed(scenario.allowed):
                     wrong.append((scenario.name, case, version, name))
     assert wrong == []

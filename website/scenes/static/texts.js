@@ -22,7 +22,7 @@ const en = {
   ),
   electing: "The controller does not respond. The other nodes hold an election, and the winner needs two of the three votes.",
   noMajority: ({ running, total }) => (
-    `${running} of ${total} nodes ${running === 1 ? "runs" : "run"}, which is no majority. So there is no controller, `
+    `${running} of ${total} nodes ${running === 1 ? "runs" : "run"}, which is not a majority. So there is no controller, `
     + "and no partition can get a new leader. Start a node, or let one continue."
   ),
 

@@ -5,7 +5,7 @@ const INDENT = "    ";
 export class Editor {
   #area;
   #numbers;
-  /** After Escape, Tab leaves the editor, so that it is no trap for the keyboard. */
+  /** After Escape, Tab leaves the editor, so that it is not a trap for the keyboard. */
   #isLeaving = false;
 
   constructor(element, { onChange, onSubmit }) {
