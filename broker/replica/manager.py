@@ -222,7 +222,7 @@ class ReplicaManager:
         self._unwritten.append((wait, timeout_ms))
 
     def settle(self) -> None:
-        """Write the batches that requests have queued, and start to flush them.
+        """Write the batches that requests have staged (queued in memory), and start to flush them.
 
         Each of these requests is answered if it is complete, and otherwise waits in the purgatory.
         Answering one may queue more batches, such as the next step of a transaction, and these are
