@@ -345,3 +345,32 @@ def test_a_copy_into_a_queue_needs_two_roles_and_an_operator_deletes_it(
     allow("--operator", "--queue=*")
     assert as_app("queue", "delete", "mail", "--yes")[0]["deleted"]
     assert topics() == ["mails"]
+
+
+@pytest.mark.long
+def test_an_operator_copies_a_queue_and_needs_cluster_action_only_to_skip_finished_jobs(
+    secured, as_app, minikafka, broker, tmp_path
+):
+    topic = "minikafka-queue.mail"
+    (plain := tmp_path / "plain.properties").write_text("security.protocol=PLAINTEXT\n")
+    copy = "topic", "copy", topic, f"--client-config={tmp_path}/app.properties"
+    copy += "--to", broker.bootstrap_servers, f"--to-client-config={plain}"
+    for value in b"waiting", b"finished":
+        secured.produce(topic, value, partition=0)
+    assert minikafka("acl", "add", "--user=app", "--operator", "--queue=mail").status == 0
+    assert minikafka(*copy).status == 0
+
+    with sync.AdminClient(**secured.client_options) as admin:
+        admin.alter_share_group_offsets(topic, {(topic, 0): 0})
+    options = secured.client_options | {"group_id": topic, "acknowledgement_mode": "explicit"}
+    with sync.ShareConsumer(topic, **options) as consumer:
+        [records] = consumer.getmany(DEADLINE_MS).values()
+        for record, ending in zip(records, ("release", "accept"), strict=True):
+            consumer.acknowledge(record, ending)
+        consumer.commit()
+    outcome = minikafka(*copy)
+    assert (outcome.status, "cluster-action" in outcome.err) == (1, True)
+    permission = "--cluster", "--operation=cluster-action"
+    assert minikafka("acl", "add", "--user=app", *permission).status == 0
+    assert minikafka(*copy).status == 0
+    assert [each.value for each in broker.records(topic)] == [b"waiting"]
