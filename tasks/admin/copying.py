@@ -18,6 +18,7 @@ is resumed, and two rules keep it from deleting or repeating a job:
 - The channel notes where the last copy began (`Import`). No job from there on must have left.
 """
 
+import asyncio
 from array import array
 from bisect import bisect_right
 from collections import Counter
@@ -29,9 +30,10 @@ from ...client.admin import ConfigResource, NewTopic
 from ...client.administration.configs import ConfigSource
 from ...client.administration.durability import keep_all
 from ...client.administration.permissions import DENIED
-from ...client.administration.side_topics import KEEP_ALL, SideTopic, ensure_topic
+from ...client.administration.side_topics import KEEP_ALL, SideTopic, ensure_topic, look_up
 from ...client.copies import Copier, CopyProducer
 from ...client.delay.steps import CHANNEL
+from ...client.errors import KafkaTimeout
 from ...client.produce.accumulator import record_bytes
 from ...client.producer import CompressionName
 from ...client.record import ConsumerRecord, ProducerRecord
@@ -192,9 +194,18 @@ class QueueDestination(StoredQueue):
         network = self._require_running()
         for each in self._new_topics:
             await ensure_topic(network, each, self._timeout_ms)
-            await network.topic_with(each.name, each.partition_count - 1, self._timeout_ms)
+            await self._wait_for(each.name)
         # Retention would delete jobs with old timestamps before a worker repairs the topic.
         await keep_all(network, self.owned.jobs, self._timeout_ms)
+
+    async def _wait_for(self, topic: str) -> None:
+        """A busy broker of Apache Kafka learns of a new topic seconds after its creation."""
+        network = self._require_running()
+        deadline_ms = network.now_ms() + self._timeout_ms
+        while (await look_up(network, [topic], self._timeout_ms))[topic].error_code:
+            if network.now_ms() > deadline_ms:
+                raise KafkaTimeout(f"topic {topic!r} was not ready within {self._timeout_ms} ms")
+            await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
 
     async def _to_clear(self) -> dict[TopicPartition, int]:
         """Return the ends of what a copy replaces. In the other topics, later records prevail."""
