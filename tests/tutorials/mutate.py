@@ -55,13 +55,13 @@ HARMLESS = {
     # No client sends a batch without records.
     r"is_intact: .*<= HEADER_BYTES",
     # The message is then empty, which ends the connection as None does.
-    r"read_frame: len\(start\) == 4.* -> (True|len\(start\) [<>]= 4|len\(message\) == length)",
+    r"read_frame: len\(start\) == 4 (-> .*(True|= 4)|and .* -> len\(message\) == length)",
     # The error only arrives later, after max_wait_ms.
     r"fetch: .* -> each.entries",
     # The timeout ends a nanosecond earlier.
     r"Group.check: .*>= member.timeout_s",
     # The votes of the current epoch are valid in any role.
-    r"on_vote: me.role == 'candidate'.* -> (True|me.role [<>]= 'candidate'|vote.epoch .*granted)",
+    r"on_vote: me.role == 'candidate' (-> (True|me.role .*)|and .* -> vote.epoch .* and .*)",
     # There are at least two votes here, and at most five voters.
     r"on_vote: .*!= me.voter_count // 2",
     # Any in-sync replica may lead.
