@@ -23,6 +23,7 @@ from typing import Final, NamedTuple
 import click
 
 from ...client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
+from ...client.administration.permissions import DENIED
 from ...client.administration.positions import is_share_group, read_offsets, write_offsets
 from ...client.consumer import Consumer
 from ...client.errors import KafkaError
@@ -37,7 +38,7 @@ from ...protocol.errors import ErrorCode
 from ...protocol.topic_partition import TopicPartition
 from ...registry.topic import TOPIC as SCHEMAS_TOPIC
 from ...tasks.admin.copying import NewOffsets
-from ...tasks.formats.names import owned_by
+from ...tasks.formats.names import owned_by, queue_name
 from .. import command
 from ..client_config import ClientConfig, client_config_option, config_of
 from ..command import Bootstrap
@@ -211,12 +212,36 @@ Records = dict[TopicPartition, ConsumerRecord]
 async def _copy_all(
     bootstrap: Bootstrap, destination: Bootstrap, names: list[str], reporter: ProgressReporter
 ) -> None:
-    queues = [name for name in names if is_task_name(name)]
+    queues = [
+        name for name in names if is_task_name(name) and not await _is_plain_copy(destination, name)
+    ]
     owned = {name for each in queues for name in owned_by(each)}
     if queues:
         await _copy_queues(bootstrap, destination, queues, reporter)
     if plain := [name for name in names if name not in owned]:
         await _copy(bootstrap, destination, plain, reporter)
+
+
+async def _is_plain_copy(destination: Bootstrap, topic: str) -> bool:
+    """Return whether 0.6.0 or older has begun to copy a queue's topic, and warn if so.
+
+    A script that keeps such a copy up to date has to go on working.
+    """
+    async with await command.connect_admin(destination) as target:
+        try:
+            saved = await target.list_group_offsets(COPY_GROUP, [TopicPartition(topic, 0)])
+        except KafkaError as error:
+            if error.code not in DENIED:
+                raise
+            return False
+    if saved:
+        click.echo(
+            f"warning: continuing an earlier version's copy of {topic}, which lacks the queue's "
+            "delayed jobs and state: to copy the whole queue, first run `minikafka queue delete "
+            f"{queue_name(topic)}` at the destination",
+            err=True,
+        )
+    return bool(saved)
 
 
 async def _copy_queues(

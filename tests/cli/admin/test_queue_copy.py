@@ -327,6 +327,22 @@ def test_a_destination_with_jobs_of_its_own_is_refused(old, new, was_copied, del
     assert_refused(old, new, "queue delete")
 
 
+def test_a_copy_that_an_earlier_version_has_begun_continues_with_a_warning(old, new, monkeypatch):
+    old.task.enqueue("first")
+    with monkeypatch.context() as earlier_version:
+        earlier_version.setattr("minikafka.cli.admin.topic_copy.is_task_name", lambda _: False)
+        assert old.copy_to(new).status == 0
+    old.task.enqueue("second")
+    old.task.using(run_after=HOUR).enqueue("later")
+    continued = old.copy_to(new)
+    assert continued.status == 0
+    assert "queue delete" in continued.err
+    assert [state for state, *_ in new.jobs()] == ["waiting", "waiting"]
+    new.command("queue", "delete", new.name, "--yes")
+    assert old.copy_to(new).status == 0
+    assert new.jobs() == old.jobs()
+
+
 def test_a_copy_that_was_used_is_replaced_only_after_its_deletion(old, new):
     old.task.enqueue("once")
     with new.running_worker():
