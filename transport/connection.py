@@ -105,7 +105,8 @@ class Connection(asyncio.BufferedProtocol):
         """The finalized level of each feature of the cluster, when this connection opened."""
         self.features_epoch = -1
         """Increases with each change of the features; -1 if there are none (KIP-584)."""
-        self.heard_s = loop.time()
+        self.opened_s = loop.time()
+        self.heard_s = self.opened_s
         """When the last bytes arrived, in the time of the event loop."""
         self.on_lost: Callable[[], None] | None = None
         self.lost_with: Exception | None = None

@@ -126,6 +126,8 @@ class Network:
         self.on_outage: list[Callable[[], None]] = [self.metadata.distrust_epochs]
         self._broken_at_s: float | None = None
         """When a connection last broke; None if none has since the last outage."""
+        self._silent_since_s = 0.0
+        """When that connection last responded."""
         self._refresh_error: KafkaError | None = None
         self._patience_ms = REFRESH_MS
         """How long to wait for metadata: twice the time of the last response, more after failures.
@@ -504,8 +506,8 @@ class Network:
     def _channel_changed(self, node_id: int, lane: Lane, has_failed: bool) -> None:
         """Notify waiting tasks; after a failure, refresh metadata, since leaders may have moved."""
         channel = self._channels.get((node_id, lane))
-        if has_failed and self.connection_error(node_id, lane) is None:
-            self._broken_at_s = self.loop.time()
+        if has_failed and channel is not None and channel.error is None:  # It was open.
+            self._broken_at_s, self._silent_since_s = self.loop.time(), channel.heard_s
             if lane is Lane.DEFAULT:
                 self._abort_joins(node_id)
         was_connected, self.is_connected = self.is_connected, bool(self._connections())
@@ -523,12 +525,14 @@ class Network:
         """Return whether a connection that has just opened may lead to another cluster.
 
         It does not if an older connection is still alive, because a restore ends them all. Only a
-        recent response shows that, and only one that came after the last connection broke.
+        recent response shows that, and only one that came after the last connection broke. A
+        connection that opened while the broken one was silent may itself lead to the other cluster.
         """
         if new is None or self._broken_at_s is None:
             return False
         since_s = max(self._broken_at_s, self.loop.time() - IDLE_S)
-        return not any(each.heard_s > since_s for each in self._connections() if each is not new)
+        older = [e for e in self._connections() if e.opened_s < self._silent_since_s + IDLE_S]
+        return not any(each.heard_s > since_s for each in older if each is not new)
 
     def _abort_joins(self, node_id: int) -> None:
         """Give up a join if its broker may have rebooted: it would wait silently for minutes."""
@@ -638,6 +642,11 @@ class Channel:
         """The connection while it is open, or None."""
         connection = self._connection
         return None if connection is None or connection.is_closed else connection
+
+    @property
+    def heard_s(self) -> float:
+        """When the last connection last responded, also if it has broken."""
+        return 0.0 if self._connection is None else self._connection.heard_s
 
     def ready(self, host: str, port: int) -> Connection | None:
         """Return the open connection; if there is none, start to open one unless it pauses."""

@@ -272,6 +272,21 @@ async def test_only_a_recent_response_rules_out_an_outage(scripted, responds, id
         await network.close()
 
 
+async def test_a_connection_that_opened_during_the_silence_rules_out_no_outage(scripted):
+    async with ScriptedBroker() as second:
+        scripted.handlers[METADATA] = Cluster(scripted, second).metadata
+        network = network_of(address_of(scripted))
+        await network.start()
+        dead = await network.connection(1, 5000)
+        network.loop.block(2 * IDLE_S)  # The cluster is restored, and closes no connection.
+        await network.connection(2, 5000)
+        dead.abort("the machine has rebooted")
+        await network.refresh(5000)
+        await network.connection(1, 5000)
+        assert network.outage_count == 1
+        await network.close()
+
+
 async def test_a_removed_broker_gets_no_requests_while_it_is_connected():
     async with ScriptedBroker() as broker, ScriptedBroker() as fenced:
         cluster = Cluster(broker, fenced)
