@@ -4,7 +4,7 @@ import copy
 import functools
 import logging
 import pkgutil
-from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import (
     TYPE_CHECKING,
@@ -23,7 +23,7 @@ from zoneinfo import ZoneInfo
 
 from ..client.work.delayed_retries import Limits
 from .functions import Parameters, module_of, name_of, require_runnable
-from .hooks import H, Hook, add_hook
+from .hooks import H, add_hook
 from .job import Job
 from .outbox.session_outbox import SessionOutbox
 from .schedule import Schedule
@@ -47,7 +47,7 @@ class _Owner(Protocol):
     name: str
     schedules: dict[str, Schedule]
     started_workers: int
-    on_dead_hooks: MutableMapping[str, Hook]
+    on_dead_hooks: Any  # A protocol cannot describe a cached property.
     outbox: SessionOutbox | None
 
     def enqueue_many(self, jobs: Iterable[Job]) -> None: ...

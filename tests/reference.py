@@ -49,7 +49,7 @@ INTERNAL = {
         "Outbox.attach",
         "Task.import_path",
     ),
-    *("Queue.ahandle", "Queue.cluster", "Queue.hooks", "Queue.living"),
+    *("Queue.ahandle", "Queue.cluster", "Queue.hooks", "Queue.living", "Queue.on_dead_hooks"),
 }
 """Members of public classes that only the library itself uses."""
 FOR_THE_WORKER = re.compile(r"See `\w+Feed\.")

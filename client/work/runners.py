@@ -29,7 +29,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
 from ..network.network import Signal
 from ..record import ConsumerRecord
@@ -104,6 +104,10 @@ class Processes:
     count: int
     max_jobs_per_process: int | None = field(default=None, kw_only=True, repr=False)
     """Replace a process after this many calls, as for a memory leak; by default never."""
+
+    def __setstate__(self, state: list[Any]) -> None:
+        """Load a pickle; one of version 0.6.0 has only `count`."""
+        Processes.__init__(self, state[0], max_jobs_per_process=state[1] if state[1:] else None)
 
 
 Concurrency = Inline | Threads | Pool | ThreadPerRecord | Processes | Tasks
