@@ -153,6 +153,7 @@ def test_a_hook_applies_for_as_long_as_any_worker_has_it(is_removed, monkeypatch
 
     async def story(world: QueueWorld) -> None:
         with_hook = await warm_worker(world)
+        await asyncio.sleep(2 * MARK_WITHIN_S)  # From now on, it has no new letters to look at.
         world.setup = replace(world.setup, has_hook=False)
         without = WorkerProgram(world)
         await asyncio.sleep(ROUND_S)

@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+from unittest import mock
 
 import pytest
 
@@ -127,3 +128,35 @@ def test_a_worker_that_keeps_up_does_not_start_a_job_whose_lock_it_has_lost():
         assert len(job.starts_s) == 1
 
     assert QueueWorld(Setup(slots=1, has_children=True, child_restart_s=20)).play(story) == []
+
+
+def test_a_job_whose_child_is_starting_stays_out_of_a_quarantine_that_begins_meanwhile():
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        await SenderProgram(world).send(killer := world.job(Kind.KILLER))
+        await world.until(lambda: killer.starts_s)
+        killer.kind = Kind.GOOD
+        await SenderProgram(world).send(job := world.job())
+        await world.until(lambda: job.holder == worker.host and worker.starting_children)
+        dispatcher = worker._worker._dispatcher
+        dispatcher.is_held = True
+        await world.until(lambda: not worker.starting_children)
+        await asyncio.sleep(0.1)
+        assert not job.starts_s
+        dispatcher.is_held = False
+
+    assert QueueWorld(Setup(slots=1, has_children=True, child_restart_s=4)).play(story) == []
+
+
+def test_a_worker_forwards_no_delayed_job_until_it_knows_the_instructions():
+    async def story(world: QueueWorld) -> None:
+        worker = await warm_worker(world)
+        await SenderProgram(world).send(world.job(delay_s=0.3))
+        await world.finish_jobs()
+        policy = worker._worker._policy
+        with world.disturbed(), mock.patch.object(policy, "is_informed", return_value=False):
+            await SenderProgram(world).send(job := world.job(delay_s=0.3))
+            await asyncio.sleep(OBEY_S)
+            assert job not in world.stored(world.names.topic)
+
+    play(story)

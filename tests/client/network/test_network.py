@@ -233,6 +233,12 @@ async def test_the_bootstrap_connection_is_closed_when_a_broker_is_connected(net
     assert await network.connection(ANY_NODE, 5000) is broker
 
 
+async def test_a_client_that_never_waits_closes_its_bootstrap_connection_too(network):
+    bootstrap = await network.connection(ANY_NODE, 5000)
+    await until(lambda: network.ready(1))
+    assert bootstrap.is_closed
+
+
 async def test_the_bootstrap_connection_stays_until_its_request_is_answered(
     cluster, scripted, network
 ):
@@ -285,6 +291,15 @@ async def test_a_connection_that_opened_during_the_silence_rules_out_no_outage(s
         await network.connection(1, 5000)
         assert network.outage_count == 1
         await network.close()
+
+
+async def test_an_outage_counts_once(network):
+    (await network.connection(1, 5000)).abort("the machine has rebooted")
+    await until(lambda: network.outage_count)
+    await network.connection(1, 5000)
+    network.loop.block(2 * IDLE_S)
+    await network.connection(1, 5000, Lane.FETCHES)
+    assert network.outage_count == 1
 
 
 async def test_a_removed_broker_gets_no_requests_while_it_is_connected():

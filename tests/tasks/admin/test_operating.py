@@ -112,7 +112,7 @@ async def test_a_job_that_fails_after_its_cancellation_ends_as_cancelled(mail, a
 async def test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts(mail, admin, monkeypatch):
     mail.errors = {"ann": Reject(), "bob": Reject()}
     async with working(mail.queue):
-        ann, _ = [await mail.task.aenqueue(each) for each in mail.errors]
+        ann, bob = [await mail.task.aenqueue(each) for each in mail.errors]
         state = await mail.state(waiting=0, dead=2)
     assert (await operating.cancel(admin, state, ann.id, now_ms())).state == "dead"
     await admin.purge(await admin.plan_purge(state, ["waiting"]))  # Only the letter is left.
@@ -127,6 +127,9 @@ async def test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts(mail, a
     assert await letters.resend() == Resent(resent=1, already_resent=0, cancelled=1)
     assert await letters.resend() == Resent(resent=0, already_resent=1, cancelled=1)
     assert await mail.jobs() == {"ann": "cancelled", "bob": "waiting"}
+    await mail.queue.acancel(bob.id)  # This applies to the waiting job, and not to its letter.
+    letters = await admin.letters_of(mail.queue.names.dead_letter_topic)
+    assert sum([letters.is_cancelled(each) async for each in letters.topic.letters()]) == 1
 
 
 async def test_a_task_that_pauses_its_worker_gives_the_reason(mail):
